@@ -333,7 +333,7 @@ async def test_a_function_must_match_its_path() -> None:
     async def other(_: Call, thing: str) -> None:
         assert thing
 
-    async def unsure(_: Call, query) -> None:  # type: ignore[no-untyped-def]  # noqa: ANN001
+    async def unsure(_: Call, query) -> None:  # type: ignore[no-untyped-def]
         assert query
 
     class Loose(Struct):
