@@ -13,8 +13,8 @@ from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.render import Line
 from pathfleet.cluster import live
-from pathfleet.cluster.fabric import Fabric
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument
+from pathfleet.core.fabric.san import Fabric
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import expected_luns
 from pathfleet.cluster.expected_luns import ExpectedLuns
-from pathfleet.cluster.fabric import Fabric
 from pathfleet.cluster.journal import Journal
 from pathfleet.cluster.presence import Presence
+from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.change import CausesChange, Matrix, WarningsChange
 from pathfleet.core.matrix.change import Change as MatrixChange

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 import msgspec
 import pytest
 
-from pathfleet.cluster.fabric import Fabric
 from pathfleet.core.fabric.report import KEY
+from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.maps import Daemon
