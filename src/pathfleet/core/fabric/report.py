@@ -1,7 +1,8 @@
 """The node key `pathfleet-fabric`: a node's ports, its connections, and how each LUN fares over them.
 
 `profiles` has one letter for each connection: `u` usable, `s` standby, `m` marginal, `d` down, `g` gone, `r` returning
-after a repair, `-` no path. LUNs that fare alike share a profile. `luns` counts them in the order of their WWIDs.
+after a repair, `-` no path, or one of `REFUSED`. LUNs that fare alike share a profile. `luns` counts them in the order
+of their WWIDs. Readers take a letter that they do not know for a failed path.
 """
 
 from __future__ import annotations
@@ -30,12 +31,23 @@ GONE: Final = "gone"
 UNTOLD: Final = "?"
 
 USABLE: Final = "usm"
+STANDBY: Final = "s"
 MARGINAL: Final = "m"
 RETURNING: Final = "r"
 NO_PATH: Final = "-"
+#: Letters of a failed path, with the ALUA state that the kernel last read for it.
+REFUSED: Final = {"b": "standby", "a": "unavailable", "t": "transitioning"}
+
+#: Reasons of `Omission`: namespaces under the kernel's own multipath, usable paths whose ports have no name, entries
+#: without room in the value, and disks without a map whose users cannot be read.
+NAMESPACES: Final = "namespaces"
+UNNAMED: Final = "unnamed"
+NO_ROOM: Final = "no-room"
+UNREADABLE: Final = "unreadable"
 
 #: The largest value that is read: one node must not cost the others their answers.
 INITIATORS, TARGETS, NEXUSES = 64, 1024, 4096
+OUTAGES, DISKS = 128, 256
 
 #: Stands for the profile of LUNs that found no room.
 _CUT = -1
@@ -45,11 +57,20 @@ _Name = Annotated[str, Meta(max_length=256)]
 _Place = Annotated[int, Meta(ge=0)]
 
 
+class PhysicalPort(Struct, frozen=True, omit_defaults=True):
+    """A network interface with a cable. `link` and `adapter` are as in `Initiator`."""
+
+    name: _Name
+    link: _Name | None = None
+    adapter: _Name | None = None
+
+
 class Initiator(Struct, frozen=True, omit_defaults=True):
     """A port of the node.
 
     `link`: `up`, `down`, or None if the kernel does not report it. `fabric`: the fabric's name or the IP network.
-    `switch`: the domain in the Fibre Channel address. `adapter`: the PCI slot.
+    `switch`: the domain in the Fibre Channel address. `adapter`: the PCI slot. `direct`: its cable ends at the array.
+    `physical`: the interfaces below an IP address. VLANs share one, and a bond works while one of its own has link.
     """
 
     name: _Name
@@ -58,6 +79,8 @@ class Initiator(Struct, frozen=True, omit_defaults=True):
     fabric: _Name | None = None
     switch: int | None = None
     adapter: _Name | None = None
+    direct: bool | None = None
+    physical: Annotated[tuple[PhysicalPort, ...], Meta(max_length=INITIATORS)] | None = None
 
 
 class Target(Struct, frozen=True, omit_defaults=True):
@@ -69,11 +92,50 @@ class Target(Struct, frozen=True, omit_defaults=True):
     switch: int | None = None
 
 
+def portal_of(target: str) -> str:
+    """Return the name of a target port without its IQN. All iSCSI targets at one address share the port."""
+    return target.rpartition("@")[2]
+
+
+class Outage(Struct, frozen=True, omit_defaults=True):
+    """Connections that failed and returned together, by the node's clock. `end` is None while they are down.
+
+    `unlinked`: their initiator port lost its link. `found`: they were down when the agent started.
+    """
+
+    over: tuple[_Place, ...]
+    start: Time
+    end: Time | None = None
+    unlinked: bool = False
+    found: bool = False
+
+
+class BareDisk(Struct, frozen=True, omit_defaults=True):
+    """A disk that is used without a map, and so depends on the one connection `over`.
+
+    `users`: mount points and names of devices on top of it. Without any, an unknown program wrote to it.
+    """
+
+    device: _Name
+    over: _Place
+    wwid: _Name | None = None
+    users: tuple[_Name, ...] = ()
+
+
+class Omission(Struct, frozen=True, omit_defaults=True):
+    """Storage that the value does not describe. It uses the connections `over`, or unknown ones if that is empty."""
+
+    reason: _Name
+    count: Count
+    over: tuple[_Place, ...] = ()
+
+
 class FabricReport(Struct, frozen=True, omit_defaults=True):
     """The value. A nexus is the place of its initiator, of its target, and the state of its session.
 
     `unsteady`: places of connections that were lost again and again. `of`: digest of the WWIDs that `luns` counts.
-    `cut`: LUNs without a profile, for want of room.
+    `cut`: LUNs without a profile, for want of room. `watched`: `outages` is complete from this time on. It is None
+    from an agent that reports neither `outages` nor `bare` nor `omitted`.
     """
 
     time: Time
@@ -85,6 +147,10 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     luns: tuple[tuple[int, Count], ...] = ()
     of: str = ""
     cut: Count = 0
+    watched: Time | None = None
+    outages: Annotated[tuple[Outage, ...], Meta(max_length=OUTAGES)] = ()
+    bare: Annotated[tuple[BareDisk, ...], Meta(max_length=DISKS)] = ()
+    omitted: tuple[Omission, ...] = ()
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
@@ -150,7 +216,10 @@ def decode(value: bytes) -> FabricReport:
         raise Malformed(f"`{KEY}` has a profile that does not fit its connections")
     if any(not _CUT <= place < len(found.profiles) for place, _ in found.luns):
         raise Malformed(f"`{KEY}` names a profile that it does not have")
-    if any(place >= len(found.nexuses) for place in found.unsteady):
+    places = [*found.unsteady, *(disk.over for disk in found.bare)]
+    places += (place for outage in found.outages for place in outage.over)
+    places += (place for omission in found.omitted for place in omission.over)
+    if any(place >= len(found.nexuses) for place in places):
         raise Malformed(f"`{KEY}` names a connection that it does not have")
     return found
 
