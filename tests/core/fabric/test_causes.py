@@ -103,6 +103,18 @@ def test_a_lun_that_fails_alone_is_no_loss_by_another_cause() -> None:
     assert (switch.severity, switch.effect) == ("warning", "12 LUNs on 4 nodes run on half their paths.")
 
 
+def test_a_cause_lists_only_the_cells_that_it_explains() -> None:
+    lun, port = causes("demo", Fault("break", "array1-ct0-p0"), Fault("unmap", "pve1", "vm1"))
+    assert [(each.effect, each.nodes, each.luns) for each in lun.cells] == [("no-path", ("pve1",), lun.luns)]
+    assert {each.effect for each in port.cells} == {"fewer-paths"}
+    assert {node for each in port.cells if lun.luns[0] in each.luns for node in each.nodes} == {"pve2", "pve3", "pve4"}
+
+
+def test_a_part_that_works_now_explains_no_absent_path() -> None:
+    (port,) = causes("demo", Fault("marginal", "pve1-hba0"))
+    assert {each.effect for each in port.cells} == {"marginal"}
+
+
 def test_many_single_connections_are_said_to_have_nothing_in_common() -> None:
     names = [f"pve{host}-hba0>array1-ct{host % 2}-p0" for host in range(1, 5)]
     found = causes("demo", *[Fault("logout", name) for name in names])

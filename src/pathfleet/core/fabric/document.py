@@ -9,9 +9,9 @@ from msgspec import Struct
 
 from pathfleet.core.fabric import texts
 from pathfleet.core.fabric.causes import Cause
+from pathfleet.core.fabric.effects import Affected, Cells, affected
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.naming import Names, count
-from pathfleet.core.fabric.texts import Affected
 from pathfleet.core.fabric.watch import Seen, is_settled
 from pathfleet.core.paths.maps import Daemon
 
@@ -33,7 +33,8 @@ class Possible(Struct, frozen=True):
 class CauseEntry(Struct, frozen=True, rename="kebab"):
     """A cause. `settled`: it will not change without a further break. `since`: epoch seconds, null if not known.
 
-    `severity` is `error` if a LUN has no path left on a node, `info` if no LUN is concerned.
+    `severity` is `error` if a LUN has no path left on a node, `info` if no LUN is concerned. `nodes` and `luns` are
+    all that it concerns. `cells` says exactly which LUN on which node is in its state because of it.
     """
 
     id: str
@@ -49,6 +50,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     nodes: tuple[str, ...] = ()
     luns: tuple[str, ...] = ()
     also_possible: tuple[Possible, ...] = ()
+    cells: tuple[Cells, ...] = ()
 
 
 class Explained:
@@ -129,6 +131,7 @@ def of_store(trouble: StoreTrouble, since: float | None) -> CauseEntry:
         since=None if since is None else int(since),
         nodes=trouble.nodes,
         luns=trouble.luns,
+        cells=(Cells("unknown", trouble.nodes, trouble.luns),),
     )
 
 
@@ -147,6 +150,7 @@ def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
         since=None if since is None else int(since),
         nodes=(trouble.node,),
         luns=trouble.luns,
+        cells=(Cells("unknown", (trouble.node,), trouble.luns),),
     )
 
 
@@ -155,8 +159,7 @@ def entries(seen: Seen, graph: Graph, names: Names, now: float) -> tuple[CauseEn
     settled = is_settled(seen, graph, now)
     failing = frozenset(wwid for cause in seen.causes if cause.kind == "lun" for wwid in cause.luns)
     found = [
-        _entry(cause, texts.affected(cause, graph, failing), seen, graph, names, settled=settled)
-        for cause in seen.causes
+        _entry(cause, affected(cause, graph, failing), seen, graph, names, settled=settled) for cause in seen.causes
     ]
     order = ("error", "warning", "info")
     return tuple(sorted(found, key=lambda entry: (order.index(entry.severity), -len(entry.luns))))
@@ -178,4 +181,5 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         found.nodes,
         found.luns,
         tuple(Possible(part.id, part.kind, texts.ports(part, graph)) for part in cause.also_possible),
+        found.cells,
     )

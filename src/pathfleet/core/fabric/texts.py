@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from msgspec import Struct
-
 from pathfleet.core.fabric.causes import Cause
+from pathfleet.core.fabric.effects import Affected, affected
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.naming import Names, count, listed, part_name
+
+__all__ = ["Affected", "affected", "effect", "ports", "remedy", "title"]
 
 _REMEDIES = {
     "host-port": "Check the cable, the transceiver and the switch port.",
@@ -28,48 +29,6 @@ _ISOLATED = {
     "host-port": "Check zoning and login. With iSCSI, check address and VLAN.",
     "fabric": "Was a zone set changed?",
 }
-
-
-class Affected(Struct, frozen=True):
-    """The LUNs and nodes that lose paths by a cause.
-
-    `lost`: LUNs without any path left, on the nodes `lost_on`. `halved`: each LUN has half of its paths.
-    """
-
-    nodes: tuple[str, ...]
-    luns: tuple[str, ...]
-    lost: tuple[str, ...]
-    lost_on: tuple[str, ...]
-    halved: bool
-
-
-def affected(cause: Cause, graph: Graph, failing: frozenset[str] = frozenset()) -> Affected:
-    """Return the LUNs that have fewer paths by a cause.
-
-    `failing`: LUNs with a cause of their own. That they have no path left is the effect of that one. A part that comes
-    and goes takes no path away: while it is down, that is another cause.
-    """
-    comes_back = cause.state == "unsteady"
-    nodes, luns, lost, lost_on = set[str](), set[str](), set[str](), set[str]()
-    down, halves = graph.down, set[bool]()
-    for group in graph.luns:
-        if group.paths & cause.through:
-            concerned = [wwid for wwid in group.luns if wwid in cause.luns] if cause.luns else group.luns
-            works = group.usable & ~down
-            if concerned and (comes_back or group.paths & cause.through & ~works):
-                nodes.add(group.node)
-                luns.update(concerned)
-                if cause.luns or failing.isdisjoint(concerned):
-                    halves.add(works.bit_count() * 2 == group.paths.bit_count())
-                gone = [wwid for wwid in concerned if cause.luns or wwid not in failing]
-                if gone and not works and not comes_back:
-                    lost_on.add(group.node)
-                    lost.update(gone)
-    return Affected(_sorted(nodes), _sorted(luns), _sorted(lost), _sorted(lost_on), halves == {True})
-
-
-def _sorted(words: Iterable[str]) -> tuple[str, ...]:
-    return tuple(sorted(words))
 
 
 def title(cause: Cause, graph: Graph, names: Names) -> str:
