@@ -1,0 +1,20 @@
+"""Types of arguments that several commands share."""
+
+from __future__ import annotations
+
+import click
+
+from pathfleet.cluster.author import COMMENT_LIMIT
+
+
+class Comment(click.ParamType[str]):
+    """A comment of limited length."""
+
+    name = "text"
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        """Return the comment. Fails with a usage error."""
+        text = str(value)
+        if len(text) > COMMENT_LIMIT:
+            self.fail(f"it has {len(text)} characters; the limit is {COMMENT_LIMIT}", param, ctx)
+        return text

@@ -1,0 +1,80 @@
+"""Read sizes and times as people type them."""
+
+from __future__ import annotations
+
+import math
+import re
+from datetime import datetime, timedelta
+from fractions import Fraction
+from typing import Final
+
+from pathfleet.errors import BadValue
+
+#: Also valid in JSON Schema. A comma is no decimal sign, because `1,500G` has two readings.
+SIZE_PATTERN: Final = r"^ *([0-9]{1,17}(?:\.[0-9]{1,9})?)[ \xa0]?(?:([KMGTPkmgtp])[Ii]?)?[Bb]? *$(?!\n)"
+SIZE_LIMIT: Final = 1 << 60
+
+_SECONDS: Final = {
+    word: seconds
+    for words, seconds in (
+        ("s sec secs second seconds", 1),
+        ("m min mins minute minutes", 60),
+        ("h hr hrs hour hours", 3600),
+        ("d day days", 86400),
+        ("w week weeks", 7 * 86400),
+    )
+    for word in words.split()
+}
+_SPAN: Final = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?) ?([A-Za-z]+) ?")
+_DAYS: Final = {"yesterday": -1, "today": 0, "tomorrow": 1}
+_TIMES: Final = "90min, 12h, 7d, 2w, yesterday, HH:MM, YYYY-MM-DD, 'YYYY-MM-DD HH:MM' or a time in ISO 8601"
+
+
+def size(text: str) -> int:
+    """Return the bytes of a size such as `32G` or `1.5 TiB`. All units are binary, as in LVM. Raises BadValue."""
+    found = re.search(SIZE_PATTERN, text)
+    if found and (found[2] or "." not in found[1]):
+        number = math.ceil(Fraction(found[1]) * (1 << 10 * " KMGTP".index((found[2] or " ").upper())))
+        if 0 < number <= SIZE_LIMIT:
+            return number
+    raise BadValue("size", text, "a size such as 512M, 32G or 1.5TiB, or a number of bytes, up to 1024P")
+
+
+def lacks_unit(text: str) -> bool:
+    """Check whether a size is a bare number below 1 MiB, which is rarely meant as bytes."""
+    return text.strip().isdecimal() and size(text) < 1 << 20
+
+
+def duration(text: str) -> int | None:
+    """Return the seconds of a duration such as `90min` or `1h 30m`, None for another text."""
+    spans = _SPAN.findall(text)
+    # for journalctl, M is a month
+    if not spans or _SPAN.sub("", text) or any(unit == "M" or unit.lower() not in _SECONDS for _, unit in spans):
+        return None
+    return int(sum(Fraction(number) * _SECONDS[unit.lower()] for number, unit in spans))
+
+
+def moment(text: str, now: int, *, parameter: str = "since") -> int:
+    """Return the epoch seconds of a time, or of a duration before `now`. Raises BadValue.
+
+    A time without a zone is local time.
+    """
+    plain = " ".join(text.split())
+    if (seconds := duration(plain.removeprefix("-").removesuffix(" ago"))) is not None:
+        return max(now - seconds, 0)
+    if re.fullmatch(r"@[0-9]{1,11}|[0-9]{9,11}", plain):
+        return int(plain.lstrip("@"))
+    try:
+        return max(int(_date(plain, datetime.fromtimestamp(now)).timestamp()), 0)  # noqa: DTZ006
+    except (ValueError, OverflowError):
+        raise BadValue(parameter, text, _TIMES) from None
+
+
+def _date(text: str, now: datetime) -> datetime:
+    if text.lower() == "now":
+        return now
+    day, _, clock = (f"today {text}" if re.match("[0-9]{1,2}:", text) else text).partition(" ")
+    if day.lower() in _DAYS:
+        text = f"{now.date() + timedelta(_DAYS[day.lower()])} {clock}".strip()
+    padded = re.sub(r"(?<![0-9.,])([0-9])(?![0-9])", r"0\1", text.upper())
+    return datetime.fromisoformat(re.sub(r" (?=[-+Z])", "", padded.replace("UTC", "Z")))

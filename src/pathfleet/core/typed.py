@@ -1,0 +1,141 @@
+"""Find LUNs, nodes and ports by the names that people type or paste.
+
+An exact name always wins. A text that matches nothing is returned unchanged, so that the caller decides whether it is
+an error, and adds `hint` to it.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Callable, Iterable, Mapping
+from difflib import get_close_matches
+from functools import lru_cache
+from heapq import nlargest
+from typing import Final
+
+from pathfleet.errors import BadRequest
+
+#: A WWID with a name of its LUN. A LUN with several names has several pairs.
+LunNames = Iterable[tuple[str, str | None]]
+
+_DEVICE: Final = re.compile(r"\A(?:/dev/(?:mapper/|disk/by-id/)?)?(?:dm-name-|dm-uuid-mpath-)?")
+_LINK: Final = re.compile(r"\A(?:scsi-|wwn-|nvme-|mpath-)")
+#: scsi_id writes the type of the identifier before it: 3 for NAA, 2 for EUI-64.
+_IDENTIFIER: Final = re.compile(r"(?:naa\.|eui\.|0x|[23])?([0-9a-f]{16}|[0-9a-f]{24}|[0-9a-f]{32})")
+_WWPN: Final = re.compile(r"(?<![0-9a-z.])(?:0x)?([0-9a-f]{2}([:-]?)(?:[0-9a-f]{2}\2){6}[0-9a-f]{2})(?![0-9a-z:])")
+#: iscsiadm prints the portal group after a comma.
+_PORTAL: Final = re.compile(r"(?:\[([^\]]+)\]|([^:,]+))(?::([0-9]+))?(?:,-?[0-9]+)?")
+_DIGITS: Final = re.compile(r"([0-9]{1,18})")
+#: difflib needs a second for some thousand WWIDs, so it gets only this number of them.
+_COMPARED: Final = 50
+
+
+def lun(text: str, known: LunNames, *, parameter: str = "wwid") -> str:
+    """Return the WWID of the LUN that a WWID, name or device path stands for. Raises BadRequest for several."""
+    pairs = [*known]
+    for form in (str, _without_device, _lun_key):
+        wanted = form(text)
+        found = {wwid for wwid, _ in pairs if form(wwid) == wanted} or {
+            wwid for wwid, name in pairs if name and form(name) == wanted
+        }
+        if len(found) > 1:
+            raise BadRequest(
+                {parameter: f"several LUNs have the name {text}: {', '.join(sorted(found))}; give the WWID"}
+            )
+        if found:
+            return found.pop()
+    return text
+
+
+def _without_device(text: str) -> str:
+    return _DEVICE.sub("", text.strip())
+
+
+def _lun_key(text: str) -> str:
+    """Return what all spellings of a WWID or name have in common."""
+    plain = _without_device(text).lower()
+    found = _IDENTIFIER.fullmatch(_LINK.sub("", plain).replace(":", "").strip("/()"))
+    # `nvme-db` and `db` are two aliases, but `nvme-uuid.…` and `scsi-1IET…` are links to a WWID
+    return found[1] if found else re.sub(r"\A(?:scsi-(?=[0-3s].{8})|nvme-(?=uuid\.|nvme\.))", "", plain)
+
+
+def name(text: str, known: Iterable[str]) -> str:
+    """Return the only name that differs from the text in nothing but letter case and surrounding blanks."""
+    names = {*known}
+    found = [each for each in names if each.lower() == text.strip().lower()]
+    return found[0] if len(found) == 1 else text
+
+
+def node(text: str, known: Iterable[str]) -> str:
+    """Return the only node that a host name stands for, in any letter case, with or without its domain."""
+    names = {*known}
+    if (same := name(text, names)) in names:
+        return same
+    host = text.strip().lower()
+    found = [each for each in names if _short(host) == each.lower() or host == _short(each.lower())]
+    return found[0] if len(found) == 1 else text
+
+
+def _short(host: str) -> str:
+    first = host.partition(".")[0]
+    return host if first.isdecimal() else first
+
+
+def part_key(text: str) -> str:
+    """Return the id or name of a part of the SAN in lower case, with each WWPN as the kernel writes it."""
+    return _WWPN.sub(lambda found: "0x" + re.sub("[:-]", "", found[1]), text.strip().lower())
+
+
+def parts(text: str, known: Mapping[str, str | None]) -> list[str]:
+    """Return the ids of all parts with this id or name. `known` has the name, if any, for each id."""
+    for form in (str, part_key):
+        wanted = form(text)
+        found = [id_ for id_ in known if form(id_) == wanted] or [
+            id_ for id_, named in known.items() if named and form(named) == wanted
+        ]
+        if found:
+            return found
+    return []
+
+
+def behind_portal(text: str, ports: Mapping[str, str]) -> list[str]:
+    """Return the ids of all ports at `ADDRESS` or `ADDRESS:PORT`. `ports` has the name for each id."""
+    address, port = _portal(text.strip())
+    places = {id_: _portal(named.rpartition("@")[2]) for id_, named in ports.items()}
+    return [id_ for id_, place in places.items() if address and place[0] == address and port in (None, place[1])]
+
+
+def _portal(text: str) -> tuple[str | None, str | None]:
+    found = _PORTAL.fullmatch(text)
+    host, port = (found[1] or found[2], found[3]) if found else (text, None)
+    try:
+        return str(ipaddress.ip_address(host)), port
+    except ValueError:
+        return None, None
+
+
+def hint(text: str, known: Iterable[str | None], key: Callable[[str], str] = part_key) -> str:
+    """Return ` (did you mean NAME?)` for the most similar name, or nothing if none is similar."""
+    wanted = key(text[:256])
+    names = {key(each): each for each in in_order({each for each in known if each and each != text})}
+    pieces = {wanted[start : start + 3] for start in range(len(wanted))}
+    likely = nlargest(_COMPARED, names, key=lambda each: sum(piece in each for piece in pieces))
+    found = get_close_matches(wanted, likely, n=1)
+    return f" (did you mean {names[found[0]]}?)" if found else ""
+
+
+def lun_hint(text: str, known: LunNames) -> str:
+    """Return the `hint` for an unknown LUN."""
+    return hint(text, (each for pair in known for each in pair), _lun_key)
+
+
+@lru_cache(maxsize=4096)
+def natural(text: str) -> tuple[tuple[str | int, ...], str]:
+    """Return a sort key that compares numbers by value: pve2 comes before pve10."""
+    return tuple(int(piece) if place % 2 else piece for place, piece in enumerate(_DIGITS.split(text))), text
+
+
+def in_order(names: Iterable[str]) -> list[str]:
+    """Return names in `natural` order."""
+    return sorted(names, key=natural)
