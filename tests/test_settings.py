@@ -108,7 +108,7 @@ def test_an_unreadable_file_is_an_error_with_its_remedy(file: Path) -> None:
 
 def test_a_binary_file_is_an_error(file: Path) -> None:
     file.write_bytes(b"\xff\xfe\0")
-    with pytest.raises(SettingsError, match="is not TOML"):
+    with pytest.raises(SettingsError, match="line 1: invalid UTF-16"):
         load(file, {})
 
 

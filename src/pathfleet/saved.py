@@ -14,6 +14,8 @@ from pathfleet.errors import SettingsError
 #: tomllib needs quadratic memory for the parts of a key, and up to 1 KB for each table.
 KEY_PARTS_LIMIT: Final = 16
 TABLES_LIMIT: Final = 200_000
+#: A token or URL on the standard input, in bytes.
+LINE_LIMIT: Final = 64 * 1024
 
 #: The mark of UTF-32 LE starts with that of UTF-16 LE.
 _MARKS: Final = {
@@ -39,6 +41,14 @@ class NoSuchFile(Unreadable):
     """A file does not exist."""
 
 
+class TooLong(Unreadable):
+    """A file exceeds its limit. `start` has its first bytes, one more than the limit."""
+
+    def __init__(self, file: Path | str, start: bytes) -> None:
+        super().__init__(f"cannot read {file}: it has more than {len(start) - 1} bytes, which is the limit")
+        self.start = start
+
+
 def read_bytes(file: Path | str, limit: int, *, dash: bool = False) -> bytes:
     """Return a file of up to `limit` bytes. With `dash`, `-` is standard input. Raises Unreadable."""
     try:
@@ -54,13 +64,23 @@ def read_bytes(file: Path | str, limit: int, *, dash: bool = False) -> bytes:
     except OSError as error:
         raise Unreadable(f"cannot read {file}: {error.strerror}") from error
     if len(content) > limit:
-        raise Unreadable(f"cannot read {file}: it has more than {limit} bytes, which is the limit")
+        raise TooLong(file, content)
     return content
 
 
 def read_text(file: Path | str, limit: int, *, dash: bool = False, errors: str = "strict") -> str:
     """Return the `decoded` text of a file of up to `limit` bytes. Raises Unreadable."""
     return decoded(read_bytes(file, limit, dash=dash), str(file), errors=errors)
+
+
+def read_line() -> str:
+    """Return the first line of the standard input, without surrounding blanks. Raises Unreadable."""
+    line = sys.stdin.buffer.readline(LINE_LIMIT + 1)
+    if len(line) > LINE_LIMIT:
+        raise TooLong("the line on the standard input", line)
+    # in UTF-16 LE, the line feed ends in a zero byte that was not read
+    rest = b"\0" * (len(line) % 2) if encoding_of(line) != "UTF-8" else b""
+    return decoded(line + rest, "standard input").strip()
 
 
 def decoded(content: bytes, name: str, *, errors: str = "strict") -> str:

@@ -6,7 +6,6 @@ import ipaddress
 import os
 import re
 import socket
-import tomllib
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
@@ -15,6 +14,8 @@ from typing import Final, Self
 import msgspec
 from msgspec import Struct
 
+from pathfleet import saved
+from pathfleet.core import typed
 from pathfleet.errors import SettingsError
 
 DEFAULT_FILE = Path("/etc/pathfleet/pathfleet.toml")
@@ -22,6 +23,7 @@ DEFAULT_FILE = Path("/etc/pathfleet/pathfleet.toml")
 #: The cluster file system of Proxmox VE. The program also exists while it does not run.
 PMXCFS = Path("/usr/bin/pmxcfs")
 API_PORT: Final = 8440
+SIZE_LIMIT: Final = 256 * 1024
 
 _STATE_DIRECTORY: Final = "/var/lib/pathfleet"
 #: The agent's RuntimeDirectory in its systemd unit.
@@ -172,19 +174,19 @@ def load(file: Path | None = None, environment: Mapping[str, str] = os.environ) 
     try:
         return msgspec.convert(values, Settings, strict=False)  # variables are text, even for a boolean
     except msgspec.ValidationError as error:
-        raise SettingsError(f"{file or DEFAULT_FILE} or PATHFLEET_… in the environment: {error}") from error
+        known = Settings.__struct_encode_fields__
+        hint = next((typed.hint(name, known) for name in values if name not in known and name in str(error)), "")
+        raise SettingsError(f"{file or DEFAULT_FILE} or PATHFLEET_… in the environment: {error}{hint}") from error
 
 
 def _from_file(file: Path, *, must_exist: bool) -> dict[str, object]:
     try:
-        return tomllib.loads(file.read_text("utf-8"))
-    except FileNotFoundError:
+        text = saved.read_text(file, SIZE_LIMIT)
+    except saved.NoSuchFile:
         if must_exist:
-            raise SettingsError(f"cannot read {file}: no such file") from None
+            raise
         return {}
-    except PermissionError as error:
-        raise SettingsError(f"cannot read {file}: permission denied; run this as root") from error
-    except OSError as error:
-        raise SettingsError(f"cannot read {file}: {error.strerror}") from error
-    except (tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
-        raise SettingsError(f"{file} is not TOML: {error}") from error
+    try:
+        return saved.toml(text)
+    except saved.Unreadable as error:
+        raise SettingsError(f"{file} is {error}") from error

@@ -32,7 +32,7 @@ def saved(tmp_path: Path) -> Path:
         pytest.param(b"fail\n", 3, "not-responding", id="fail"),
         pytest.param(help_text(), 3, "not-responding", id="help"),
         pytest.param(OPTIMAL[:300], 3, "not-responding", id="cut"),
-        pytest.param(b"multipathd> " + OPTIMAL + b"multipathd> ", 3, "not-responding", id="interactive"),
+        pytest.param(b"multipathd> " + OPTIMAL + b"multipathd> ", 0, "maps", id="interactive"),
         pytest.param(bytes(range(256)) * 40, 3, "not-responding", id="binary"),
         pytest.param(b"[" * 100_000, 3, "not-responding", id="deep"),
     ],
@@ -121,6 +121,23 @@ def test_the_table_has_the_worst_first_and_a_countdown_with_its_flag(saved: Path
     assert second.split() == ["optimal", "1/1", "-", "2", "?", "?", "single-domain"]
 
 
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_saved_session_reads_like_the_reply(encoding):
+    session = f"root@a:~# multipathd show maps json\n{DEGRADED.decode()}\n{{a}} root@a:~# ".replace("\n", "\r\n")
+    clean, found = (run("inspect", "-", "-o", "json", stdin=each) for each in (DEGRADED, session.encode(encoding)))
+    assert (found.code, found.out) == (1, clean.out)
+
+
+def test_a_part_of_a_file_is_never_taken_for_all_of_it():
+    for text in (OPTIMAL + FAILED, OPTIMAL + FAILED[:300], FAILED[300:] + OPTIMAL, FAILED[:-200]):
+        assert run("inspect", "-", stdin=text).code == 3
+
+
+def test_too_many_maps_are_rejected():
+    ran = run("inspect", "-", stdin=b'{"maps":[' + b"{}," * 150_000 + b"{}]}")
+    assert (ran.code, "more than 150000 maps" in ran.out) == (3, True)
+
+
 def test_a_dash_reads_standard_input() -> None:
     assert run("inspect", "-", stdin=DEGRADED).code == 1
 
@@ -133,7 +150,7 @@ async def test_it_works_as_a_process() -> None:
 
 def test_a_missing_file_is_reported(tmp_path: Path) -> None:
     ran = run("inspect", str(tmp_path / "absent"))
-    assert (ran.code, ran.out) == (3, f"not-responding: cannot read {tmp_path}/absent: No such file or directory\n")
+    assert (ran.code, ran.out) == (3, f"not-responding: cannot read {tmp_path}/absent: no such file\n")
 
 
 def test_a_directory_is_a_usage_error(tmp_path: Path) -> None:
@@ -147,7 +164,7 @@ def test_a_file_that_is_too_long_is_rejected(saved: Path) -> None:
         file.truncate(33 << 20)
     ran = run("inspect", str(saved))
     assert ran.code == 3
-    assert "which no reply of multipathd has" in ran.out
+    assert "more than 33554432 bytes" in ran.out
 
 
 @pytest.mark.parametrize("time", ["-1", "soon", "1.5"])

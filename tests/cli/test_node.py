@@ -178,7 +178,7 @@ async def test_a_lun_that_the_node_lost_is_shown_beside_the_maps_that_it_has(clu
 async def test_an_unknown_node_is_an_error_that_lists_all_nodes(cluster: Path) -> None:
     ran = await ask(cluster, "nowhere")
     assert (ran.code, ran.out) == (69, "")
-    assert ran.err == "pathfleet: no node 'nowhere' in the store; its nodes: here, there\n"
+    assert ran.err == "pathfleet: no node 'nowhere' in the store (did you mean here?); its nodes: here, there\n"
 
 
 async def test_names_are_completed_from_the_store(cluster: Path) -> None:

@@ -113,7 +113,9 @@ async def test_an_alias_selects_its_lun() -> None:
 @pytest.mark.parametrize("name", ["1234", "vm-prod", OTHER])
 async def test_an_unseen_lun_needs_force(name: str) -> None:
     cluster = Cluster(a=SEES, b=Unreachable("b hangs"))
-    with pytest.raises(Unseen, match=f"no node sees a LUN '{name}'; b did not respond") as refused:
+    with pytest.raises(
+        Unseen, match=rf"no node sees a LUN '{name}'( \(did you mean \w+\?\))?; b did not respond"
+    ) as refused:
         await cluster.add(name)
     assert list(refused.value.errors) == ["wwid"]
     plan = await cluster.add(name, force=True)

@@ -10,6 +10,7 @@ from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import config, drift
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.drift import ClusterDrift
+from pathfleet.core import typed
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.config.properties import PROPERTIES, Property
 from pathfleet.core.facts import without_keys
@@ -92,9 +93,12 @@ async def wwids(call: Call) -> list[dict[str, str]]:
 async def wwid(call: Call, wwid: str) -> dict[str, str]:
     """Return `wwid`, properties and the `digest` of the file."""
     current = await config.read(call.service.store)
+    names = [(each, of.get("alias")) for each, of in current.configuration.wwids.items()]
+    wwid = typed.lun(wwid, names)
     properties = current.configuration.wwids.get(wwid)
     if properties is None:
-        raise NotFound(f"LUN {wwid!r} is not in the configuration; GET /cluster/multipath/wwid lists all LUNs")
+        hint = typed.lun_hint(wwid, names)
+        raise NotFound(f"LUN {wwid!r} is not in the configuration{hint}; GET /cluster/multipath/wwid lists all LUNs")
     return _lun(wwid, properties, current.digest)
 
 

@@ -12,6 +12,7 @@ from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import config_record
 from pathfleet.cluster.access import Role
+from pathfleet.core import typed
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.volumes import Wwid
@@ -66,11 +67,16 @@ async def accept(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ..
 async def accept_on(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ...]:
     """Accept LUNs on a node. Raises PathfleetError."""
     if node == call.service.node:
-        return await call.service.expected.accept(body.wwids)
+        return await call.service.expected.accept(body.wwids and _meant(call, body.wwids))
     path, content = ("multipath", "expected", "accept"), msgspec.json.encode(body)
     return await forwarded(
         call, node, path, tuple[ExpectedLun, ...], content=content, deadline_seconds=_DEADLINE_SECONDS
     )
+
+
+def _meant(call: Call, texts: tuple[str, ...]) -> tuple[str, ...]:
+    names = {lun.wwid: lun.name for lun in call.service.expected.expected()}
+    return tuple(typed.luns(texts, names.items(), parameter="wwids"))
 
 
 OPERATIONS = (of_node, accept)

@@ -14,6 +14,7 @@ from typing import Final, TypeVar
 from pathfleet.api.exchange import Agent, Failure
 from pathfleet.cluster.access import Role, secret_for
 from pathfleet.cluster.live import Live
+from pathfleet.core import typed
 from pathfleet.core.report.node import PublishedNodeInfo, is_first_release
 from pathfleet.errors import Malformed, NotFound, PathfleetError, Unreachable
 from pathfleet.settings import Endpoint
@@ -104,7 +105,8 @@ class Peers:
         """Return the node's address and its TLS context. Raises NotFound, Unreachable."""
         column = self._live.columns.get(node)
         if column is None:
-            raise NotFound(f"no node {node!r} in this cluster; GET /nodes lists them")
+            hint = typed.hint(node, self._live.columns)
+            raise NotFound(f"no node {node!r} in this cluster{hint}; GET /nodes lists them")
         if not column.online and not (may_be_offline and column.online is None):
             state = (
                 "is offline"

@@ -11,6 +11,7 @@ from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import luns
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.luns import LunsSeen
+from pathfleet.core import typed
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.paths.listing import MapRow
@@ -67,9 +68,13 @@ async def one_map(call: Call, node: str, wwid: str) -> MapRow:
     if node != call.service.node:
         return await forwarded(call, node, ("disks", "multipath", wwid), MapRow)
     found = own_maps(call)
-    for row in (*(row for row in found if row.wwid == wwid), *(row for row in found if row.alias == wwid)):
-        return row
-    raise NotFound(f"node {node} has no map {wwid!r}; GET /nodes/{node}/disks/multipath lists all maps")
+    names = [(row.wwid, name) for row in found for name in (row.alias, row.device)]
+    meant = typed.lun(wwid, names)
+    for row in found:
+        if row.wwid == meant:
+            return row
+    hint = typed.lun_hint(wwid, names)
+    raise NotFound(f"node {node} has no map {wwid!r}{hint}; GET /nodes/{node}/disks/multipath lists all maps")
 
 
 def own_maps(call: Call) -> list[MapRow]:

@@ -21,6 +21,7 @@ from starlette.responses import Response, StreamingResponse
 from pathfleet.api import envelope, parameters
 from pathfleet.api.service import Service
 from pathfleet.cluster.access import Principal, Role
+from pathfleet.core import typed
 from pathfleet.errors import Unauthorized
 
 Method = Literal["GET", "POST", "PUT", "DELETE"]
@@ -94,6 +95,9 @@ class Operation:
     async def respond(self, call: Call) -> Response:
         """Parse the parameters, run the function and return the response. Raises PathfleetError."""
         arguments = parameters.of_path(call.request, self.path_types)
+        # another node sends the exact name, which proves that it reached the right one
+        if "node" in arguments and not (call.client and call.client.is_node):
+            arguments["node"] = typed.node(str(arguments["node"]), (call.service.node, *call.service.live.columns))
         query = parameters.of_query(call.request, self.query)
         body = await parameters.of_body(call.request, self.body)
         if self.query is not None:

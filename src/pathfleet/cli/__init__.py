@@ -135,9 +135,23 @@ def main() -> None:
     except PathfleetError as error:
         click.echo(f"pathfleet: {_clean(str(error))}", err=True)
         status = _exit_code(error)
+    except UnicodeEncodeError as error:
+        status = _not_text(error)
     code = status if isinstance(status, int) else 0
     apart.end(code)
     sys.exit(code)
+
+
+def _not_text(error: UnicodeEncodeError) -> int:
+    """Report the argument that caused an error. They are not checked earlier, because a file name has any bytes."""
+    from pathfleet.cli.arguments import is_text  # noqa: PLC0415 - only failures need it
+
+    for argument in sys.argv[1:]:
+        if not is_text(argument):
+            shown = os.fsencode(argument[:80]).decode(errors="backslashreplace")
+            click.echo(f"pathfleet: '{_clean(shown)}' is not valid UTF-8; set the terminal to UTF-8", err=True)
+            return EXIT_USAGE
+    raise error
 
 
 def _exit_code(error: PathfleetError) -> int:

@@ -17,4 +17,11 @@ class Comment(click.ParamType[str]):
         text = str(value)
         if len(text) > COMMENT_LIMIT:
             self.fail(f"it has {len(text)} characters; the limit is {COMMENT_LIMIT}", param, ctx)
+        if not is_text(text):
+            self.fail("it is not valid UTF-8", param, ctx)
         return text
+
+
+def is_text(argument: str) -> bool:
+    """Check whether all bytes of an argument could be decoded."""
+    return argument.encode(errors="replace").decode() == argument

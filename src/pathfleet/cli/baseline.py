@@ -13,6 +13,7 @@ from msgspec import Struct
 from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.peers import Peers
+from pathfleet.core import typed
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.errors import NotFound, PathfleetError
 
@@ -98,12 +99,15 @@ async def _expected(
     return await client.get(("nodes", node or current.node, "multipath", "expected"), tuple[ExpectedLun, ...])
 
 
-def _named(found: Iterable[ExpectedLun], names: Iterable[str]) -> list[ExpectedLun]:
+def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedLun]:
     """Return the LUNs with these WWIDs or names. Raises NotFound."""
-    by_name = {lun.name: lun for lun in found} | {lun.wwid: lun for lun in found}
-    if unknown := [name for name in names if name not in by_name]:
-        raise NotFound(f"the node never had LUN {', '.join(unknown)}; nothing changed")
-    return list({by_name[name].wwid: by_name[name] for name in names}.values())
+    by_wwid = {lun.wwid: lun for lun in found}
+    known = [(wwid, lun.name) for wwid, lun in by_wwid.items()]
+    wwids = dict.fromkeys(typed.luns(names, known))
+    if unknown := [name for name in wwids if name not in by_wwid]:
+        hint = typed.lun_hint(unknown[-1], known)
+        raise NotFound(f"the node never had LUN {', '.join(unknown)}{hint}; nothing changed")
+    return [by_wwid[wwid] for wwid in wwids]
 
 
 def _print(luns: Iterable[ExpectedLun]) -> None:

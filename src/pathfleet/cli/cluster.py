@@ -6,20 +6,20 @@ import asyncio
 import json
 import re
 import sys
-import tomllib
 from collections.abc import Awaitable
 from pathlib import Path
 
 import click
 from msgspec.structs import replace
 
+from pathfleet import saved
 from pathfleet.cli import local, render
 from pathfleet.cluster import etcd_join, etcd_leave, first_store
 from pathfleet.cluster.etcd_join import MemberStatus
 from pathfleet.cluster.etcd_node import Machine, Record
 from pathfleet.cluster.join_token import Token
 from pathfleet.errors import SettingsError, StoreError
-from pathfleet.settings import API_PORT, DEFAULT_FILE, Endpoint, Settings
+from pathfleet.settings import API_PORT, DEFAULT_FILE, SIZE_LIMIT, Endpoint, Settings
 from pathfleet.store import open_store
 from pathfleet.system import certificates
 from pathfleet.system.etcd_service import endpoint, set_aside
@@ -87,7 +87,7 @@ def join_(ctx: click.Context, token: str, *, prints: bool) -> None:
     node = local.settings(ctx).node
     if token == "-" and sys.stdin.isatty():  # noqa: S105 - a dash
         _progress("paste the token and press Enter:")
-    given = Token.parse(sys.stdin.readline() if token == "-" else token)  # noqa: S105 - a dash
+    given = Token.parse(saved.read_line() if token == "-" else token)  # noqa: S105 - a dash
     asyncio.run(_configure(ctx, etcd_join.join(MACHINE, node, given, _progress), prints=prints))
 
 
@@ -211,18 +211,20 @@ def write_settings(file: Path, changes: dict[str, str]) -> None:
     """Change settings in a file, and keep its other lines. Raises SettingsError, StoreError."""
     lines = "".join(_lines(changes))
     try:
-        text = file.read_text("utf-8") if file.exists() else ""
+        text = saved.read_text(file, SIZE_LIMIT) if file.exists() else ""
         fresh = text
         for name, line in reversed([*zip(changes, _lines(changes), strict=True)]):
             found = re.search(rf"^[ \t]*{name}[ \t]*=.*\n?", fresh, re.MULTILINE)
             fresh = fresh[: found.start()] + line + fresh[found.end() :] if found else line + fresh
-        if tomllib.loads(fresh) != tomllib.loads(text) | changes:
+        if saved.toml(fresh) != saved.toml(text) | changes:
             raise SettingsError(f"cannot change {file} automatically; write these settings yourself:\n{lines}")
         certificates.write(file, fresh, mode=file.stat().st_mode & 0o777 if file.exists() else 0o644)
     except OSError as error:
         raise StoreError(f"cannot write {file}: {error.strerror}; add these settings yourself:\n{lines}") from error
-    except ValueError as error:
-        raise SettingsError(f"{file} is not valid TOML; correct it and add these settings:\n{lines}") from error
+    except saved.Unreadable as error:
+        raise SettingsError(
+            f"{file} is unreadable or not valid TOML; correct it and add these settings:\n{lines}"
+        ) from error
 
 
 def _lines(settings: dict[str, str]) -> list[str]:

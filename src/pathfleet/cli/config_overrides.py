@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import sys
 import tempfile
 from collections.abc import Iterable
 from pathlib import Path
@@ -12,13 +11,14 @@ import click
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet import saved
 from pathfleet.cli import local, render
 from pathfleet.cli.config_change import How, carry_out, change_options, confirmed, print_text, warn
 from pathfleet.cluster import config
 from pathfleet.cluster.config_plan import BadOverrides, check
 from pathfleet.core.config import lint as linter
 from pathfleet.core.config.syntax import Diagnostic
-from pathfleet.errors import PathfleetError, Refused, SettingsError, StoreError
+from pathfleet.errors import PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 
 _TEMPLATE = """\
@@ -114,7 +114,16 @@ def lint(ctx: click.Context, file: Path | None, output: str) -> None:
 
     Exit code: 0 without errors, 2 with errors.
     """
-    text = None if file is None else _text(file)
+    try:
+        findings = _linted(ctx, None if file is None else _text(file))
+    except BadOverrides as error:
+        findings = error.findings
+    render.show(Linted(findings), output, lambda: _print_findings(findings))
+    if any(finding.severity == "error" for finding in findings):
+        ctx.exit(_EXIT_ERRORS)
+
+
+def _linted(ctx: click.Context, text: str | None) -> tuple[Diagnostic, ...]:
 
     async def checked(store: Store) -> tuple[Diagnostic, ...]:
         current = await config.read(store)
@@ -123,15 +132,12 @@ def lint(ctx: click.Context, file: Path | None, output: str) -> None:
         return check(current, await config.published(store))
 
     try:
-        findings = local.in_store(ctx, checked, writing=False)
+        return local.in_store(ctx, checked, writing=False)
     except StoreError as error:
         if text is None:
             raise
         warn(f"checked without the LUNs and releases of the cluster: {error}")
-        findings = linter.lint(text)
-    render.show(Linted(findings), output, lambda: _print_findings(findings))
-    if any(finding.severity == "error" for finding in findings):
-        ctx.exit(_EXIT_ERRORS)
+        return linter.lint(text)
 
 
 def _print_findings(findings: Iterable[Diagnostic], *, err: bool = False) -> None:
@@ -142,10 +148,6 @@ def _print_findings(findings: Iterable[Diagnostic], *, err: bool = False) -> Non
 
 def _text(file: Path) -> str:
     try:
-        content = sys.stdin.buffer.read() if str(file) == "-" else file.read_bytes()
-        return content.decode()
-    except OSError as error:
-        raise SettingsError(f"cannot read {file}: {error.strerror}") from error
-    except UnicodeDecodeError as error:
-        line = error.object.count(b"\n", 0, error.start) + 1
-        raise SettingsError(f"{file}, line {line}: invalid UTF-8") from error
+        return saved.read_text(file, linter.SIZE_LIMIT, dash=True)
+    except saved.TooLong as error:
+        raise BadOverrides(linter.lint(error.start.decode(errors="replace"))) from error

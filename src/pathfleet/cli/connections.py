@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection
 
 from pathfleet.cli import render
 from pathfleet.cluster import live
+from pathfleet.core import typed
 from pathfleet.core.fabric.report import FabricReport, connections_of
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
@@ -29,12 +31,19 @@ def show(current: Settings, name: str, output: str) -> None:
 async def _published(current: Settings, name: str) -> FabricReport:
     async with open_store(current.store_url) as store:
         columns = (await live.look(store)).columns
+    name = typed.node(name, columns)
     if name not in columns:
-        raise NotFound(f"no node {name!r} in the store; its nodes: {', '.join(columns) or 'none'}")
+        raise unknown_node(name, columns)
     found = columns[name].published.fabric
     if found is None:
         raise NotFound(f"{name} does not publish its connections: its pathfleet is older, or its agent does not run")
     return found
+
+
+def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
+    """Return the error for a name that none of the nodes has."""
+    known = ", ".join(typed.in_order(nodes)) or "none"
+    return NotFound(f"no node {name!r} in the store{typed.hint(name, nodes)}; its nodes: {known}")
 
 
 def _print(found: FabricReport) -> None:

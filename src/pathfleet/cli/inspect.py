@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import time as clock
-from typing import IO
 
 import click
 
+from pathfleet import saved
 from pathfleet.agent.collect import Snapshot
 from pathfleet.cli import render
 from pathfleet.cli.maps import exit_code, print_maps
@@ -17,7 +18,12 @@ from pathfleet.core.report import report
 from pathfleet.errors import CannotTell
 
 #: The limit of multipathd's own clients.
-_LIMIT = 32 * 1024 * 1024
+SIZE_LIMIT = 32 * 1024 * 1024
+#: Maps, path groups and paths together. A reply of multipathd exceeds the size first.
+OBJECTS_LIMIT = 150_000
+#: multipathd prints the outer braces on lines of their own, which a mail or a wiki may indent.
+_START = re.compile(rb"(?:^|multipathd>) *+(?=\{\s*+\")", re.MULTILINE)
+_END = re.compile(rb"(?s:.*)[\]}]\s*+\}")
 
 
 @click.command()
@@ -34,7 +40,8 @@ _LIMIT = 32 * 1024 * 1024
 def inspect(ctx: click.Context, file: str, at: int | None, output: str) -> None:
     """Show the health of maps in a saved multipathd reply.
 
-    Save the reply with `multipathd show maps json`. `-` reads standard input.
+    Save the reply with `multipathd show maps json`. `-` reads standard input. Prompts before and after the reply are
+    ignored.
 
     Sizes and transports are missing, because the reply does not contain them. `--output wire` prints the report as
     the agent would publish it.
@@ -55,17 +62,21 @@ def inspect(ctx: click.Context, file: str, at: int | None, output: str) -> None:
 
 def _snapshot(file: str) -> Snapshot:
     try:
-        with click.open_file(file, "rb") as stream:
-            found = maps.decode(_read(stream))
-    except OSError as error:
-        return Snapshot(Daemon.NOT_RESPONDING, f"cannot read {file}: {error.strerror}")
-    except CannotTell as error:
+        found = maps.decode(_reply(saved.read_bytes(file, SIZE_LIMIT, dash=True)))
+    except (CannotTell, saved.Unreadable) as error:
         return Snapshot(Daemon.NOT_RESPONDING, str(error))
     return Snapshot(Daemon.RUNNING, None, tuple(judge(map_, Facts()) for map_ in found))
 
 
-def _read(stream: IO[bytes]) -> bytes:
-    content = stream.read(_LIMIT + 1)
-    if len(content) > _LIMIT:
-        raise CannotTell(f"more than {_LIMIT} bytes, which no reply of multipathd has")
-    return content
+def _reply(content: bytes) -> bytes:
+    """Return a saved reply as multipathd sent it. Raises CannotTell."""
+    if content.count(b"{") > OBJECTS_LIMIT:
+        raise CannotTell(f"the file has more than {OBJECTS_LIMIT} maps, path groups and paths, which is the limit")
+    text = saved.decoded(content, "", errors="replace").encode().replace("\xa0".encode(), b" ")
+    if text.count(b'"major_version"') > 1:
+        raise CannotTell("the file has several replies of multipathd; save each in a file of its own")
+    start, end = _START.search(text), _END.match(text)
+    # fields outside these braces belong to a reply that is cut short
+    if start and end and not re.search(rb'" ?:', text[: start.end()] + text[end.end() :]):
+        return text[start.end() : end.end()]
+    return text

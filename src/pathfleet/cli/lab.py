@@ -11,13 +11,14 @@ from pathlib import Path
 import click
 from click.shell_completion import CompletionItem
 
+from pathfleet import saved
 from pathfleet.agent.collect import Snapshot
 from pathfleet.cli import local, render
 from pathfleet.cluster import live
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import CannotTell, PathfleetError, SettingsError, StoreError
 from pathfleet.lab import san_file
-from pathfleet.lab.control import Answer, Question, ask
+from pathfleet.lab.control import LINE_LIMIT, Answer, Question, ask
 from pathfleet.lab.faults import FAULTS
 from pathfleet.lab.survey import survey
 from pathfleet.settings import Settings
@@ -81,8 +82,9 @@ _value = click.argument("value", default="")
 def break_(component: str, value: str, fault: str, control: Path) -> None:
     """Break a component of the lab.
 
-    COMPONENT is a name that `pathfleet lab show` prints, HOST:sda for a path device, or PORT>PORT for the path from an
-    initiator port to a target port. `pathfleet lab faults` lists the faults of each kind and those that need a VALUE.
+    COMPONENT is a name that `pathfleet lab show` prints, HOST:sda for a path device, or 'PORT>PORT' for the path from
+    an initiator port to a target port. `pathfleet lab faults` lists the faults of each kind and those that need a
+    VALUE.
     """
     _print_faults(ask(control, Question("break", component, fault, value)))
 
@@ -106,10 +108,7 @@ def mend(component: str, value: str, fault: str, control: Path, *, everything: b
 @_directory
 def run(timeline: Path, control: Path) -> None:
     """Run the faults of a timeline file in the lab. Returns immediately."""
-    try:
-        text = timeline.read_text("utf-8")
-    except (OSError, UnicodeDecodeError) as error:
-        raise SettingsError(f"cannot read {timeline}: {error}") from error
+    text = saved.read_text(timeline, LINE_LIMIT)
     ask(control, Question("run", text=text))
     click.echo(f"started {timeline}; `pathfleet lab show` shows the current faults")
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 from collections.abc import Iterable
 
 import click
 from click.shell_completion import CompletionItem
 
 from pathfleet.cli import local, render
+from pathfleet.core import typed
 from pathfleet.core.paths import glossary
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.listing import Answer, MapRow
@@ -71,10 +73,13 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
 
 
 def _named(found: Answer, name: str) -> MapRow:
-    for row in found.maps:
-        if name in (row.wwid, row.alias, row.device):
-            return row
-    raise PathfleetError(f"no map {name!r} on this node; `pathfleet maps` lists all maps")
+    names = [(row.wwid, each) for row in found.maps for each in (row.alias, row.device)]
+    # a map can lack its WWID, so the name itself comes first
+    for wanted in (name, typed.lun(name, names)):
+        for row in found.maps:
+            if wanted in (row.wwid, row.alias, row.device):
+                return row
+    raise PathfleetError(f"no map {name!r} on this node{typed.lun_hint(name, names)}; `pathfleet maps` lists all maps")
 
 
 def exit_code(found: Answer) -> int:
@@ -138,7 +143,7 @@ def _advice(row: MapRow) -> Iterable[str]:
     meanings = [] if row.health is Health.OPTIMAL else [(row.health.value, glossary.HEALTH[row.health])]
     meanings += [(flag.value, glossary.FLAGS[flag]) for flag in row.flags]
     for word, meaning in meanings:
-        yield f"{word}: {meaning}".replace("WWID", row.wwid)
+        yield f"{word}: {meaning}".replace("WWID", shlex.quote(row.wwid))
     for group in row.path_groups:
         for path in group.paths:
             if path.remedy:

@@ -13,12 +13,13 @@ from pathfleet.cli.causes import lines as cause_lines
 from pathfleet.cli.client import Client
 from pathfleet.cli.maps import print_map, print_maps
 from pathfleet.cli.remarks import daemon_of, number, short
+from pathfleet.core import typed
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.report import ReportedConnection, connections_of
 from pathfleet.core.matrix.matrix import Cell, NodeRow, State
 from pathfleet.core.paths.health import Health
 from pathfleet.core.paths.listing import Answer, MapRow
-from pathfleet.errors import NotFound, PathfleetError, StoreError
+from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 
@@ -74,7 +75,7 @@ def complete_node(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
 
     async def known(current: Settings) -> list[str]:
         async with asyncio.timeout(_COMPLETION_SECONDS), open_store(current.store_url) as store:
-            return sorted({*(await store.members()).nodes, *await store.all_values()})
+            return typed.in_order({*(await store.members()).nodes, *await store.all_values()})
 
     try:
         names = asyncio.run(known(local.settings(ctx)))
@@ -101,7 +102,7 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
         connections.show(local.settings(ctx), name, output)
         return
     found = asyncio.run(_found(local.settings(ctx), name))
-    render.show(found, output, lambda: _print(name, found, paths=paths))
+    render.show(found, output, lambda: _print(found.node.node if found.node else name, found, paths=paths))
 
 
 async def _found(current: Settings, name: str) -> NodeAnswer:
@@ -110,13 +111,14 @@ async def _found(current: Settings, name: str) -> NodeAnswer:
         known = await _known(current, name)
     except StoreError as error:
         trouble = str(error)
+    name = typed.node(name, (current.node, *known.nodes))
     if name == current.node:
         answer = (await local.collector(current).collect()).answer()
         if known.row is None and answer.answer not in ("maps", "no-maps"):
             raise StoreError(f"{trouble or _NO_REPORT}; and its maps cannot be read: {answer.reason}")
         return NodeAnswer(known.row, "multipathd", trouble, answer, known.without(answer), causes=known.causes)
     if trouble is None and known.row is None:
-        raise NotFound(f"no node {name!r} in the store; its nodes: {', '.join(known.nodes) or 'none'}")
+        raise connections.unknown_node(name, known.nodes)
     try:
         maps = await Client(current.api_socket_file).get(("nodes", name, "disks", "multipath"), list[MapRow])
     except PathfleetError as error:
@@ -139,6 +141,7 @@ async def _known(current: Settings, name: str) -> _Known:
         found = await local.look(store, current)
     document = found.document()
     rows = {row.node: row for row in document.nodes}
+    name = typed.node(name, (current.node, *rows))
     if name not in rows:
         return _Known(nodes=[*rows])
     reported = [

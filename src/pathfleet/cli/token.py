@@ -11,6 +11,7 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli import local, render
+from pathfleet.cli.arguments import Comment
 from pathfleet.cluster.access import Access, Role
 from pathfleet.settings import Settings
 
@@ -44,7 +45,7 @@ def token() -> None:
     help="auditor: read; operator: also create and grow volumes, grow LUNs, mute findings; admin: everything.",
 )
 @click.option("--expires", metavar="DAYS", type=click.IntRange(1, 36500), help="Expire after this number of days.")
-@click.option("--comment", help="Describe the purpose of the token.")
+@click.option("--comment", type=Comment(), help="Describe the purpose of the token.")
 @click.pass_context
 def add_(ctx: click.Context, name: str, role: str, expires: int | None, comment: str | None) -> None:
     """Add a token and print its secret. The secret cannot be shown again."""

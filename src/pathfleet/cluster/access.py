@@ -18,6 +18,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core import typed
 from pathfleet.core.wire import Time
 from pathfleet.errors import BadRequest, Busy, NotFound, StoreError, StoreUnavailable
 from pathfleet.store import Store, change_file
@@ -171,7 +172,8 @@ class Access:
 
         def change(tokens: dict[str, Token]) -> None:
             if tokens.pop(name, None) is None:
-                raise NotFound(f"token {name!r} does not exist; `pathfleet token list` shows all tokens")
+                hint = typed.hint(name, tokens)
+                raise NotFound(f"token {name!r} does not exist{hint}; `pathfleet token list` shows all tokens")
 
         await self._change(change)
 

@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core import typed
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.follow import message_id
 from pathfleet.core.alerts.record import Message, RouteState
@@ -87,5 +88,6 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
 
 def _of(known: dict[str, Route], name: str) -> Route:
     if name not in known:
-        raise NotFound(f"there is no route {name!r}; `pathfleet alerts routes list` lists all routes")
+        hint = typed.hint(name, known)
+        raise NotFound(f"there is no route {name!r}{hint}; `pathfleet alerts routes list` lists all routes")
     return known[name]

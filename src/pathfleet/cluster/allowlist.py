@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from pathfleet.cluster import config, luns, old_releases
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.luns import Ask, LunsSeen
+from pathfleet.core import typed
 from pathfleet.core.config import configuration
 from pathfleet.errors import BadRequest
 from pathfleet.store import Store
@@ -47,15 +48,10 @@ async def plan_addition(
 
 async def _wwid(store: Store, seen: LunsSeen, name: str) -> str:
     """Return the WWID for a WWID, an alias in the configuration, or the name of a map."""
-    if any(name == lun.wwid for lun in seen.luns):
-        return name
-    found = {lun.wwid for lun in seen.luns if name == lun.alias}
-    if not found:
-        of_nodes = [luns.map_names(values) for values in (await store.all_values()).values()]
-        found = {wwid for names in of_nodes for wwid, each in names.items() if each == name}
-    if len(found) > 1:
-        raise BadRequest({"wwid": f"several LUNs have the name {name}: {', '.join(sorted(found))}; give the WWID"})
-    return next(iter(found), name)
+    names = [(lun.wwid, lun.alias) for lun in seen.luns]
+    if not any(name in pair for pair in names):
+        names += (pair for values in (await store.all_values()).values() for pair in luns.map_names(values).items())
+    return typed.lun(name, names)
 
 
 def _having(seen: LunsSeen, wwid: str) -> list[str]:
@@ -67,9 +63,10 @@ def _having(seen: LunsSeen, wwid: str) -> list[str]:
 
 def _unseen(seen: LunsSeen, name: str) -> str:
     silent = f"; {', '.join(seen.silent)} did not respond" if seen.silent else ""
+    hint = typed.lun_hint(name, ((lun.wwid, lun.alias) for lun in seen.luns if not lun.allowed))
     return (
-        f"no node sees a LUN {name[:127]!r}{silent}. `pathfleet config lun list` lists the LUNs that nodes see; to add"
-        " this one anyway, use force"
+        f"no node sees a LUN {name[:127]!r}{hint}{silent}. `pathfleet config lun list` lists the LUNs that nodes see;"
+        " to add this one anyway, use force"
     )
 
 

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from pathfleet.cluster import config, config_record, rollout_state
 from pathfleet.cluster.config_plan import Current
 from pathfleet.cluster.nodes import asked
+from pathfleet.core import typed
 from pathfleet.core.config import applied, drift
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.config.drift import Difference, Effective
@@ -86,7 +87,7 @@ async def look(store: Store, ask: Ask | None = None) -> ClusterDrift:
             return _row_by_proxmox(name, member, of_node, now, changed)
         return _row(name, member, of_node, digest, now)
 
-    rows = {name: row(name) for name in sorted({*members.nodes, *values})}
+    rows = {name: row(name) for name in typed.in_order({*members.nodes, *values})}
     rows = rows if current.by_proxmox else _with_waits(rows, known, digest)
     if ask is not None:
         compared = await compare(current, rows, ask)

@@ -7,6 +7,7 @@ from pathlib import Path
 from pathfleet.cluster.etcd_join import Progress
 from pathfleet.cluster.etcd_members import Cluster, Condition, Member, at
 from pathfleet.cluster.etcd_node import Machine, Record, file_errors
+from pathfleet.core import typed
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.system.etcd_service import endpoint, set_aside
 
@@ -37,6 +38,7 @@ async def expel(machine: Machine, name: str, progress: Progress, *, force: bool 
     record = machine.member()
     cluster = machine.cluster(record)
     members = await cluster.members()
+    name = typed.node(name, (member.name for member in members if member.name))
     found = next((member for member in members if name in (member.name, member.ident, *member.peers)), None)
     if found is None:
         raise StoreError(f"no member {name!r}; members: {', '.join(member.label for member in members)}")

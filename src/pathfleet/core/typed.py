@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from functools import lru_cache
 from heapq import nlargest
@@ -33,19 +34,27 @@ _COMPARED: Final = 50
 
 def lun(text: str, known: LunNames, *, parameter: str = "wwid") -> str:
     """Return the WWID of the LUN that a WWID, name or device path stands for. Raises BadRequest for several."""
-    pairs = [*known]
+    return luns([text], known, parameter=parameter)[0]
+
+
+def luns(texts: Sequence[str], known: LunNames, *, parameter: str = "wwid") -> list[str]:
+    """Return the `lun` for each text. Raises BadRequest."""
+    pairs, left, meant = [*known], {*texts}, dict[str, str]()
     for form in (str, _without_device, _lun_key):
-        wanted = form(text)
-        found = {wwid for wwid, _ in pairs if form(wwid) == wanted} or {
-            wwid for wwid, name in pairs if name and form(name) == wanted
-        }
-        if len(found) > 1:
-            raise BadRequest(
-                {parameter: f"several LUNs have the name {text}: {', '.join(sorted(found))}; give the WWID"}
-            )
-        if found:
-            return found.pop()
-    return text
+        for names in ([(wwid, wwid) for wwid, _ in pairs], pairs) if left else ():
+            index = defaultdict[str, set[str]](set)
+            for wwid, each in {*names}:
+                if each:
+                    index[form(each)].add(wwid)
+            meant |= {text: _only(text, found, parameter) for text in left if (found := index.get(form(text)))}
+            left -= meant.keys()
+    return [meant.get(text, text) for text in texts]
+
+
+def _only(text: str, wwids: set[str], parameter: str) -> str:
+    if len(wwids) > 1:
+        raise BadRequest({parameter: f"several LUNs have the name {text}: {', '.join(sorted(wwids))}; give the WWID"})
+    return min(wwids)
 
 
 def _without_device(text: str) -> str:

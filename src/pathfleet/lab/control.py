@@ -13,13 +13,14 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core import typed
 from pathfleet.errors import PathfleetError, SettingsError
 from pathfleet.lab import timeline
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.lab.san import Applied, San
 from pathfleet.system import unix_socket
 
-_LINE_LIMIT = 1 << 20
+LINE_LIMIT = 1 << 20
 _DEADLINE_SECONDS = 10.0
 
 
@@ -54,7 +55,7 @@ class Control:
     async def serving(self) -> AsyncIterator[None]:
         """Serve inside this context. Raises SettingsError if the socket is not available."""
         with unix_socket.bound("control socket", self._address) as listener:
-            server = await asyncio.start_unix_server(self._serve, sock=listener, limit=_LINE_LIMIT)
+            server = await asyncio.start_unix_server(self._serve, sock=listener, limit=LINE_LIMIT)
             try:
                 yield
             finally:
@@ -92,11 +93,12 @@ class Control:
         return Answer(self._san.components(), tuple(self._san.applied))
 
     def _change(self, question: Question) -> None:
+        component = typed.name(question.component, self._san.components())
         match question.do:
             case "break":
-                inflict(self._san, question.fault, question.component, question.value)
+                inflict(self._san, question.fault, component, question.value)
             case "repair":
-                relieve(self._san, question.fault, question.component, question.value)
+                relieve(self._san, question.fault, component, question.value)
             case "repair-all":
                 self._repair_all()
             case "run":
@@ -115,8 +117,8 @@ class Control:
 def ask(address: Path, question: Question) -> Answer:
     """Return the answer of a running lab. Raises SettingsError if there is no lab or it rejects the question."""
     line = msgspec.json.encode(question) + b"\n"
-    if len(line) > _LINE_LIMIT:
-        raise SettingsError(f"the timeline is too long: the limit is {_LINE_LIMIT} bytes, the request has {len(line)}")
+    if len(line) > LINE_LIMIT:
+        raise SettingsError(f"the timeline is too long: the limit is {LINE_LIMIT} bytes, the request has {len(line)}")
     try:
         with socket.socket(socket.AF_UNIX) as connection:
             connection.settimeout(_DEADLINE_SECONDS)

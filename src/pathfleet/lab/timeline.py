@@ -5,13 +5,13 @@ from __future__ import annotations
 import logging
 import math
 import random
-import tomllib
 from collections.abc import Iterator
 from itertools import islice
 
 import msgspec
 from msgspec import Struct
 
+from pathfleet import saved
 from pathfleet.errors import SettingsError
 from pathfleet.lab.faults import FAULTS, inflict, relieve
 from pathfleet.lab.san import San
@@ -66,10 +66,7 @@ class Timeline(Struct, frozen=True):
 
 def load(text: str) -> Timeline:
     """Return the timeline in a file's text. Raises SettingsError, which names the step."""
-    try:
-        document = tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
-        raise SettingsError(f"not TOML: {error}") from error
+    document = saved.toml(text)
     seed, steps = document.pop("seed", 0), document.pop("steps", [])
     if document or not isinstance(seed, int) or not isinstance(steps, list):
         raise SettingsError("not a timeline: the only keys are `seed`, a whole number, and `[[steps]]`")
