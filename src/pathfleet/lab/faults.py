@@ -13,7 +13,7 @@ from pathfleet.lab.san import Applied, San
 from pathfleet.lab.server import Manner
 
 #: Kinds of components of the fabric. Further kinds: `way` (`PORT>PORT`), `host`, `lun`, `path` (`HOST:sda`), `store`.
-PARTS = ("switch", "array", "controller", "target", "hba", "cable")
+PARTS = ("switch", "array", "controller", "target", "hba", "cable", "adapter", "nic")
 
 #: Begins (True) or ends (False) a fault, given the lab, the component's name and the value.
 Change = Callable[[San, str, str, bool], None]
