@@ -8,6 +8,7 @@ import pytest
 
 from pathfleet.agent.baseline import Baseline
 from pathfleet.agent.collect import Collector
+from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.core.paths.health import Flag, Health, flags
@@ -360,3 +361,16 @@ class TestAMapThatOnlyTheKernelHas:
         collector_ = at_once(Told(reply(), TWO), tmp_path)
         assert (await collector_.collect()).verdicts[0].unmanaged
         assert [verdict.total for verdict in (await collector_.collect()).verdicts] == [2]
+
+
+@pytest.mark.parametrize("name", ["maps.json", "baseline.json"])
+async def test_a_damaged_state_file_is_reported_and_kept_until_all_is_accepted(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).write_text('{"cut')
+    node = Collector(Told(TWO), sysfs=Sysfs(tmp_path), baseline=Baseline(tmp_path), known=KnownMaps(tmp_path))
+    await node.keep(await node.collect())
+    found = await node.collect()
+    assert [name in text for text in found.unread_state] == [True]
+    assert (tmp_path / name).read_text() == '{"cut'
+    await node.accept(found, None)
+    assert (await node.collect()).unread_state == ()
+    assert WWID in (tmp_path / name).read_text()

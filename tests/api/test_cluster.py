@@ -117,9 +117,9 @@ async def test_the_status_can_be_narrowed(query: str, luns: dict[str, list[str]]
     ("detail_of_b", "query", "shown"),
     [
         (MapDetail((), "db"), "?problems=1", False),
-        (MapDetail(("suspended",), "db"), "?problems=1", True),
-        (MapDetail(("suspended",), "db"), "?problems=1&node=b", True),
-        (MapDetail(("suspended",), "db"), "?problems=1&node=a", False),
+        (MapDetail(("suspended",), "db", brief=True), "?problems=1", True),
+        (MapDetail(("suspended",), "db", brief=True), "?problems=1&node=b", True),
+        (MapDetail(("suspended",), "db", brief=True), "?problems=1&node=a", False),
         (MapDetail((), "another name"), "?problems=1", True),
     ],
     ids=["calm", "flag", "flag on the node", "flag on another node", "warning"],

@@ -68,6 +68,7 @@ def test_json_has_everything_about_a_map(saved: Path) -> None:
         "paths-active": 1,
         "paths-total": 2,
         "paths-standby": 0,
+        "paths-expected": None,
         "queueing": None,
         "size": None,
         "transport": None,

@@ -184,7 +184,7 @@ async def test_a_lun_is_expected_on_the_nodes_in_multipath_cfg(memory: Memory, c
         await until(it, lambda: state(it, "a") == State.MISSING)
         assert reason(it, "a").startswith("expected by `nodes` in multipath.cfg")
         await a.put("multipath", value(clock))
-        await until(it, lambda: state(it, "a") == State.OPTIMAL)
+        await until(it, lambda: state(it, "a") == State.DEGRADED)
         found = it.document()
         assert found == await shown(a, clock)
         assert found.luns[0].nodes["a"].flags == ("below-expected",)

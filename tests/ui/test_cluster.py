@@ -50,7 +50,7 @@ async def test_a_cell_has_a_number_a_symbol_and_a_state_word(cluster_page: Page)
 
 
 async def test_a_flag_of_an_optimal_lun_is_shown_and_explained(page: Page) -> None:
-    suspended = scene.Speech(details={scene.wwid(2): MapDetail(("suspended",))})
+    suspended = scene.Speech(details={scene.wwid(2): MapDetail(("suspended",), brief=True)})
     async with site(name="pve1", memory=await scene.cluster({"pve1": scene.Speech(), "pve2": suspended})) as here:
         await signed_in(page, here)
         flagged = cell(page, "mail", "pve2")
@@ -173,7 +173,7 @@ async def test_problems_only_hides_healthy_luns_and_nodes(page: Page) -> None:
     speeches["pve2"] = replace(
         speeches["pve2"],
         maps=scene.lost(scene.HEALTHY, 2, 1),
-        details={scene.wwid(1): MapDetail(("suspended",)), scene.wwid(4): MapDetail((), "another-name")},
+        details={scene.wwid(1): MapDetail(("suspended",), brief=True), scene.wwid(4): MapDetail((), "another-name")},
     )
     async with site(name="pve1", memory=await scene.cluster(speeches)) as here:
         await signed_in(page, here, "#/cluster?problems=1")
@@ -181,7 +181,9 @@ async def test_problems_only_hides_healthy_luns_and_nodes(page: Page) -> None:
             ["mail", re.compile("another-name|backup-02"), "db-logs"]
         )
         await expect(page.get_by_text("3 of 12 LUNs, 1 of 2 nodes")).to_be_visible()
-        await scene.say(here.memory, "pve2", scene.Speech(details={scene.wwid(1): MapDetail(("suspended",))}))
+        await scene.say(
+            here.memory, "pve2", scene.Speech(details={scene.wwid(1): MapDetail(("suspended",), brief=True)})
+        )
         await expect(page.locator("tbody .name")).to_have_text(["db-logs"])
 
 

@@ -10,24 +10,25 @@ from functools import partial
 from typing import Protocol
 
 import msgspec
-from msgspec import Struct
 
 from pathfleet.agent.baseline import Baseline, Counts, counts
 from pathfleet.agent.connections import Connections
 from pathfleet.agent.kernel import SETTLE_SECONDS, Kernel, KernelPaths
-from pathfleet.agent.known_maps import KnownMaps, Reports
+from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.core.paths import arrays
-from pathfleet.core.paths.health import Facts, Verdict, judge_all
-from pathfleet.core.paths.listing import Answer, answer_of
+from pathfleet.core.paths.health import Verdict, judge_all
 from pathfleet.core.paths.maps import Daemon, Map
+from pathfleet.core.paths.stalls import Stalls
 from pathfleet.core.report import node_luns
 from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.wire import Content
+from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, SettingsError
 from pathfleet.system import devicemapper
 from pathfleet.system.state_file import written
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.uevents import Uevent
+
+__all__ = ["Collector", "Daemonlike", "Snapshot"]
 
 log = logging.getLogger(__name__)
 
@@ -43,30 +44,6 @@ class Daemonlike(Protocol):
 
     async def version(self) -> str | None:
         """Return the version of multipath-tools. Raises NotRunning or CannotTell."""
-
-
-class Snapshot(Struct, frozen=True):
-    """The state of multipathd with a reason if it is not `running`, and the health of its maps.
-
-    `gone` has the expected maps that are not in `verdicts`. If multipathd is not running, these are all maps, and
-    `unchecked_maps` is the number of maps in the kernel.
-    `connections` is what the node publishes of its connections to arrays, None if nothing reads them. `arrays` names
-    vendor and product of its LUNs.
-    """
-
-    daemon: Daemon
-    reason: str | None = None
-    verdicts: tuple[Verdict, ...] = ()
-    facts: Facts = Facts()
-    version: str | None = None
-    gone: Reports = {}
-    connections: Content | None = None
-    arrays: dict[str, str] = {}
-    unchecked_maps: int = 0
-
-    def answer(self) -> Answer:
-        """Return the maps as the API and the commands show them."""
-        return answer_of(self.daemon, self.reason, self.verdicts, self.facts)
 
 
 class Collector:
@@ -91,6 +68,8 @@ class Collector:
         self._connections = connections
         self._looking = asyncio.Lock()
         self._troubles: dict[str, str] = {}
+        self._unread_baseline: str | None = None
+        self._stalls = Stalls()
         self._last: Snapshot | None = None
         self._counted: tuple[Verdict, ...] = ()
         self._maps: tuple[Map, ...] = ()
@@ -113,6 +92,10 @@ class Collector:
                     self._last = found
         return found
 
+    def stall_lasts(self) -> bool:
+        """Return whether time alone has changed the state of a map since the last snapshot."""
+        return self._stalls.expire(asyncio.get_running_loop().time())
+
     async def connections_changed(self) -> bool:
         """Read links and sessions; return whether any changed."""
         if self._connections is None:
@@ -133,7 +116,12 @@ class Collector:
         except CannotTell as error:
             return Snapshot(Daemon.NOT_RESPONDING, str(error), version=self._version, gone=self._known.all())
         of_kernel, forgotten = await self._kernel.look(maps, self._known.present)
-        facts = msgspec.structs.replace(of_kernel, baseline=self._accepted(), transports=self._transports)
+        facts = msgspec.structs.replace(
+            of_kernel,
+            baseline=self._accepted(),
+            transports=self._transports,
+            brief=self._stalls.brief(maps, asyncio.get_running_loop().time()),
+        )
         version = await self._known_version()
         last = self._last
         # a change of `forgotten` also changes `facts.kernel`
@@ -144,8 +132,9 @@ class Collector:
             told = arrays.arrays(verdict.map for verdict in verdicts)
             last, self._maps = Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=told), maps
         self._known.update(last.verdicts, self._sysfs.running_luns)
-        if last.gone is not self._known.lost:
-            last = msgspec.structs.replace(last, gone=self._known.lost)
+        unread = tuple(filter(None, (self._known.unread, self._unread_baseline)))
+        if last.gone is not self._known.lost or last.unread_state != unread:
+            last = msgspec.structs.replace(last, gone=self._known.lost, unread_state=unread)
         self._last = last
         return last
 
@@ -169,6 +158,8 @@ class Collector:
             paths = {lun.wwid: lun.paths_total for lun in accepted}
             await written(partial(self._baseline.accept, paths, forget_others=wwids is None))
         self._known.accept([lun.wwid for lun in accepted])
+        if wwids is None:
+            self._known.unread = None
         await self._known.keep()
         log.info("luns-accepted wwids=%s", ",".join(lun.wwid for lun in accepted))
         return accepted
@@ -193,9 +184,11 @@ class Collector:
         return True
 
     def _accepted(self) -> Counts:
+        self._unread_baseline = None
         try:
             return self._baseline.read() if self._baseline else {}
         except SettingsError as error:
+            self._unread_baseline = str(error)
             self._troubled("baseline", str(error))
             return {}
 

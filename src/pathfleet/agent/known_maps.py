@@ -75,6 +75,8 @@ class KnownMaps:
         self._removed_at = 0.0
         #: Maps that the node lost.
         self.lost: Reports = {}
+        #: Why the file cannot be read. It is not written until this is reset.
+        self.unread: str | None = None
         self._writing = asyncio.Lock()
         self._written: tuple[Collection[str], Reports, Reports, float] | None = None
         self._read()
@@ -135,7 +137,7 @@ class KnownMaps:
             if now - self._removed_at >= _LEAVING_SECONDS:
                 self._removed = {}
             present, removed = self.present, dict(self._removed)
-            if self._file is None or self._is_written(present, removed, now):
+            if self._file is None or self.unread or self._is_written(present, removed, now):
                 return
             maps = {**self._former, **_reports(self._verdicts), **lost}
             await written(partial(self._file.replace, _Content(self._boot, self._seen, maps, removed)))
@@ -153,7 +155,7 @@ class KnownMaps:
             content = self._file.read() if self._file else None
         except SettingsError as error:
             log.warning("maps-unknown error=%s next=repair-or-remove-it-and-restart", error)
-            self._file = None
+            self.unread = str(error)
             return
         if content is not None:
             self._is_new_boot = content.boot != self._boot

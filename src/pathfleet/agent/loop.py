@@ -60,7 +60,8 @@ class Agent:
     """The agent of one node. It opens the store itself.
 
     `on_store` are further tasks that need the open store, `beside` are those that do not. `introduce` completes the
-    information that the node publishes. `on_alive` is called after each heartbeat, with the error if it failed.
+    information that the node publishes. `on_alive` is called after each heartbeat, with the error if the store
+    rejected it or the values of the node.
     """
 
     def __init__(
@@ -215,7 +216,7 @@ class Agent:
     async def _watch_connections(self) -> None:
         """Look at links and sessions: a SAN without I/O raises no uevent when they go down."""
         while True:
-            if await self._collector.connections_changed():
+            if await self._collector.connections_changed() or self._collector.stall_lasts():
                 self._wake.set()
             await asyncio.sleep(CONNECTIONS_SECONDS)
 
@@ -228,7 +229,7 @@ class Agent:
             elif trouble is None and before is not None:
                 log.info("heartbeat-recovered")
                 self._wake.set()  # to publish what the store rejected meanwhile
-            self._on_alive(trouble)
+            self._on_alive(trouble or self._publisher.rejection)
             await asyncio.sleep(ALIVE_SECONDS if trouble is None else ALIVE_AGAIN_SECONDS)
 
     async def _alive(self) -> StoreError | None:
@@ -248,6 +249,7 @@ class Agent:
             snapshot.reason,
             arrays=snapshot.arrays,
             unchecked_maps=snapshot.unchecked_maps,
+            unread_state=snapshot.unread_state,
         )
         return self._introduce(info)
 

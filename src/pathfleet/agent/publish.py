@@ -6,49 +6,18 @@ import logging
 import time
 from collections.abc import Callable, Mapping
 
-from pathfleet.agent.collect import Snapshot
 from pathfleet.cluster.node_values import NodeValues
-from pathfleet.core.fabric import report as fabric
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import detail, node, proxmox, report
+from pathfleet.core.report import node, proxmox, report
 from pathfleet.core.report.node import NodeInfo
+from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.wire import Content
-from pathfleet.store import VALUE_LIMIT, Store
+from pathfleet.errors import StoreError
+from pathfleet.store import Store
+
+__all__ = ["Publisher", "contents"]
 
 log = logging.getLogger(__name__)
-
-
-def contents(snapshot: Snapshot, key: str = report.KEY) -> dict[str, Content | None]:
-    """Return the content of each key in the order of writing. None clears a key, others keep their values.
-
-    `key` is that of the report. Without maps, it is cleared. If multipathd is not responding, the last report stays
-    and becomes stale. A lost map is written under EXPECTED_KEY before it leaves the report, and removed there after it
-    is back in the report.
-    """
-    if snapshot.connections is not None:
-        return {**_of_maps(snapshot, key), fabric.KEY: snapshot.connections}
-    return _of_maps(snapshot, key)
-
-
-def _of_maps(snapshot: Snapshot, key: str) -> dict[str, Content | None]:
-    if snapshot.gone:
-        gone = report.contents(snapshot.gone, key=report.EXPECTED_KEY, limit=VALUE_LIMIT)
-        return {**gone, **_reported(snapshot, key)}
-    return {**_reported(snapshot, key), report.EXPECTED_KEY: None}
-
-
-def _reported(snapshot: Snapshot, key: str) -> dict[str, Content | None]:
-    if snapshot.daemon is Daemon.NOT_RESPONDING:
-        return {}
-    if not snapshot.verdicts:
-        # beside Proxmox VE's report, an empty one is needed to show that the node has no maps
-        is_told = key == report.OWN_KEY and snapshot.daemon is Daemon.RUNNING
-        return {key: {"maps": {}} if is_told else None, detail.KEY: None}
-    maps = report.summarise(snapshot.verdicts)
-    more = detail.content(snapshot.verdicts, snapshot.facts, report=report.fingerprint(maps), limit=VALUE_LIMIT)
-    reported = report.contents(maps, key=key, limit=VALUE_LIMIT)
-    # flags are written before their report and cleared after it, so that a LUN never lacks its flags
-    return {detail.KEY: more, **reported} if more else {**reported, detail.KEY: None}
 
 
 class Publisher:
@@ -92,6 +61,11 @@ class Publisher:
             if waits or not await self._values.write(key, content):
                 unwritten.append(key)
         return not unwritten
+
+    @property
+    def rejection(self) -> StoreError | None:
+        """Why the store does not take values, None if it took the last one."""
+        return self._values.rejection
 
     def misses(self, stored: Mapping[str, bytes]) -> bool:
         """Return whether the store lost a written value. `stored` are this node's values in the store."""

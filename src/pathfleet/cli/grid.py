@@ -110,11 +110,12 @@ def _state(lun: Lun, node: NodeRow) -> State | None:
 
 
 def _cell(lun: Lun, column: Nodes) -> tuple[str, str]:
-    """Return a cell. Of healthy nodes, some may not have the LUN, so their number is shown."""
+    """Return a cell. If only some nodes of the column have the LUN, their number is shown."""
     having = column.having(lun)
-    if column.healthy and 0 < len(having) < len(column.nodes):
-        return f" {number(len(having), 'node')}", ""
-    return _cell_on(lun, having[0] if having else column.nodes[0])
+    text, style = _cell_on(lun, having[0] if having else column.nodes[0])
+    if 0 < len(having) < len(column.nodes):
+        return f"{'' if column.healthy else text} on {len(having)} of {len(column.nodes)}", style
+    return text, style
 
 
 def _text(lun: Lun, node: NodeRow) -> str:

@@ -40,6 +40,8 @@ class NodeValues:
         self._held: dict[str, Held] = {}
         self._stored: Mapping[str, bytes] = {}
         self._troubles: dict[str, str] = {}
+        #: The error of the last write, if the store rejected it.
+        self.rejection: StoreError | None = None
 
     def missing(self, stored: Mapping[str, bytes]) -> frozenset[str]:
         """Return the keys whose values differ from what was written; `stored` is what the store has of this node.
@@ -74,9 +76,12 @@ class NodeValues:
             await (self._store.clear(key) if value is None else self._store.put(key, value))
         except Exception as error:  # noqa: BLE001 - no store error may stop the caller's loop
             self.troubled(key, error)
+            self.rejection = error if isinstance(error, StoreError) else None
             return False
         self._held[key] = Held(now, content, value)
         self.recovered(key)
+        if value is not None:  # a full store still clears values
+            self.rejection = None
         return True
 
     def troubled(self, what: str, error: Exception) -> None:

@@ -17,6 +17,8 @@ from pathfleet.errors import Malformed
 REFRESH = 60
 #: Seconds after which a value is stale.
 STALE = 3 * REFRESH
+#: A value must have fewer bytes than this, which is the limit of pmxcfs.
+VALUE_LIMIT = 32 * 1024
 
 #: The content of a key, without `time`.
 Content = dict[str, object]

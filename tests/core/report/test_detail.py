@@ -65,7 +65,8 @@ def test_the_value_has_the_documented_format() -> None:
     written = content([verdict(DOWN, name="mpatha", facts=facts)], facts, report="c0ffee", limit=LIMIT)
     assert written is not None
     assert wire.stamp(written, 5) == (
-        b'{"maps":{"' + WWID.encode() + b'":{"flags":["below-expected"],"name":"mpatha"}},"report":"c0ffee","time":5}'
+        b'{"maps":{"' + WWID.encode() + b'":{"expected":9,"flags":["below-expected"],"name":"mpatha"}},'
+        b'"report":"c0ffee","time":5}'
     )
 
 

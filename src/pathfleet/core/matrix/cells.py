@@ -8,11 +8,11 @@ from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations, Expected
 from pathfleet.core.matrix.matrix import Cell, State
-from pathfleet.core.paths.health import Flag
+from pathfleet.core.paths.health import Flag, Health, corrected
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
 
-_REPORTED = {state.value: state for state in (State.OPTIMAL, State.DEGRADED, State.FAILED)}
+_REPORTED = {state.value: state for state in (Health.OPTIMAL, Health.DEGRADED, Health.FAILED)}
 _BY_PROXMOX = "reported by Proxmox VE"
 _UNMAPPED = f"the node sees the LUN but has no map of it; {_BY_PROXMOX}"
 _NO_DETAIL = MapDetail()
@@ -63,7 +63,7 @@ def _reported(column: Column, expectations: Expectations) -> dict[str, Cell]:
     for wwid, map_ in column.maps.items():
         detail = details.get(wwid, _NO_DETAIL)
         paths = expectations[wwid].paths if wwid in expectations else None
-        key = (map_.state, map_.paths_active, map_.paths_total, detail.flags, paths)
+        key = (map_.state, map_.paths_active, map_.paths_total, detail.flags, detail.expected, detail.brief, paths)
         cell = made.get(key)
         if cell is None:
             cell = _with_map(map_, detail if paths is None else _compared(map_, detail, paths), doubt)
@@ -75,16 +75,21 @@ def _reported(column: Column, expectations: Expectations) -> dict[str, Cell]:
 def _compared(map_: MapReport, detail: MapDetail, paths: int) -> MapDetail:
     """Return the detail with `below-expected` by the configured number of paths instead of the node's own."""
     flags = tuple(flag for flag in detail.flags if flag != Flag.BELOW_EXPECTED)
-    return replace(detail, flags=(*flags, Flag.BELOW_EXPECTED.value) if map_.paths_total < paths else flags)
+    return replace(
+        detail, flags=(*flags, Flag.BELOW_EXPECTED.value) if map_.paths_total < paths else flags, expected=paths
+    )
 
 
 def _with_map(map_: MapReport, detail: MapDetail, doubt: str | None) -> Cell:
-    active, total = map_.paths_active, map_.paths_total
+    flags, health = reason.known_flags(detail), _REPORTED.get(map_.state)
+    state = corrected(health, flags, brief=detail.brief).value if health else map_.state
+    active, total = map_.paths_active, max(map_.paths_total, detail.expected)
+    shown = MapReport(state, active, total)
     if doubt:
-        return Cell(State.UNKNOWN, active, total, reason.of_doubt(doubt, map_))
-    state = _REPORTED.get(map_.state)
-    why = reason.of_report(map_, detail) if state else reason.of_word(map_.state)
-    return Cell(state or State.UNKNOWN, active, total, why, reason.known_flags(detail))
+        return Cell(State.UNKNOWN, active, total, reason.of_doubt(doubt, shown))
+    if health is None:
+        return Cell(State.UNKNOWN, active, total, reason.of_word(state), flags)
+    return Cell(State(state), active, total, reason.of_report(shown, detail), flags)
 
 
 def _without_map(column: Column, had: MapReport | None, expecting: str, native: bool) -> Cell:

@@ -7,6 +7,7 @@ from functools import cached_property
 
 from msgspec import Struct
 
+from pathfleet.core.matrix.clock import WrongClock
 from pathfleet.core.matrix.published import Published, read
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths import arrays
@@ -25,6 +26,9 @@ UNKNOWN = "unknown"
 #: The doubt about this node while the store rejects its reports.
 UNACCEPTED = "the store does not accept this node's reports; `pathfleet maps` on this node shows its maps"
 
+#: The start of the warning about a state file that cannot be read.
+UNREAD_STATE = "lost LUNs and paths may not be shown"
+
 _WORDS = frozenset(word.value for word in Daemon)
 
 
@@ -34,6 +38,7 @@ class Column(Struct, frozen=True, dict=True):
     `daemon` is a word of Daemon, NO_MAPS or UNKNOWN. `doubt` says why the current maps of the node are unknown, None
     if they are known. It contains no changing numbers, because each change is an event. `by_proxmox`: the maps are
     those that Proxmox VE reports, because no agent does. `namespaces_doubt` is the doubt about NVMe namespaces.
+    `clock` is that of the node that judges, if it is wrong.
     """
 
     node: str
@@ -43,6 +48,23 @@ class Column(Struct, frozen=True, dict=True):
     doubt: str | None = None
     by_proxmox: bool = False
     namespaces_doubt: str | None = None
+    clock: WrongClock | None = None
+
+    @property
+    def is_clock_wrong(self) -> bool:
+        """Whether this is the node that judges, and its clock differs from most others."""
+        return self.clock is not None and self.clock.node == self.node
+
+    @property
+    def is_misjudged(self) -> bool:
+        """Whether the maps of the node are unknown only because the node that judges has a wrong clock."""
+        return self.clock is not None and self.doubt == shortened(self.clock.says)
+
+    @property
+    def unread_state(self) -> tuple[str, ...]:
+        """Why the LUNs and paths that the node had are unknown."""
+        errors = self.published.info.unread_state[:4] if self.published.info else ()
+        return tuple(f"{UNREAD_STATE}: {shortened(error, 400)}" for error in errors)
 
     @property
     def is_unheard(self) -> bool:
@@ -121,12 +143,14 @@ class Column(Struct, frozen=True, dict=True):
         return word.time if word else None
 
 
-def judge(name: str, online: bool | None, published: Published, now: int) -> Column:
+def judge(name: str, online: bool | None, published: Published, now: int, clock: WrongClock | None = None) -> Column:
     """Return the column of a node at `now` (epoch seconds)."""
     if theirs := _speaks_for(published, now):
         doubt = _unreachable(online) or published.trouble or _age(theirs.report.time, now) or theirs.published.error
     else:
         doubt = _doubt(online, published, now)
+    if clock and clock.node != name and doubt == (_STALE if clock.is_ahead else _AHEAD):
+        doubt = clock.says
     return Column(
         name,
         online,
@@ -135,16 +159,21 @@ def judge(name: str, online: bool | None, published: Published, now: int) -> Col
         doubt and shortened(doubt),
         theirs is not None,
         _unreachable(online) or _namespaces_doubt(published, now),
+        clock,
     )
 
 
-def again(column: Column, now: int) -> Column:
+def again(column: Column, now: int, clock: WrongClock | None = None) -> Column:
     """Return the column at a later time. It is the same object if nothing changed.
 
     A clock that is ahead stays a doubt until the next report, else it would change with each report.
     """
-    later = judge(column.node, column.online, column.published, now)
-    is_same = (later.by_proxmox, later.namespaces_doubt) == (column.by_proxmox, column.namespaces_doubt)
+    later = judge(column.node, column.online, column.published, now, clock)
+    is_same = (later.by_proxmox, later.namespaces_doubt, clock) == (
+        column.by_proxmox,
+        column.namespaces_doubt,
+        column.clock,
+    )
     if is_same and (later.doubt == column.doubt or (later.doubt is None and column.doubt == _AHEAD)):
         return column
     return later

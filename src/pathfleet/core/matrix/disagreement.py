@@ -10,6 +10,7 @@ from msgspec import Struct
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.typed import in_order
 
 V = TypeVar("V", int, str)
 
@@ -84,7 +85,7 @@ def warnings(
             other = min(twin for twin in twins if twin != wwid)
             more = f" and {len(twins) - 2} more" if len(twins) > 2 else ""
             found.append(f"its alias {_quoted(name)} is also the name of {shortened(other, 100)}{more}")
-    strangers = sorted(expected.listed.difference(nodes)) if expected else []
+    strangers = in_order(expected.listed.difference(nodes)) if expected else []
     if strangers:
         found.append(f"expected on {_listed(strangers)}, which is not in the cluster")
     return tuple(found)
@@ -92,7 +93,7 @@ def warnings(
 
 def _answers(answers: Mapping[str, list[str]]) -> str:
     return "; ".join(
-        f"{answer} on {_listed(sorted(answers[answer]))}"
+        f"{answer} on {_listed(in_order(answers[answer]))}"
         for answer in sorted(answers, key=lambda answer: (-len(answers[answer]), answer))
     )
 

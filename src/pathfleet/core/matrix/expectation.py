@@ -19,7 +19,7 @@ class Expected(Struct, frozen=True):
     """Where a LUN is expected: on the `nodes` of its `storages` (None: all), and on those `named` in multipath.cfg.
 
     `paths` is the number of paths that multipath.cfg expects on each node. `native`: an NVMe namespace whose paths the
-    kernel handles itself.
+    kernel handles itself. `everywhere`: its entry in multipath.cfg expects it on all nodes.
     """
 
     nodes: frozenset[str] | None = frozenset()
@@ -27,15 +27,16 @@ class Expected(Struct, frozen=True):
     named: frozenset[str] = frozenset()
     paths: int | None = None
     native: bool = False
+    everywhere: bool = False
 
     def on(self, node: str) -> bool:
         """Return whether the LUN is expected on a node."""
-        return self.nodes is None or node in self.nodes or node in self.named
+        return self.everywhere or self.nodes is None or node in self.nodes or node in self.named
 
     @property
     def anywhere(self) -> bool:
         """Whether the LUN is expected on any node."""
-        return self.nodes is None or bool(self.nodes or self.named)
+        return self.everywhere or self.nodes is None or bool(self.nodes or self.named)
 
     @property
     def listed(self) -> frozenset[str]:
@@ -48,13 +49,18 @@ Expectations = Mapping[str, Expected]
 
 
 def expectations(
-    storages: Storages, configuration: Configuration | None = None, reported: Iterable[Lun] = ()
+    storages: Storages,
+    configuration: Configuration | None = None,
+    reported: Iterable[Lun] = (),
+    *,
+    by_proxmox: bool = False,
 ) -> dict[str, Expected]:
     """Return where the cluster expects LUNs. `reported` are the LUNs in the current reports of Proxmox VE.
 
     An enabled `lvm` storage expects the LUN that its base names, on the nodes of both storages. A shared one expects
     the LUN on which a node found its volume group. A storage that provides a reported LUN expects it on its nodes. A
-    `multipath` storage alone expects none.
+    `multipath` storage alone expects none. `by_proxmox`: Proxmox VE configures multipath, and there an entry without
+    `nodes` means all nodes.
     """
     found: dict[str, list[Expected]] = {}
     for wwid, one in (*_by_base(storages.storages), *_by_report(storages.storages, reported)):
@@ -62,13 +68,23 @@ def expectations(
     expected = {wwid: _any(ones) for wwid, ones in found.items()}
     for wwid, properties in configuration.wwids.items() if configuration else ():
         named, paths = properties.get("nodes"), properties.get("paths-expected")
-        if named or paths:
+        if named or paths or by_proxmox:
             storage = expected.get(wwid, Expected())
             nodes = frozenset(named.split(",")) if named else frozenset[str]()
             expected[wwid] = Expected(
-                storage.nodes, storage.storages, nodes, int(paths) if paths else None, storage.native
+                storage.nodes,
+                storage.storages,
+                nodes,
+                int(paths) if paths else None,
+                storage.native,
+                by_proxmox and not named,
             )
     return expected
+
+
+def paths_expected(expected: Expectations) -> dict[str, int]:
+    """Return the configured number of paths by WWID."""
+    return {wwid: each.paths for wwid, each in expected.items() if each.paths}
 
 
 def _by_base(storages: Mapping[str, Storage]) -> Iterator[tuple[str, Expected]]:

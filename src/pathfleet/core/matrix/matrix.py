@@ -17,6 +17,7 @@ from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.paths import health
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.report.node import Versions
+from pathfleet.core.typed import in_order
 
 
 class State(StrEnum):
@@ -42,6 +43,7 @@ _BY_PROXMOX = "Proxmox VE reports this node, because no agent of pathfleet does"
 class Cell(Struct, frozen=True, gc=False, rename="kebab"):
     """A LUN on a node. The path counts are the last reported ones, None without a report.
 
+    `paths_total` includes expected paths that the node no longer lists.
     `since`: when the node last had the map that it lost (epoch seconds).
     """
 
@@ -172,7 +174,7 @@ def node_head(column: Column) -> NodeHead:
         or None,
         _applied(column),
         info.versions if info else Versions(),
-        (*column.published.warnings, *_of_proxmox(column)),
+        (*column.published.warnings, *column.unread_state, *_of_clock(column), *_of_proxmox(column)),
         doubt is None,
         column.by_proxmox and column.doubt is None,
     )
@@ -183,6 +185,10 @@ def _applied(column: Column) -> Applied | None:
     applied = column.published.applied
     is_nothing = applied is not None and not (applied.digest or applied.error)
     return None if is_nothing and column.published.proxmox else applied
+
+
+def _of_clock(column: Column) -> tuple[str, ...]:
+    return (column.clock.says,) if column.clock and column.is_clock_wrong else ()
 
 
 def _of_proxmox(column: Column) -> Iterator[str]:
@@ -201,7 +207,7 @@ def document(rows: Iterable[tuple[LunHead, Mapping[str, Cell]]], columns: Mappin
     made: dict[str, dict[int, AgedCell]] = {name: {} for name in columns}
     luns = [lun(head, row, ages, made) for head, row in rows]
     luns.sort(key=lambda lun: (health.rank(lun.cluster_state), lun.alias or lun.wwid, lun.wwid))
-    return Document(luns, [NodeRow(**asdict(node_head(columns[name])), age=ages[name]) for name in sorted(columns)])
+    return Document(luns, [NodeRow(**asdict(node_head(columns[name])), age=ages[name]) for name in in_order(columns)])
 
 
 def age(column: Column, now: int) -> int | None:

@@ -72,7 +72,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         had = _report(values, report.EXPECTED_KEY, before, before.had)
     except Malformed as error:
         trouble, torn = str(error), isinstance(error, Torn)
-    more = _of_key(values, detail.KEY, lambda value: _detail(value, before), warnings)
+    more = _of_key(values, detail.KEY, lambda value: _detail(value, own, before), warnings)
     if more and own and abs(more.time - own.time) > STALE:
         warnings.append(f"`{detail.KEY}` and `{key}` have different times, so flags and names are missing")
         more = None
@@ -137,12 +137,14 @@ def _report(values: Mapping[str, bytes], key: str, before: Published, old: Repor
     return Report(old.maps if old and old.maps == found.maps else _shared(found.maps), found.time)
 
 
-def _detail(value: bytes, before: Published) -> Detail:
+def _detail(value: bytes, own: Report | None, before: Published) -> Detail:
     """Return the details. Equal maps are the objects of `before`. Raises Malformed."""
     time = _refreshed_at(value, before.values.get(detail.KEY)) if before.details else None
-    if time:
+    if time and (not before.cut or (own and before.report and own.maps is before.report.maps)):
         return Detail(time, before.details, before.cut, before.details_of)
     found = detail.decode(value)
+    if found.letters and own and found.report == report.fingerprint(own.maps):
+        found = detail.completed(found, own.maps)
     return replace(found, maps=before.details) if found.maps == before.details else found
 
 

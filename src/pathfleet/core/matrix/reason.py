@@ -62,6 +62,7 @@ def expecting(node: str, expected: Expected) -> str:
     by_storages = expected.storages and (expected.nodes is None or node in expected.nodes)
     names = [f"storage {', '.join(expected.storages)}"] if by_storages else []
     names += ["`nodes` in multipath.cfg"] if node in expected.named else []
+    names += ["its entry in multipath.cfg"] if expected.everywhere else []
     return f"expected by {' and '.join(names)}" if names else ""
 
 

@@ -61,6 +61,19 @@ FLAGS = {
         "one port presents this WWID under two LUN numbers; if these are two LUNs, writing destroys data",
         "stop using the LUN, then give each LUN its own WWID on the array",
     ),
+    Flag.STANDBY_ONLY: Meaning(
+        "all usable paths are standby paths, so I/O stops until the array fails over",
+        "repair a path to the active controller, or make a controller active for this LUN on the array",
+    ),
+    Flag.MIXED_PRIORITIES: Meaning(
+        "a path group mixes priorities, so I/O also uses non-optimized paths",
+        "set `path_grouping_policy group_by_prio` for this array",
+    ),
+    Flag.READ_ONLY: Meaning(
+        "the map is read-only, so writes fail",
+        "if that is not intended, remove the write protection on the array, rescan the paths and run "
+        "`multipathd reload map WWID`",
+    ),
 }
 
 #: The states of the path checker (multipath-tools, libmultipath/checkers.h).
@@ -100,7 +113,7 @@ _STILL_ACTIVE = Meaning(
 def of_path(path: Path) -> Meaning:
     """Return the meaning of the combined states of a path."""
     if usable(path):
-        return CHECKS[path.chk_st]
+        return FLAGS[Flag.MARGINAL] if path.marginal_st == "marginal" else CHECKS[path.chk_st]
     if path.dev_st == "offline":
         return _OFFLINE
     if path.chk_st in USABLE_CHECKS:

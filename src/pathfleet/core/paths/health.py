@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from enum import StrEnum
 
 from msgspec import Struct
 
 from pathfleet.core.paths.dmstatus import KernelPath
-from pathfleet.core.paths.maps import Map, Path, known
+from pathfleet.core.paths.maps import Map, Path, PathGroup, known
 from pathfleet.core.paths.ports import Port
 
 
@@ -42,6 +42,14 @@ class Flag(StrEnum):
     NON_PREFERRED_GROUP = "non-preferred-group"
     UNMANAGED = "unmanaged"
     DUPLICATE_WWID = "duplicate-wwid"
+    STANDBY_ONLY = "standby-only"
+    MIXED_PRIORITIES = "mixed-priorities"
+    READ_ONLY = "read-only"
+
+
+#: A map with one of these flags is not optimal. Those of a stall count only if it lasts.
+_DEGRADING = frozenset((Flag.BELOW_EXPECTED, Flag.DUPLICATE_WWID))
+STALLING = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY))
 
 
 #: The checker states of a usable path (`ghost`: usable after a failover). With any other state, it is not usable.
@@ -59,7 +67,7 @@ class Facts(Struct, frozen=True):
     """Optional facts beside multipathd's reply.
 
     `sizes` are bytes by `dm-N`, `ports` are by path device, all others by WWID. `baseline` has the accepted number of
-    paths. `transports` has the last known transport, for a map without paths.
+    paths. `transports` has the last known transport, for a map without paths. `brief` is as in `stalls`.
     """
 
     sizes: Mapping[str, int] = {}
@@ -67,6 +75,7 @@ class Facts(Struct, frozen=True):
     kernel: Mapping[str, KernelMap] = {}
     baseline: Mapping[str, int] = {}
     transports: Mapping[str, str] = {}
+    brief: frozenset[str] = frozenset()
 
 
 class Verdict(Struct, frozen=True, gc=False):
@@ -149,6 +158,15 @@ def health_of(active: int, total: int) -> Health:
     return Health.OPTIMAL if active == total else Health.DEGRADED
 
 
+def corrected(health: Health, flags: Collection[str], *, brief: bool = False) -> Health:
+    """Return the health that is shown: a map whose listed paths are all usable can still be degraded.
+
+    `brief`: the map has just been suspended or left with standby paths. Reports keep the health by paths alone.
+    """
+    is_wrong = not _DEGRADING.isdisjoint(flags) or not (brief or STALLING.isdisjoint(flags))
+    return Health.DEGRADED if health is Health.OPTIMAL and is_wrong else health
+
+
 def _judge_unmanaged(map_: Map, kernel: KernelMap, facts: Facts) -> Verdict:
     """Return the health by the kernel's paths, because multipathd shows none."""
     active = sum(path.active for path in kernel.paths or ())
@@ -197,6 +215,9 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
         (Flag.NON_PREFERRED_GROUP, _non_preferred_group(map_)),
         (Flag.UNMANAGED, verdict.unmanaged),
         (Flag.DUPLICATE_WWID, has_two_luns(map_, facts.ports)),
+        (Flag.STANDBY_ONLY, 0 < verdict.standby == verdict.active),
+        (Flag.MIXED_PRIORITIES, any(map(_mixes_priorities, map_.path_groups))),
+        (Flag.READ_ONLY, map_.write_prot == "ro"),
     )
     return tuple(flag for flag, holds in claims if holds)
 
@@ -225,8 +246,14 @@ def _shared(port_of: Callable[[Path, Mapping[str, Port]], str | None], working: 
 def _non_preferred_group(map_: Map) -> bool:
     """Return whether the active group has a lower priority than another one, both with usable paths.
 
-    The kernel leaves a group without usable paths automatically.
+    The kernel leaves a group without usable paths automatically. A group of marginal paths is avoided on purpose.
     """
     groups = [group for group in map_.path_groups if any(usable(path) for path in group.paths)]
     in_use = [group.pri for group in groups if group.dm_st == "active"]
-    return bool(in_use) and max(group.pri for group in groups) > in_use[0]
+    better = (group for group in groups if in_use and group.pri > in_use[0])
+    return any(usable(path) and path.marginal_st != "marginal" for group in better for path in group.paths)
+
+
+def _mixes_priorities(group: PathGroup) -> bool:
+    """Return whether the usable paths of a group have different known priorities."""
+    return len({path.pri for path in group.paths if path.pri > 0 and usable(path)}) > 1

@@ -7,7 +7,18 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from pathfleet.core.paths import glossary
-from pathfleet.core.paths.health import Facts, Flag, Health, Verdict, flags, initiator_of, rank, target_of, usable
+from pathfleet.core.paths.health import (
+    Facts,
+    Flag,
+    Health,
+    Verdict,
+    corrected,
+    flags,
+    initiator_of,
+    rank,
+    target_of,
+    usable,
+)
 from pathfleet.core.paths.maps import Daemon, Path, PathGroup
 
 
@@ -37,7 +48,10 @@ class GroupRow(Struct, frozen=True, rename="kebab"):
 
 
 class MapRow(Struct, frozen=True, rename="kebab"):
-    """A map with its health. `alias` is null if the name is the WWID. `size` is in bytes."""
+    """A map with its health. `alias` is null if the name is the WWID. `size` is in bytes.
+
+    `paths_expected` is null unless the map has fewer paths than expected.
+    """
 
     wwid: str
     alias: str | None
@@ -53,6 +67,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     vendor: str | None
     product: str | None
     path_groups: list[GroupRow]
+    paths_expected: int | None = None
 
 
 class Answer(Struct, frozen=True, rename="kebab"):
@@ -69,17 +84,17 @@ def answer_of(daemon: Daemon, reason: str | None, verdicts: Sequence[Verdict], f
         return Answer(daemon.value, reason, [])
     if not verdicts:
         return Answer("no-maps", "multipathd has no maps", [])
-    worst_first = sorted(verdicts, key=lambda verdict: (rank(verdict.health), verdict.map.name))
-    return Answer("maps", None, [_map_row(verdict, facts) for verdict in worst_first])
+    rows = (_map_row(verdict, facts) for verdict in verdicts)
+    return Answer("maps", None, sorted(rows, key=lambda row: (rank(row.health), row.alias or row.wwid)))
 
 
 def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
-    map_ = verdict.map
+    map_, found = verdict.map, flags(verdict, facts)
     return MapRow(
         map_.uuid,
         map_.alias,
-        verdict.health,
-        flags(verdict, facts),
+        corrected(verdict.health, found, brief=map_.uuid in facts.brief),
+        found,
         verdict.active,
         verdict.total,
         verdict.standby,
@@ -90,6 +105,7 @@ def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
         map_.vendor,
         map_.product,
         [_group_row(group, facts) for group in map_.path_groups],
+        facts.baseline[map_.uuid] if Flag.BELOW_EXPECTED in found else None,
     )
 
 

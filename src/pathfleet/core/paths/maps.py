@@ -61,6 +61,7 @@ class Map(Struct, frozen=True, gc=False):
     vend: str = ""
     prod: str = ""
     path_groups: tuple[PathGroup, ...] = ()
+    write_prot: str = "rw"
 
     @property
     def alias(self) -> str | None:

@@ -12,8 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core import wire
-from pathfleet.core.paths.health import Facts, Flag, Verdict, flags, rank
-from pathfleet.core.wire import Content, Time
+from pathfleet.core.paths.health import STALLING, Facts, Flag, Verdict, flags, rank
+from pathfleet.core.wire import Content, Count, Time
 
 KEY = "multipath-detail"
 #: The store keeps the word of the first release for this flag, because older nodes read it.
@@ -22,28 +22,41 @@ _READ_FLAGS = {stored: flag.value for flag, stored in _STORED_FLAGS.items()}
 
 
 class MapDetail(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The flags of a map, and its name if that is not the WWID."""
+    """The flags of a map, and its name if that is not the WWID.
+
+    `expected` is the number of paths of a map that has fewer. `brief` is as in `health.corrected`.
+    """
 
     flags: tuple[str, ...] = ()
     name: str | None = None
+    expected: Count = 0
+    brief: bool = False
 
 
 class Detail(Struct, frozen=True, omit_defaults=True):
     """The value. `cut` is the number of maps that did not fit.
 
     `report` is the fingerprint of the report to which it belongs. Older releases do not write it.
+    If maps did not fit, `letters` has one for each map of that report, which selects its flags in `kinds`.
     """
 
     time: Time
     maps: dict[str, MapDetail] = {}
     cut: int = 0
     report: str | None = None
+    kinds: dict[str, MapDetail] = {}
+    letters: str = ""
 
 
 def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
     """Return the detail of one map."""
-    words = (_STORED_FLAGS.get(flag, flag.value) for flag in flags(verdict, facts))
-    return MapDetail(tuple(words), verdict.map.alias)
+    wwid, found = verdict.map.uuid, flags(verdict, facts)
+    return MapDetail(
+        tuple(_STORED_FLAGS.get(flag, flag.value) for flag in found),
+        verdict.map.alias,
+        facts.baseline[wwid] if Flag.BELOW_EXPECTED in found else 0,
+        wwid in facts.brief and not STALLING.isdisjoint(found),
+    )
 
 
 _NOTHING = MapDetail()
@@ -62,7 +75,26 @@ def content(verdicts: Iterable[Verdict], facts: Facts, *, report: str, limit: in
     if not details:
         return None
     envelope = len('{"cut":99999,"maps":{},"report":"","time":123456789012}') + len(report)
-    return {**_fitted(details, limit - envelope), "report": report}
+    body = _fitted(details, limit - envelope)
+    if "cut" in body and any(detail.flags for detail in details.values()):
+        short = _lettered(details, {verdict.map.uuid for verdict in worst_first} - {""})
+        if (room := limit - envelope - len(msgspec.json.encode(short))) >= 0:
+            body = _fitted(details, room) | short
+    return {**body, "report": report}
+
+
+def _lettered(details: Mapping[str, MapDetail], wwids: Iterable[str]) -> Content:
+    """Return the flags of all maps with one letter for each, because the state of a map depends on them."""
+    kinds: dict[MapDetail, str] = {}
+    unnamed = (replace(details.get(wwid, _NOTHING), name=None) for wwid in sorted(wwids))
+    letters = "".join(kinds.setdefault(kind, chr(ord("a") + len(kinds))) for kind in unnamed)
+    return {"kinds": {letter: kind for kind, letter in kinds.items()}, "letters": letters}
+
+
+def completed(found: Detail, wwids: Iterable[str]) -> Detail:
+    """Return the details with the flags of the maps that did not fit. `wwids` are those of its report."""
+    kinds = ((wwid, found.kinds.get(letter)) for wwid, letter in zip(sorted(wwids), found.letters, strict=False))
+    return replace(found, maps={wwid: kind for wwid, kind in kinds if kind and kind.flags} | found.maps)
 
 
 def _fitted(details: Mapping[str, MapDetail], room: int) -> Content:
@@ -85,7 +117,8 @@ _detail = msgspec.json.Decoder(Detail, strict=False)
 def decode(value: bytes) -> Detail:
     """Return the details that a node published. Raises Malformed."""
     found = wire.read(_detail, value, KEY)
-    for wwid, detail in found.maps.items():
-        if not _READ_FLAGS.keys().isdisjoint(detail.flags):
-            found.maps[wwid] = replace(detail, flags=tuple(_READ_FLAGS.get(flag, flag) for flag in detail.flags))
+    for details in (found.maps, found.kinds):
+        for key, detail in details.items():
+            if not _READ_FLAGS.keys().isdisjoint(detail.flags):
+                details[key] = replace(detail, flags=tuple(_READ_FLAGS.get(flag, flag) for flag in detail.flags))
     return found

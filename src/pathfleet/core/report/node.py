@@ -30,7 +30,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     agent. Other nodes reach its API at `api` (`https://HOST:PORT`), whose certificate has the SHA-256
     `api_certificate` and expires at `api_certificate_end`. `api_token_hashes` has the SHA-256 of the secret that this
     node sends to each other node. `arrays` is as in `core.paths.arrays`. `unchecked_maps`: the number of maps in the
-    kernel while multipathd does not run.
+    kernel while multipathd does not run. `unread_state`: the errors of the files with the expected LUNs and paths.
     """
 
     multipathd: str
@@ -43,6 +43,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     arrays: dict[str, str] = {}
     unchecked_maps: Count = 0
     api_certificate_end: Time | None = None
+    unread_state: tuple[str, ...] = ()
 
 
 class PublishedNodeInfo(NodeInfo, frozen=True, kw_only=True):
@@ -65,6 +66,8 @@ def content(info: NodeInfo) -> Content:
     body: Content = msgspec.to_builtins(info)
     if info.multipathd == Daemon.NOT_RESPONDING:
         body["multipathd"] = _STORED_NOT_RESPONDING
+    if not info.unread_state:
+        del body["unread-state"]
     return body
 
 

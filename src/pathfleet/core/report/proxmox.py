@@ -146,7 +146,7 @@ def _map(lun: Lun) -> MapReport:
 
 def _detail(lun: Lun) -> MapDetail:
     below = lun.state != MISSING and lun.paths_total < lun.paths_expected
-    return MapDetail((Flag.BELOW_EXPECTED.value,) if below else (), lun.name)
+    return MapDetail((Flag.BELOW_EXPECTED.value,) if below else (), lun.name, lun.paths_expected if below else 0)
 
 
 def groups(values: Mapping[str, Mapping[str, bytes]]) -> Iterator[tuple[str, str]]:

@@ -37,7 +37,11 @@
   const meta = $derived(narrow ? 0 : 244);
   const longest = $derived(Math.max(0, ...columns.map((column) => column.title.length + (column.nodes.length > 1 ? 2 : 0))));
   const room = $derived(columns.length ? Math.floor((width - lead - meta - 20) / columns.length) : 0);
-  const cell = $derived(Math.min(120, Math.max(72, longest * 7 + 18, room)));
+  /** A cell that names the number of its nodes needs more room. */
+  const partly = $derived(
+    columns.some((group) => group.nodes.length > 1 && lines.some(({ row }) => row && (group.cell(row) ?? group).nodes.length < group.nodes.length)),
+  );
+  const cell = $derived(partly ? 148 : Math.min(120, Math.max(72, longest * 7 + 18, room)));
   const [first, last] = $derived(visible(top, height - HEAD, ROW, lines.length, 5));
   const [from, to] = $derived(visible(left - meta, width - lead, cell, columns.length, 2));
   const sizes = $derived({ row: ROW, head: HEAD, lead, meta, cell });

@@ -12,14 +12,14 @@ function counts(cell: Cell): string {
   return `\u2002${cell["paths-active"]}/${cell["paths-total"]}`;
 }
 
-/** A star marks a flag, as in the terminal. Of healthy nodes with different LUNs, their number matters more. */
+/** A star marks a flag, as in the terminal. A LUN that only some nodes of the column have shows their number. */
 export function drawn(cell: Cell, nodes: number, group: NodeGroup): string {
   const sign = SIGNS[cell.state];
-  if (group.calm && nodes < group.nodes.length) return `${sign}\u2002${texts.cluster.nodes(nodes)}`;
-  return `${sign}${counts(cell)}${cell.flags.length ? "*" : ""}`;
+  const on = nodes < group.nodes.length ? `\u2002on ${nodes} of ${group.nodes.length}` : "";
+  return group.calm && on ? sign + on : `${sign}${counts(cell)}${cell.flags.length ? "*" : ""}${on}`;
 }
 
 export function labelOf(cell: Cell, nodes: number, group: NodeGroup): string {
-  const on = group.nodes.length > 1 ? [texts.cluster.nodes(nodes)] : [];
+  const on = group.nodes.length > 1 ? [texts.cluster.nodes(nodes, group.nodes.length)] : [];
   return [texts.states[cell.state] + counts(cell).replace("\u2002", " "), ...cell.flags, ...on].join(", ");
 }

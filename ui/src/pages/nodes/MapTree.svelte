@@ -16,7 +16,7 @@
 <details {open}>
   <summary>
     <span class="state"><StateWord state={map.health} /></span>
-    <span class="number paths">{map["paths-active"]}/{map["paths-total"]}</span>
+    <span class="number paths">{map["paths-active"]}/{map["paths-expected"] ?? map["paths-total"]}</span>
     <strong>{map.alias ?? map.wwid}</strong>
     <span class="dim about">{about.join(" · ")}</span>
     {#if map.flags.length}<span class="flags">{map.flags.join(", ")}</span>{/if}

@@ -1,0 +1,43 @@
+"""How long maps have served no I/O. A reload suspends a map briefly, and a failover leaves only standby paths."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from pathfleet.core.paths.health import usable
+from pathfleet.core.paths.maps import Map
+
+#: A longer stall is a problem.
+BRIEF_SECONDS: Final = 30.0
+
+
+class Stalls:
+    """The stalled maps of a node. A stall in the first reading has an unknown start, so it is not brief."""
+
+    def __init__(self) -> None:
+        self._maps: Sequence[Map] | None = None
+        self._stalled: set[str] = set()
+        self._brief_until: dict[str, float] = {}
+
+    def brief(self, maps: Sequence[Map], now: float) -> frozenset[str]:
+        """Add a reading. Return the WWIDs of the maps whose stall has just begun."""
+        if maps is not self._maps:
+            stalled = {map_.uuid for map_ in maps if _is_stalled(map_)}
+            self._brief_until = {wwid: end for wwid, end in self._brief_until.items() if wwid in stalled}
+            if self._maps is not None:
+                self._brief_until |= dict.fromkeys(stalled - self._stalled, now + BRIEF_SECONDS)
+            self._maps, self._stalled = maps, stalled
+        self.expire(now)
+        return frozenset(self._brief_until)
+
+    def expire(self, now: float) -> bool:
+        """Advance the time. Return whether a stall is no longer brief."""
+        before = self._brief_until
+        self._brief_until = {wwid: end for wwid, end in before.items() if now < end}
+        return self._brief_until != before
+
+
+def _is_stalled(map_: Map) -> bool:
+    serves = any(usable(path) and path.chk_st != "ghost" for group in map_.path_groups for path in group.paths)
+    return map_.dm_st == "suspend" or not serves
