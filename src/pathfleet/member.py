@@ -22,6 +22,7 @@ from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.live import Live
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
+from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.paths.listing import Answer
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -58,6 +59,7 @@ class Member:
         peers = Peers(live, settings.node, secret)
         recorder = Recorder(Path(settings.state_directory), live)
         self._settings = settings
+        self._live = live
         alerts = Alerts(
             store,
             live,
@@ -120,4 +122,5 @@ class Member:
 
     def _maps(self) -> Answer:
         """Return the maps that the agent read last."""
-        return (self.agent.snapshot or Snapshot(Daemon.NOT_RESPONDING, NOT_COLLECTING)).answer()
+        snapshot = self.agent.snapshot or Snapshot(Daemon.NOT_RESPONDING, NOT_COLLECTING)
+        return snapshot.answer(paths_expected(self._live.expectations))

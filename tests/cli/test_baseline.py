@@ -73,7 +73,7 @@ async def test_json_output_has_the_same_luns(had: Had, ask: Ask) -> None:
 async def test_a_lun_that_the_node_never_had_is_refused_and_nothing_changes(had: Had, ask: Ask) -> None:
     ran = await ask("accept", LUN1, "3600nothing")
     assert (ran.code, ran.out) == (69, "")
-    assert "the node never had LUN 3600nothing; nothing changed" in ran.err
+    assert "not expected on this node: LUN 3600nothing; nothing changed" in ran.err
     assert had.luns == [MISSING, FEWER, WHOLE]
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 import click
@@ -14,6 +15,8 @@ from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.peers import Peers
 from pathfleet.core import typed
+from pathfleet.core.matrix.column import UNREAD_STATE
+from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.errors import NotFound, PathfleetError
 
@@ -46,6 +49,12 @@ def show(ctx: click.Context, node: str | None, output: str) -> None:
     """Show the LUNs and paths expected on a node."""
     found = asyncio.run(_expected(ctx, node))
     render.show({"luns": found}, output, lambda: _print(found))
+    current = local.settings(ctx)
+    with suppress(PathfleetError):  # the list above does not need the store
+        for row in asyncio.run(Client(current.api_socket_file).get(("nodes",), list[NodeRow])):
+            for warning in row.warnings if row.node == (node or current.node) else ():
+                if warning.startswith(UNREAD_STATE):
+                    click.echo(f"pathfleet: {render.clean(warning)}", err=True)
 
 
 def _complete(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -106,7 +115,7 @@ def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedL
     wwids = dict.fromkeys(typed.luns(names, known))
     if unknown := [name for name in wwids if name not in by_wwid]:
         hint = typed.lun_hint(unknown[-1], known)
-        raise NotFound(f"the node never had LUN {', '.join(unknown)}{hint}; nothing changed")
+        raise NotFound(f"not expected on this node: LUN {', '.join(unknown)}{hint}; nothing changed")
     return [by_wwid[wwid] for wwid in wwids]
 
 

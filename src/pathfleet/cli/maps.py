@@ -58,7 +58,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     Reads multipathd and the kernel directly, without the agent and without root.
 
     The flag below-expected compares with the paths that this node had. `paths-expected` in the cluster configuration
-    counts only in `pathfleet status`.
+    counts only in `pathfleet status` and `pathfleet node`.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
@@ -89,7 +89,7 @@ def exit_code(found: Answer) -> int:
 
 def _paths(row: MapRow) -> str:
     standby = f", {row.paths_standby} standby" if row.paths_standby else ""
-    return f"{row.paths_active}/{row.paths_total}{standby}"
+    return f"{row.paths_active}/{row.paths_expected or row.paths_total}{standby}"
 
 
 def _flags(row: MapRow) -> str:
@@ -140,7 +140,7 @@ def print_map(row: MapRow, node: str | None = None) -> None:
 
 
 def _advice(row: MapRow) -> Iterable[str]:
-    meanings = [] if row.health is Health.OPTIMAL else [(row.health.value, glossary.HEALTH[row.health])]
+    meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, glossary.HEALTH[row.health])]
     meanings += [(flag.value, glossary.FLAGS[flag]) for flag in row.flags]
     for word, meaning in meanings:
         yield f"{word}: {meaning}".replace("WWID", shlex.quote(row.wwid))

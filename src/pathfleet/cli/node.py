@@ -16,6 +16,7 @@ from pathfleet.cli.remarks import daemon_of, number, short
 from pathfleet.core import typed
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.report import ReportedConnection, connections_of
+from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell, NodeRow, State
 from pathfleet.core.paths.health import Health
 from pathfleet.core.paths.listing import Answer, MapRow
@@ -63,6 +64,7 @@ class _Known(Struct, frozen=True):
     failed_connections: list[ReportedConnection] = []
     nodes: list[str] = []
     causes: list[CauseEntry] = []
+    paths_expected: dict[str, int] = {}
 
     def without(self, answer: Answer) -> list[ReportedMap] | None:
         """Return the reported LUNs that are not in the answer, None if there are none."""
@@ -113,7 +115,7 @@ async def _found(current: Settings, name: str) -> NodeAnswer:
         trouble = str(error)
     name = typed.node(name, (current.node, *known.nodes))
     if name == current.node:
-        answer = (await local.collector(current).collect()).answer()
+        answer = (await local.collector(current).collect()).answer(known.paths_expected)
         if known.row is None and answer.answer not in ("maps", "no-maps"):
             raise StoreError(f"{trouble or _NO_REPORT}; and its maps cannot be read: {answer.reason}")
         return NodeAnswer(known.row, "multipathd", trouble, answer, known.without(answer), causes=known.causes)
@@ -158,7 +160,7 @@ async def _known(current: Settings, name: str) -> _Known:
     published = found.columns[name].published.fabric
     failed = [each for each in connections_of(published) if each.fails] if published else []
     causes = [cause for cause in document.causes if name in cause.nodes]
-    return _Known(rows[name], reported, failed, [*rows], causes)
+    return _Known(rows[name], reported, failed, [*rows], causes, paths_expected(found.expectations))
 
 
 def _print(name: str, found: NodeAnswer, *, paths: bool) -> None:
