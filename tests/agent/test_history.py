@@ -6,7 +6,7 @@ import asyncio
 import logging
 import sqlite3
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
 
 import pytest
@@ -16,7 +16,7 @@ from pathfleet.agent.history import NAME, Recorder
 from pathfleet.cluster.live import Live
 from pathfleet.core import wire
 from pathfleet.core.fabric.document import CauseEntry
-from pathfleet.core.history import Entry, History, Query
+from pathfleet.core.history import Change, Entry, History, Query
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
 from pathfleet.errors import StoreError
@@ -298,3 +298,37 @@ def test_luns_that_lose_paths_in_steps_are_one_entry_with_the_number_of_failures
     assert [(entry.after, entry.times, entry.luns) for entry in found[:2]] == [
         ("optimal", 2, ("y",)), ("degraded", 2, ("y",))
     ]  # fmt: skip
+
+
+async def test_a_jump_of_the_clock_deletes_nothing_and_leaves_nothing_in_the_future(cluster):
+    await cluster.reports(4)
+    async with cluster.recording() as recorder:
+        await until(recorder, lambda found: found.entries)
+        for days, active, text in ((365, 3, "ahead"), (0, 2, "2 of 4"), (-365, 1, "back")):
+            cluster.now += days * DAY + 100
+            await cluster.reports(active)
+            found = await until(recorder, lambda found, text=text: any(text in each for each in words(found)))
+    assert [entry.text for entry in found.entries if entry.kind == "gap"] == [
+        "the clock of this node jumped 364 d back",
+        "the clock of this node jumped 365 d ahead",
+        "recording starts",
+    ]
+    assert any(entry.text.startswith("2 of 4") for entry in found.entries)
+    assert all(cluster.now - DAY < entry.time <= cluster.now + DEADLINE for entry in found.entries)
+
+
+@pytest.mark.parametrize("wrong", [365 * DAY, -365 * DAY])
+def test_a_start_with_a_wrong_date_keeps_all_entries_for_their_time(wrong):
+    now = 1_800_000_000
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.executescript(";".join(tables.SCHEMA))
+        tables.add(tables.Ids(db), now, Change("node", "kept"), ["a"], [])
+        for time in (now, now + wrong, now + 60):
+            tables.begin(db, time)
+            tables.trim(db, time, size_limit=1 << 30)
+            tables.alive(db, time)
+        entries, _ = tables.find(db, Query(0), now)
+        assert [entry.time for entry in entries if entry.text == "kept"] == [now]
+        assert entries[0].time == now + 60
+        tables.trim(db, now + 91 * DAY, size_limit=1 << 30)
+        assert tables.find(db, Query(0), now)[0] == ()

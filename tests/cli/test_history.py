@@ -76,12 +76,36 @@ async def test_csv_and_json_have_the_same_changes(cluster: Site) -> None:
 
 
 async def test_changes_before_the_recording_are_not_called_none(cluster: Site) -> None:
-    found = (await ask(cluster, "--since", "7d", "--node", "nowhere")).out.splitlines()
+    found = (await ask(cluster, "--since", "7d", "--node", "b")).out.splitlines()
     assert found[0].startswith("changes before ")
     tomorrow = time.strftime("%Y-%m-%d", time.localtime(time.time() + 2 * 86400))
     assert (await ask(cluster, "--since", tomorrow)).out.startswith("no change was recorded since ")
     refused = await ask(cluster, "--since", "soon")
     assert (refused.code, "write 30m, 12h" in refused.err) == (64, True)
+
+
+async def test_other_spellings_find_the_same_changes_and_unknown_names_are_errors(cluster):
+    exact = await ask(cluster, "--lun", LUN1, "--node", "b")
+    other = await ask(cluster, "--lun", f"naa.{LUN1[1:].upper()}", "--node", "B.example.org", "--since", "90min")
+    assert "optimal -> degraded" in exact.out
+    assert other.out == exact.out
+    for option, name, words in (
+        ("--lun", LUN1 + "x", f"did you mean {LUN1}?"),
+        ("--node", "bb", "no node 'bb' (did you mean b?)"),
+        ("--cause", "switch:Z/1", "no cause or port 'switch:Z/1'"),
+    ):
+        ran = await ask(cluster, option, name)
+        assert (ran.code, words in ran.err) == (69, True)
+    assert (await ask(cluster, "--cause", "daemon:b")).code == 0
+    found = (await cluster.client.get("/cluster/multipath/history?node=bb&since=2020-01-01T00:00Z")).json()
+    assert [*found["data"]["unknown"]] == ["node"]
+
+
+async def test_a_wwid_is_no_formula_in_csv(cluster):
+    await Speech({"=2+5": ("optimal", 4, 4)}).say(cluster.memory, "b")
+    while "=2+5" not in (text := (await ask(cluster, "-o", "csv")).out):
+        pass
+    assert "'=2+5" in [row["luns"] for row in csv.DictReader(io.StringIO(text))]
 
 
 async def test_without_an_agent_the_command_says_how_to_start_it(tmp_path: object) -> None:

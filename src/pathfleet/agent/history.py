@@ -71,6 +71,8 @@ class Recorder:
         self._quiet_seconds = quiet_seconds
         self._alive_seconds = alive_seconds
         self._clock = clock
+        #: The clock minus the time since boot, which never jumps.
+        self._offset = clock() - _uptime()
         self._path = directory / NAME
         self._file = SQLiteFile(
             self._path, tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=_DEADLINE_SECONDS / 2
@@ -108,6 +110,33 @@ class Recorder:
         entries, since = await self._do(lambda: self._file.read(lambda db: tables.find(db, query, now)))
         return History(entries=entries, since=since, trouble=self._trouble or self._moved)
 
+    async def names(self) -> list[str]:
+        """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
+        return await self._do(lambda: self._file.read(tables.known_names))
+
+    def _now(self) -> int:
+        """Return the time, without a jump of the clock that the file does not have yet."""
+        clock, expected = self._clock(), self._offset + _uptime()
+        if abs(clock - expected) > tables.JUMP_SECONDS:
+            return int(expected)
+        self._offset += clock - expected
+        return int(clock)
+
+    async def _follow_clock(self) -> None:
+        """Record a jump of the clock, and use its time from now on."""
+        seconds = int(self._clock()) - self._now()
+        if abs(seconds) < tables.JUMP_SECONDS:
+            return
+        self._offset += seconds
+
+        def record(db: Connection, now: int) -> bool:
+            tables.jump(db, now, seconds)
+            self._began = now
+            return True
+
+        if self._is_recording:  # else it is part of the gap
+            await self._write(record)
+
     async def _follow(self) -> None:
         journal = self._live.journal
         while not self._live.ready:
@@ -115,7 +144,7 @@ class Recorder:
         last: str | None = None
         while True:
             news, last = journal.since(last), journal.latest
-            now = int(self._clock())
+            now = self._now()
             self._whole |= news is None
             self._changes += ((now, event.change) for event in news or ())
             self._look_at_causes(now)
@@ -124,10 +153,11 @@ class Recorder:
             if not is_old and await journal.wait(last, self._patience()):
                 await asyncio.sleep(self._gather_seconds)
                 continue
-            self._look_at_causes(int(self._clock()))
-            seen = _all(self._live.document(), int(self._clock())) if self._whole else _changed(self._changes)
+            self._look_at_causes(self._now())
+            seen = _all(self._live.document(), self._now()) if self._whole else _changed(self._changes)
             self._whole = not await self._write(partial(self._record, seen, self._whole))
             self._changes = []
+            await self._follow_clock()
 
     def _patience(self) -> float:
         """Return the time to wait for another change before the next write."""
@@ -135,7 +165,7 @@ class Recorder:
             return self._quiet_seconds * _AGAIN
         if not self._is_recording:
             return self._gather_seconds
-        is_idle = not (self._changes or self._whole or self._later or self._unsettled(int(self._clock())))
+        is_idle = not (self._changes or self._whole or self._later or self._unsettled(self._now()))
         return self._alive_seconds if is_idle else self._quiet_seconds
 
     def _look_at_causes(self, now: int) -> None:
@@ -172,11 +202,13 @@ class Recorder:
         if not tables.record(db, now, seen, whole=whole):
             return False
         for cause, end in self._ended:
-            tables.record_causes(db, now, [replace(cause, since=self._since(cause))], lambda _: None)
+            tables.record_causes(db, now, [replace(cause, since=min(self._since(cause), end))], lambda _: None)
             tables.record_causes(db, now, [], {cause.id: end}.get)
         self._ended, self._later = [], self._unsettled(now)
         settled = [
-            replace(each, since=self._since(each)) for name, each in self._causes.items() if name not in self._later
+            replace(each, since=min(self._since(each), now))
+            for name, each in self._causes.items()
+            if name not in self._later
         ]
         tables.record_causes(db, now, settled, partial(self._end_of, now))
         tables.trim(db, now, size_limit=self._size_limit)
@@ -185,7 +217,7 @@ class Recorder:
 
     async def _write(self, work: Callable[[Connection, int], bool]) -> bool:
         """Return whether the file has all changes now. An error is logged once."""
-        now = int(self._clock())
+        now = self._now()
         try:
             is_complete = await self._do(lambda: self._file.write(lambda db: work(db, now), kept=False))
         except StoreError as error:
@@ -226,7 +258,7 @@ class Recorder:
         """Write what is left. After a whole state that was not written, the next start compares it."""
 
         def last(db: Connection) -> None:
-            now = int(self._clock())
+            now = self._now()
             if not self._whole:
                 self._record(_changed(self._changes), False, db, now)
             tables.alive(db, now, stopped=True)
@@ -235,6 +267,10 @@ class Recorder:
             with suppress(StoreError):
                 self._file.write(last, kept=False)
         self._file.close()
+
+
+def _uptime() -> float:
+    return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def _joined(cause: CauseEntry, before: CauseEntry | None) -> CauseEntry:

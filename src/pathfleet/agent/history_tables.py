@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 import msgspec
 from msgspec.structs import asdict, replace
 
+from pathfleet.core import typed
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Change, Entry, Point, Query, completed, grouped, lun_changes, node_changes, steps
@@ -35,6 +36,12 @@ _TRIMMED: Final = 20
 _REMOVED: Final = 20_000
 #: The name of entries that concern every query.
 _GAP: Final = "(gap)"
+#: The name of entries from which on the clock may be ahead.
+_LEAP: Final = "(leap)"
+#: A smaller step of the clock is not recorded.
+JUMP_SECONDS: Final = 120
+#: A longer gap may be a node that started with a wrong date.
+_LONG_GAP_SECONDS: Final = 86400
 
 #: A time, a LUN, a node and the facts about them, None if they are gone. For a node itself, the LUN is empty.
 Seen = tuple[int, str, str, bytes | None]
@@ -65,9 +72,33 @@ def begin(db: Connection, now: int) -> None:
         " AND id NOT IN (SELECT lun FROM present UNION SELECT node FROM present)"
     )
     ended = db.execute("SELECT time, stopped FROM alive").fetchone()
-    if ended is not None:
-        most = "" if ended[1] else "up to "
-        add(Ids(db), now, Change("gap", f"not recorded for {most}{duration(now - ended[0])}"), (), (), (_GAP,))
+    if ended is None:
+        return
+    seconds = now - ended[0]
+    if seconds < -JUMP_SECONDS:
+        jump(db, now, seconds)
+    length = "an unknown time" if seconds < -JUMP_SECONDS else f"{'' if ended[1] else 'up to '}{duration(seconds)}"
+    marks = (_GAP, _LEAP) if seconds > _LONG_GAP_SECONDS else (_GAP,)
+    add(Ids(db), now, Change("gap", f"not recorded for {length}"), (), (), marks)
+
+
+def jump(db: Connection, now: int, seconds: int) -> None:
+    """Record that the clock jumped to `now`. If this undoes a jump ahead, correct the times of the entries since."""
+    leap = _last_leap(db)
+    before = db.execute("SELECT max(id) FROM entry WHERE id < ?", (leap,)).fetchone()[0] or 0
+    if seconds < 0 and leap >> _NUMBERS > now and (leap - before >> _NUMBERS) + seconds > -JUMP_SECONDS:
+        ahead = db.execute("SELECT * FROM entry WHERE id >= ? ORDER BY id", (leap,)).fetchall()
+        _delete(db, [(number, concerned) for number, _, concerned in ahead])
+        for number, change, concerned in ahead:
+            _insert(db, min((number >> _NUMBERS) + seconds, now), msgspec.json.decode(change, type=Change), concerned)
+    way, marks = ("ahead", (_GAP, _LEAP)) if seconds > 0 else ("back", (_GAP,))
+    add(Ids(db), now, Change("gap", f"the clock of this node jumped {duration(abs(seconds))} {way}"), (), (), marks)
+    alive(db, now)
+
+
+def _last_leap(db: Connection) -> int:
+    """Return the id of the last entry from which on the clock may be ahead, or 0."""
+    return next((number for number, *_ in _rows(db, (_LEAP,), 0, 1)), 0)
 
 
 def alive(db: Connection, now: int, *, stopped: bool = False) -> None:
@@ -166,18 +197,30 @@ def trim(db: Connection, now: int, *, size_limit: int) -> None:
     """Remove entries older than 90 days, and the oldest ones while the file is too large.
 
     A call removes only a part of many, because a write must not take long. The next calls remove the rest.
+    After the clock leaped ahead, the age of earlier entries is unknown, so it counts from the leap.
     """
     removed = 0
+    expired = now - KEPT_SECONDS if _last_leap(db) >> _NUMBERS < now - KEPT_SECONDS else 0
     while removed < _REMOVED:
         oldest = db.execute("SELECT id, about FROM entry ORDER BY id LIMIT ?", (_TRIMMED,)).fetchall()
         if not is_too_large(db, size_limit):
-            oldest = [row for row in oldest if row[0] >> _NUMBERS < now - KEPT_SECONDS]
+            oldest = [row for row in oldest if row[0] >> _NUMBERS < expired]
         if not oldest:
             return
-        pairs = [(name, number) for number, concerned in oldest for name in _ids_in(concerned)]
-        db.executemany("DELETE FROM about WHERE name = ? AND entry = ?", pairs)
-        db.execute("DELETE FROM entry WHERE id <= ?", (oldest[-1][0],))
-        removed += len(pairs)
+        removed += _delete(db, oldest)
+
+
+def _delete(db: Connection, entries: Sequence[tuple[int, str]]) -> int:
+    """Delete consecutive entries. Return the number of names that they concerned."""
+    pairs = [(name, number) for number, concerned in entries for name in _ids_in(concerned)]
+    db.executemany("DELETE FROM about WHERE name = ? AND entry = ?", pairs)
+    db.execute("DELETE FROM entry WHERE id BETWEEN ? AND ?", (entries[0][0], entries[-1][0]))
+    return len(pairs)
+
+
+def known_names(db: Connection) -> list[str]:
+    """Return all names that a query can ask for."""
+    return [text for (text,) in db.execute("SELECT text FROM name WHERE text NOT IN (?, ?)", (_GAP, _LEAP))]
 
 
 def is_too_large(db: Connection, size_limit: int) -> bool:
@@ -194,8 +237,9 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
     An empty file is complete from `now` on.
     """
     since = query.since << _NUMBERS
-    rows = _rows(db, query.names, since, query.limit)
-    if query.names:
+    choices = [(each, *query.names) for each in query.any_of] or [query.names]
+    rows = [row for names in choices for row in _rows(db, names, since, query.limit)]
+    if any(choices):
         rows = sorted({*rows, *_rows(db, (_GAP,), since, query.limit)}, reverse=True)[: query.limit]
     oldest = rows[-1][0] if len(rows) == query.limit else db.execute("SELECT min(id) FROM entry").fetchone()[0]
     ids, same = Ids(db), dict[object, list[_Row]]()
@@ -263,7 +307,7 @@ def _entry(texts: _Texts, alike: Sequence[_Row]) -> Entry:
         time=last.number >> _NUMBERS,
         first=alike[-1].number >> _NUMBERS,
         times=max(times.values()) if times else len(alike),
-        nodes=tuple(texts[name] for name in last.nodes),
+        nodes=tuple(typed.in_order(texts[name] for name in last.nodes)),
         luns=tuple(texts[name] for name in [*luns][:_LUNS_SHOWN]),
         lun_count=len(luns),
     )

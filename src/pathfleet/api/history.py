@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Collection
 from typing import Annotated
 
 from msgspec import Meta, Struct
@@ -12,22 +13,22 @@ from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import config_revert
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
+from pathfleet.core import quantities, typed
 from pathfleet.core.history import Entry, History, Query
 from pathfleet.core.wire import Time
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import Store
 
-_DAY_SECONDS = 86400
-
 
 class HistoryQuery(Struct, frozen=True):
     """The changes to return. Without `since`, those of the last 24 hours.
 
-    `lun` is a WWID or an alias, `cause` the id of a cause or the name of a port. `each`: return repeated
-    changes one by one. `limit`: the number of changes to read.
+    `since` is in epoch seconds, or a time such as `90min` or `2026-12-24T09:12:00Z`. `lun` is a WWID or an alias,
+    `cause` the id of a cause or the name of a port. `each`: return repeated changes one by one. `limit`: the number of
+    changes to read.
     """
 
-    since: Time | None = None
+    since: Time | Annotated[str, Meta(max_length=100)] | None = None
     lun: str | None = None
     node: str | None = None
     cause: str | None = None
@@ -49,14 +50,15 @@ async def history(call: Call, query: HistoryQuery) -> History:
     when nothing was recorded.
     """
     live = call.service.live
-    lun = query.lun and _wwid(live, query.lun)
-    since = int(time.time()) - _DAY_SECONDS if query.since is None else query.since
-    names = tuple(name for name in (lun, query.node, query.cause) if name)
-    found = await call.service.history.find(Query(since, names, query.limit, query.each))
+    is_narrow = bool(query.lun or query.node or query.cause)
+    meant = _Meant(live, await call.service.history.names() if is_narrow else ())
+    names = tuple(find(text) for find, text in ((meant.lun, query.lun), (meant.node, query.node)) if text)
+    causes = meant.causes(query.cause) if query.cause else ()
+    found = await call.service.history.find(Query(_since(query.since), names, query.limit, query.each, causes))
     columns, luns = live.columns.values(), {wwid for entry in found.entries for wwid in entry.luns}
     aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in luns}
     entries, trouble = found.entries, found.trouble
-    if not names:
+    if not is_narrow:
         try:
             entries += tuple(await _configured(call.service.store, found.since))
         except (StoreError, Malformed) as error:
@@ -65,6 +67,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
         found,
         entries=tuple(sorted(entries, key=lambda entry: -entry.time)),
         trouble=trouble,
+        unknown=meant.unknown,
         names={wwid: alias for wwid, alias in aliases.items() if alias},
     )
 
@@ -84,11 +87,52 @@ async def _configured(store: Store, since: int) -> list[Entry]:
     ]
 
 
-def _wwid(live: Live, name: str) -> str:
-    """Return the WWID of the LUN with this alias, or else the name itself."""
-    if live.lun(name):
-        return name
-    return next((lun.wwid for lun in live.document().luns if lun.alias == name), name)
+def _since(given: int | str | None) -> int:
+    text = "1d" if given is None else str(given)
+    return quantities.moment(f"@{text}" if text.isdecimal() else text, int(time.time()))
+
+
+class _Meant:
+    """Finds typed names in the cluster and among the `recorded` ones, and collects the `unknown` ones."""
+
+    def __init__(self, live: Live, recorded: Collection[str]) -> None:
+        self._live = live
+        self._recorded = {*recorded}
+        self.unknown: dict[str, str] = {}
+
+    def lun(self, text: str) -> str:
+        if self._live.lun(text):
+            return text
+        known = {lun.wwid: lun.alias for lun in self._live.document().luns}
+        found = typed.lun(text, known.items(), parameter="lun")
+        if found not in known:
+            found = typed.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
+        if found not in known and found not in self._recorded:
+            self._miss("lun", f"LUN {text[:127]!r}{typed.lun_hint(text, known.items())}")
+        return found
+
+    def node(self, text: str) -> str:
+        known = {*self._live.columns, *self._recorded}
+        found = typed.node(text, known)
+        if found not in known:
+            self._miss("node", f"node {text[:127]!r}{typed.hint(text, self._live.columns)}")
+        return found
+
+    def causes(self, text: str) -> tuple[str, ...]:
+        """Return the names of causes and ports. A connection is lost with each part that it runs through."""
+        parts = self._live.fabric.parts
+        ports = {part.name: part.name for part in parts.values() if part.kind.endswith("-port")}
+        known = dict.fromkeys((*parts, *ports, *self._recorded))
+        found = typed.parts(text, known) or typed.behind_portal(text, ports)
+        # the id of a cause that never occurred is valid if its node, LUN or part exists
+        subject = text.partition(":")[2]
+        if not found and text != "store" and not known.keys() & {subject, subject.partition("@")[0]}:
+            self._miss("cause", f"cause or port {text[:127]!r}{typed.hint(text, known)}")
+        lost = [parts[name].through for name in found if name in parts and parts[name].kind == "connection"]
+        return (*found, *(part.id for part in parts.values() for each in lost if part.through & each)) or (text,)
+
+    def _miss(self, parameter: str, what: str) -> None:
+        self.unknown[parameter] = f"the cluster and its history have no {what}"
 
 
 OPERATIONS = (history,)

@@ -37,6 +37,9 @@ class Records(Protocol):
     async def find(self, query: Query) -> History:
         """Return changes, the newest first. Raises StoreError."""
 
+    async def names(self) -> list[str]:
+        """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
+
 
 @dataclass(frozen=True)
 class Service:

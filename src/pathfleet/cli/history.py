@@ -8,7 +8,6 @@ import io
 import re
 import time
 from collections.abc import Iterator
-from datetime import datetime
 
 import click
 
@@ -16,12 +15,11 @@ from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.render import STYLES, Line
+from pathfleet.core import quantities
 from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.history import Entry, History
+from pathfleet.errors import BadValue, NotFound
 
-_UNITS = {"m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
-_DURATION = re.compile(r"([0-9]{1,6})([mhdw])")
-_FORMATS = ("%Y-%m-%d", "%Y-%m-%d %H:%M", "%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%S")
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")
 
 
@@ -32,19 +30,14 @@ class Moment(click.ParamType[int]):
 
     def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
         """Return the time. Fails with a usage error."""
-        text = str(value)
-        if found := _DURATION.fullmatch(text):
-            return max(int(time.time()) - int(found[1]) * _UNITS[found[2]], 0)
-        for form in _FORMATS:
-            try:
-                return max(int(datetime.strptime(text, form).astimezone().timestamp()), 0)
-            except (ValueError, OverflowError):
-                continue
-        raise click.BadParameter(f"{text!r}: write 30m, 12h, 7d, 2w, YYYY-MM-DD or 'YYYY-MM-DD HH:MM'", ctx, param)
+        try:
+            return quantities.moment(str(value), int(time.time()))
+        except BadValue as error:
+            self.fail(f"{error.value[:80]!r}: write {error.allowed}", param, ctx)
 
 
 @click.command()
-@click.option("--since", type=Moment(), default="1d", show_default=True, help="Start at a date, or 12h, 7d or 2w ago.")
+@click.option("--since", type=Moment(), default="1d", show_default=True, help="Start at a time, or 90min or 7d ago.")
 @click.option("--lun", shell_complete=complete_wwid, help="Show changes of this LUN (WWID or alias).")
 @click.option("--node", help="Show changes on this node.")
 @click.option("--cause", help="Show this cause, or the causes that concern this port.")
@@ -70,7 +63,7 @@ def history(
     The agent on this node records changes for 90 days. The latest change is the last line. A change that
     repeats is one line.
 
-    Exit code: 0; 69 if the agent does not respond.
+    Exit code: 0; 69 if the agent does not respond, or if a name is unknown.
     """
     client = Client(local.settings(ctx).api_socket_file)
     asked = {
@@ -83,6 +76,8 @@ def history(
     }
     query = {name: value for name, value in asked.items() if value is not None}
     found = asyncio.run(client.get(("cluster", "multipath", "history"), History, query))
+    if found.unknown:
+        raise NotFound("; ".join(filter(None, (*found.unknown.values(), found.trouble))))
     if output == "csv":
         render.put(_csv(found).rstrip("\n"))
     else:
@@ -148,7 +143,10 @@ def _csv(found: History) -> str:
     writer.writerow(_COLUMNS)
     for entry in reversed(found.entries):
         values = [getattr(entry, name.replace("-", "_")) for name in _COLUMNS]
-        writer.writerow(
-            render.clean(" ".join(each) if isinstance(each, tuple) else str(each or "")) for each in values
-        )
+        writer.writerow(_cell(" ".join(each) if isinstance(each, tuple) else str(each or "")) for each in values)
     return text.getvalue()
+
+
+def _cell(value: str) -> str:
+    """Return a value that a spreadsheet does not take for a formula, even if it splits lines at semicolons."""
+    return re.sub(r"""(^|;)(?=[\s"]*[-=+@])""", r"\1'", render.clean(value))

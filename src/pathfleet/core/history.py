@@ -55,24 +55,28 @@ class History(Struct, frozen=True, kw_only=True):
     """The latest changes, the newest first. The list is complete from `since` on (epoch seconds).
 
     `trouble`: why changes are missing, or are not recorded now. `names`: aliases of the LUNs by WWID.
+    `unknown`: a sentence for each parameter whose name neither the cluster nor its history has.
     """
 
     entries: tuple[Entry, ...] = ()
     since: int
     trouble: str | None = None
     names: dict[str, str] = {}
+    unknown: dict[str, str] = {}
 
 
 class Query(Struct, frozen=True):
     """Changes since a time that concern all of up to three `names`: WWIDs, nodes, ports, and ids of causes.
 
-    `limit`: the number of changes to read. `each`: return repeated changes one by one.
+    `limit`: the number of changes to read. `each`: return repeated changes one by one. `any_of` takes the place
+    of the third name: a change concerns one of these.
     """
 
     since: int
     names: tuple[str, ...] = ()
     limit: int = 2000
     each: bool = False
+    any_of: tuple[str, ...] = ()
 
 
 class Group(Struct, frozen=True):

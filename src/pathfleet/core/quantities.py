@@ -27,7 +27,7 @@ _SECONDS: Final = {
 }
 _SPAN: Final = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?) ?([A-Za-z]+) ?")
 _DAYS: Final = {"yesterday": -1, "today": 0, "tomorrow": 1}
-_TIMES: Final = "90min, 12h, 7d, 2w, yesterday, HH:MM, YYYY-MM-DD, 'YYYY-MM-DD HH:MM' or a time in ISO 8601"
+_TIMES: Final = "30m, 12h, 7d, 2w, yesterday, HH:MM, YYYY-MM-DD, 'YYYY-MM-DD HH:MM' or a time in ISO 8601"
 
 
 def size(text: str) -> int:
@@ -62,7 +62,7 @@ def moment(text: str, now: int, *, parameter: str = "since") -> int:
     plain = " ".join(text.split())
     if (seconds := duration(plain.removeprefix("-").removesuffix(" ago"))) is not None:
         return max(now - seconds, 0)
-    if re.fullmatch(r"@[0-9]{1,11}|[0-9]{9,11}", plain):
+    if re.fullmatch(r"@[0-9]{1,13}|[0-9]{9,11}", plain) and int(plain.lstrip("@")) < 1 << 40:
         return int(plain.lstrip("@"))
     try:
         return max(int(_date(plain, datetime.fromtimestamp(now)).timestamp()), 0)  # noqa: DTZ006
