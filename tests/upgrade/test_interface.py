@@ -1,0 +1,59 @@
+"""Programs that were written for a release keep working."""
+
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+import pytest
+
+from tests.upgrade import interface
+
+RELEASES = sorted((Path(__file__).parent / "releases").glob("0.2"))
+each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
+
+
+def recorded(release, name):
+    return interface.from_text((release / name).read_text())
+
+
+def assert_nothing_lost(release, lost):
+    """Fail for each loss that the release's `withdrawn.txt` does not name."""
+    withdrawn = [
+        f"{subject}: {word}" for subject, words in recorded(release, "withdrawn.txt").items() for word in words
+    ]
+    patterns = [each.replace("[", "[[]") for each in withdrawn]
+    broken = [pair for pair in lost if not any(fnmatchcase(": ".join(pair), pattern) for pattern in patterns)]
+    if broken:
+        pytest.fail(f"no longer as in {release.name}:\n{interface.to_text(interface.grouped(broken))}", pytrace=False)
+
+
+@each_release
+def test_commands_routes_and_settings_stay(release):
+    assert_nothing_lost(release, interface.lost(recorded(release, "declared.txt"), interface.declared()))
+
+
+@each_release
+def test_python_names_and_their_parameters_stay(release):
+    assert_nothing_lost(release, interface.lost_names(recorded(release, "python.txt")))
+
+
+@pytest.mark.parametrize(
+    ("now", "is_kept"),
+    [
+        ("(a,b=,d=,*,c,e=)", True),
+        ("(a=,b=,c=)", True),
+        ("(a,d=,b=,*,c)", False),
+        ("(a,b,*,c)", False),
+        ("(a,b=,*,c,d)", False),
+        ("(a,*,b=,c)", False),
+        ("(a,b=)", False),
+        ("(a,b=,*,c)~", False),
+        ("", False),
+    ],
+)
+def test_a_function_may_only_gain_optional_parameters(now, is_kept):
+    assert interface.accepts(now, "(a,b=,*,c)") is is_kept
+
+
+def test_a_removed_word_and_a_new_requirement_are_losses():
+    released, current = interface.from_text("go: -a -b !-b\n"), interface.from_text("go: -b -c !-c\nnew: !-d\n")
+    assert sorted(interface.lost(released, current)) == [("go", "!-c"), ("go", "-a")]
