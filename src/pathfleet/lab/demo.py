@@ -191,14 +191,7 @@ class Demo:
             await executor.follower_of(self._settings(node.name), node.sysfs).serve()
 
     def _of(self, node: Node) -> Agent:
-        collector = Collector(
-            Multipathd(node.multipathd_socket),
-            sysfs=node.sysfs,
-            baseline=Baseline(self._directory / node.name),
-            known=KnownMaps(self._directory / node.name),
-            connections=Connections(LabConnections(node.kernel), self._directory / node.name),
-            kernel_paths=node.kernel_paths,
-        )
+        collector = collector_of(node, self._directory / node.name)
         settings = self._settings(node.name)
         if node.name in self._ports:
             return Member(
@@ -210,6 +203,18 @@ class Demo:
             ).agent
         store = open_store(settings.store_url, node=node.name)
         return Agent(store, collector, uevents=node.uevents, notifier=Notifier(None))
+
+
+def collector_of(node: Node, state_directory: Path) -> Collector:
+    """Return the collector of a host's agent."""
+    return Collector(
+        Multipathd(node.multipathd_socket),
+        sysfs=node.sysfs,
+        baseline=Baseline(state_directory),
+        known=KnownMaps(state_directory),
+        connections=Connections(LabConnections(node.kernel), state_directory),
+        kernel_paths=node.kernel_paths,
+    )
 
 
 def _store_url(directory: Path) -> str:
