@@ -123,6 +123,7 @@ async def test_a_property_has_its_value_unit_default_and_range(here: Site, page:
 
 async def test_a_change_is_reviewed_before_it_is_saved_and_rolled_out(here: Site, page: Page) -> None:
     await as_admin(page, here, "defaults")
+    await page.get_by_role("searchbox", name="Property").fill("no_path_retry")
     await page.get_by_label("no-path-retry", exact=True).fill("24")
     await page.get_by_role("searchbox", name="Property").fill("verbosity")
     await page.get_by_role("button", name="Set verbosity").click()
@@ -344,7 +345,7 @@ async def test_a_long_list_is_shortened_and_searchable(here: Site, page: Page) -
     # four have a map
     await expect(page.get_by_text("804 more LUNs are hidden")).to_be_visible()
     await expect(page.get_by_role("main").get_by_role("list").last.get_by_role("listitem")).to_have_count(200)
-    await page.get_by_role("searchbox", name="Name or WWID").fill(wwids[-1])
+    await page.get_by_role("searchbox", name="Name or WWID").fill(f" /dev/disk/by-id/wwn-0x{wwids[-1][1:].upper()}")
     await expect(page.get_by_role("button", name=f"Allow {wwids[-1]}")).to_be_visible()
 
 

@@ -28,7 +28,7 @@ class HistoryQuery(Struct, frozen=True):
     changes to read.
     """
 
-    since: Time | Annotated[str, Meta(max_length=100)] | None = None
+    since: Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None = None
     lun: str | None = None
     node: str | None = None
     cause: str | None = None

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import inspect
 from starlette.requests import Request
 
+from pathfleet import saved
 from pathfleet.errors import BadRequest, TooBig
 
 #: The largest body, in bytes.
@@ -74,8 +75,8 @@ async def _read(request: Request) -> bytes:
 
 def _json(content: bytes) -> object:
     try:
-        found: object = msgspec.json.decode(content)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        found: object = msgspec.json.decode(saved.decoded(content, "the body"))
+    except (msgspec.DecodeError, saved.Unreadable, RecursionError) as error:
         raise BadRequest({"body": f"invalid JSON: {error}"}) from error
     return found
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import shlex
 import tempfile
 from pathlib import Path
 
@@ -160,7 +161,8 @@ def import_(ctx: click.Context, to: Path | None) -> None:
         to.write_text(text, "utf-8")
     except OSError as error:
         raise SettingsError(f"cannot write {to}: {error.strerror}") from error
-    click.echo(f"wrote {len(topology.luns)} LUNs; start the lab with `pathfleet demo --topology {to}`")
+    start = f"`pathfleet demo --topology {shlex.quote(str(to))}`"
+    click.echo(f"wrote {len(topology.luns)} LUNs; start the lab with {start}")
 
 
 async def _snapshots(current: Settings) -> tuple[Snapshot, list[Column]]:

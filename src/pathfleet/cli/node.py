@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
 
 import click
 from click.shell_completion import CompletionItem
@@ -189,7 +190,8 @@ def _print(name: str, found: NodeAnswer, *, paths: bool) -> None:
     if not paths and (more := len(troubled) - _MAPS) > 0:
         render.put("")
         render.print_line(
-            f"{number(more, 'more map')} with problems; to show the paths: `pathfleet node {name} --paths`"
+            f"{number(more, 'more map')} with problems; to show the paths:"
+            f" `pathfleet node {shlex.quote(name)} --paths`"
         )
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import ipaddress
 import re
+import shlex
 import socket
 import tempfile
 import time
@@ -112,7 +113,7 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress) ->
     if given.node != node:
         raise SettingsError(f"the token is for node {given.node!r}, but this is {node!r}; create another token")
     _check_machine(machine, node, given.address)
-    again = f"`pathfleet cluster token {node} {given.address}`"
+    again = f"`pathfleet cluster token {shlex.quote(node)} {shlex.quote(given.address)}`"
     if given.expires < time.time():
         raise SettingsError(f"the token has expired; check the clock, or create a new token: {again}")
     with file_errors():
@@ -213,7 +214,7 @@ def _replaced(members: tuple[Member, ...], node: str, peer_url: str) -> Member |
         if member.learner and (member.name or peer_url not in member.peers):
             raise StoreError(
                 f"{member.label} has not joined yet, and one node can join at a time; complete that with its token, or"
-                f" cancel it with `pathfleet cluster leave {member.label}`"
+                f" cancel it with `pathfleet cluster leave {shlex.quote(member.label)}`"
             )
     return next((member for member in members if peer_url in member.peers), None)
 

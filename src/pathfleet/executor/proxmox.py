@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import logging
 import re
+import shlex
 import time
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
@@ -135,7 +136,9 @@ class ProxmoxWork:
         if task.forget and task.wwid in await asyncio.to_thread(self._wwids.listed):
             done = await run_tool(self._run, "multipath", "-w", "--", task.wwid, seconds=_FORGET_SECONDS)
             if done.code != 0:
-                raise Refused(f"`multipath -w {task.wwid}` failed with exit code {done.code}: {done.said}")
+                raise Refused(
+                    f"`multipath -w {shlex.quote(task.wwid)}` failed with exit code {done.code}: {done.said}"
+                )
 
     def _configures(self, wwid: str) -> bool:
         line = re.compile(rf'^\s*wwid\s+"?{re.escape(wwid)}"?\s*$', re.MULTILINE)

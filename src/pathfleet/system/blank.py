@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from pathlib import Path
 from typing import Final
 
@@ -32,7 +33,8 @@ async def data_on(device: Path, *, run: Runner = program.ended, first: int = _FI
         run, "wipefs", "--no-act", "--noheadings", "--parsable", "--output", "TYPE", str(device), seconds=_READ_SECONDS
     )
     if wiped.code != 0:
-        raise CannotTell(f"`wipefs --no-act {device}` returned exit code {wiped.code}: {wiped.said}")
+        command = f"`wipefs --no-act {shlex.quote(str(device))}`"
+        raise CannotTell(f"{command} returned exit code {wiped.code}: {wiped.said}")
     if types := wiped.out.split():
         return f"a signature ({types[0][:40]})"
     return None if await _is_zero(device, first) else "data without a signature in its first MiB"

@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import fcntl
 import os
+import shlex
 import signal
 import subprocess
 from asyncio.subprocess import DEVNULL, PIPE, Process
@@ -126,7 +127,7 @@ class Changes:
             os.close(lock)
             raise Busy(
                 "a command from before the executor's restart still runs; nothing was changed. See"
-                f" `fuser -v {self._file}`, and try again when it has finished"
+                f" `fuser -v {shlex.quote(str(self._file))}`, and try again when it has finished"
             ) from None
         return lock
 

@@ -5,6 +5,7 @@
   import { session } from "../lib/session.svelte";
   import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
+  import { natural } from "../lib/typed";
   import { current } from "./configuration/current.svelte";
   import Detail from "./storage/Detail.svelte";
   import { known } from "./storage/known.svelte";
@@ -14,7 +15,7 @@
   const t = texts.storage;
   const lack = $derived(current.lack());
   const node = $derived(route.query.get("node") ?? session.who?.node ?? "");
-  const nodes = $derived([...new Set([...status.columns.keys(), node])].sort());
+  const nodes = $derived([...new Set([...status.columns.keys(), node])].sort(natural));
   const chosen = $derived(route.parts[1] ?? known.storages?.[0]?.["storage"]);
   const storage = $derived(known.storages?.find((each) => each["storage"] === chosen));
   let adding = $state(false);

@@ -6,6 +6,7 @@
   import { status, type Cause, type LunHead } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import type { Filters } from "../../lib/view";
+  import { natural } from "../../lib/typed";
   import StateCounts from "./StateCounts.svelte";
 
   interface Props {
@@ -26,7 +27,7 @@
   }
   function distinct(of: (head: LunHead) => string[]): string[] {
     void status.version;
-    return [...new Set([...status.rows.values()].flatMap((row) => of(row.head)))].sort();
+    return [...new Set([...status.rows.values()].flatMap((row) => of(row.head)))].sort(natural);
   }
 </script>
 

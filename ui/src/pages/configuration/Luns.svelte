@@ -5,15 +5,17 @@
   import { link, route } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import { finder } from "../../lib/typed";
   import AllowLun from "./AllowLun.svelte";
   import { current } from "./current.svelte";
   import SeenLuns from "./SeenLuns.svelte";
 
   const t = texts.configuration.luns;
   const lack = $derived(current.lack());
-  const text = $derived((route.query.get("text") ?? "").toLowerCase());
+  const text = $derived(route.query.get("text") ?? "");
+  const finds = $derived(finder(text));
   const allowed = $derived(Object.entries(current.index?.wwids ?? {}));
-  const shown = $derived(allowed.filter(([wwid, of]) => `${wwid} ${of["alias"] ?? ""}`.toLowerCase().includes(text)));
+  const shown = $derived(allowed.filter(([wwid, of]) => finds(`${wwid} ${of["alias"] ?? ""}`)));
   let wanted = $state.raw<{ wwid: string; alias: string } | null>(null);
 
   const own = (of: Record<string, string>) => Object.keys(of).filter((name) => name !== "alias").length;

@@ -2,6 +2,7 @@
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import { texts } from "../../lib/texts";
+  import { finder } from "../../lib/typed";
   import type { Property } from "./current.svelte";
   import type { Draft } from "./draft.svelte";
   import { grouped } from "./groups";
@@ -19,7 +20,7 @@
   let opened = $state.raw<Record<string, boolean>>({});
 
   const found = $derived(
-    rows.filter((row) => text.toLowerCase().split(/\s+/).every((word) => `${row.name} ${row.help}`.toLowerCase().includes(word))),
+    rows.filter((row) => finder(text)(`${row.name} ${row.help}`)),
   );
   const groups = $derived(grouped(found));
   const isSet = (row: Property) => draft.value(row.name) !== null || draft.changed(row.name);

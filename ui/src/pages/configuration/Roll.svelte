@@ -6,6 +6,7 @@
   import { link } from "../../lib/route.svelte";
   import { status, type Column } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import { natural } from "../../lib/typed";
   import { current } from "./current.svelte";
   import { standing, type Standing } from "./roll";
 
@@ -52,7 +53,7 @@
     </ul>
   {/if}
   {#each leftOut as [text, names] (text)}
-    <p class="note">{t.leftOut(names.length === nodes.length ? texts.configuration.luns.everywhere : [...names].sort().join(", "))} {text}</p>
+    <p class="note">{t.leftOut(names.length === nodes.length ? texts.configuration.luns.everywhere : [...names].sort(natural).join(", "))} {text}</p>
   {/each}
   {#if nodes.some(({ state }) => state === "failed")}
     <p class="dim note">{t.retry} <code>pathfleet config apply --retry</code></p>

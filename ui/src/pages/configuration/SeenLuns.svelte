@@ -8,6 +8,7 @@
   import { Question } from "../../lib/question.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import { finder, natural } from "../../lib/typed";
   import { current } from "./current.svelte";
 
   let { text, may, onallow }: { text: string; may: boolean; onallow: (wanted: { wwid: string; alias: string }) => void } = $props();
@@ -36,12 +37,13 @@
       return { wwid, name: wwid, alias: "", array, size, mapped, nodes: Object.keys(nodes), holds: held(nodes) };
     }),
   );
+  const finds = $derived(finder(text));
   const unlisted = $derived([...merged(disks, mapped).values()]);
   /** LUNs without a map and without contents come first. */
   const rows = $derived(
     unlisted
-      .filter((row) => `${row.wwid} ${row.name} ${row.array}`.toLowerCase().includes(text))
-      .sort((a, b) => Number(a.mapped !== false) - Number(b.mapped !== false) || a.holds.length - b.holds.length || b.nodes.length - a.nodes.length || a.name.localeCompare(b.name)),
+      .filter((row) => finds(`${row.wwid} ${row.name} ${row.array}`))
+      .sort((a, b) => Number(a.mapped !== false) - Number(b.mapped !== false) || a.holds.length - b.holds.length || b.nodes.length - a.nodes.length || natural(a.name, b.name)),
   );
   /** Nodes that did not respond, by reason. */
   const silent = $derived(sharing(Object.entries(found?.silent ?? {})));
@@ -66,7 +68,7 @@
     const all = new Map(disks.map((row) => [row.wwid, row]));
     for (const row of mapped) {
       const disk = all.get(row.wwid);
-      const nodes = [...new Set([...row.nodes, ...(disk?.nodes ?? [])])].sort();
+      const nodes = [...new Set([...row.nodes, ...(disk?.nodes ?? [])])].sort(natural);
       all.set(row.wwid, {
         ...row, nodes, size: row.size ?? disk?.size ?? null, array: disk?.array ?? "", holds: disk?.holds ?? [],
         mapped: row.mapped || (disk?.mapped ?? false),

@@ -1,6 +1,7 @@
 /** The doctor's findings (docs/reference/findings.md). */
 import { get, type Schema } from "../../lib/api";
 import type { Cause } from "../../lib/status.svelte";
+import { finder } from "../../lib/typed";
 
 export type Diagnosis = Schema["Diagnosis"];
 export type Finding = Diagnosis["findings"][number];
@@ -29,9 +30,8 @@ export interface Filters {
 export function matches(finding: Finding, { severity, node, text }: Filters): boolean {
   if (severity && finding.severity !== severity) return false;
   if (node && !finding.nodes.includes(node) && !(finding.kind === "node" && finding.subject === node)) return false;
-  const about = [finding.code, finding.subject, finding.alias ?? "", finding.seen, ...finding.nodes].join(" ").toLowerCase();
-  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
-  return words.every((word) => about.includes(word));
+  const about = [finding.code, finding.subject, finding.alias ?? "", finding.seen, ...finding.nodes].join(" ");
+  return finder(text)(about);
 }
 
 /** Epoch seconds -> "1 Dec 2026, 14:05" in local time. */
