@@ -100,7 +100,7 @@ def test_the_other_fabric_is_to_be_left_alone_unless_it_failed_too() -> None:
 def test_a_lun_that_fails_alone_is_no_loss_by_another_cause() -> None:
     lun, switch = causes("demo", Fault("break", "switch-a"), Fault("unmap", "", "vm1"))
     assert lun.effect == "LUN vm-prod on pve1, pve2 and 2 more has no path: I/O fails or is queued."
-    assert (switch.severity, switch.effect) == ("warning", "12 LUNs on 4 nodes run on half their paths.")
+    assert (switch.severity, switch.effect) == ("warning", "11 LUNs on 4 nodes run on half their paths.")
 
 
 def test_a_cause_lists_only_the_cells_that_it_explains() -> None:

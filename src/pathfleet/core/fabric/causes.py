@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final, Literal
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.cover import Suspect, smallest, suspect
-from pathfleet.core.fabric.graph import Connection, Graph, Part
-from pathfleet.core.fabric.report import DOWN, UP
+from pathfleet.core.fabric.cover import Suspect, explained, smallest, suspect
+from pathfleet.core.fabric.flapping import Flapping, flapping
+from pathfleet.core.fabric.graph import Graph, Part, union
+from pathfleet.core.fabric.parts import DIRECT_CABLES
+from pathfleet.core.fabric.suspects import Evidence, suspects
 
 State = Literal["down", "isolated", "unsteady"]
 
@@ -18,15 +20,18 @@ State = Literal["down", "isolated", "unsteady"]
 UNSTEADY: Final = "unsteady:"
 #: With more failed single connections than this in one fabric, no part is named.
 _SCATTERED: Final = 3
-_ALTERNATIVES: Final = 3
 #: For one LUN, a single path is more likely than a port that has only this path.
 _LUN_WEIGHTS: Final = {"connection": 1.00, "array-port": 1.01, "controller": 1.02, "node": 1.03}
+#: Several LUNs point to what they share, and an ALUA state belongs to a port group.
+_SHARED_WEIGHTS: Final = {"array-port": 1.00, "controller": 1.01, "connection": 1.02, "node": 1.03}
+_ALUA_WEIGHTS: Final = {"controller": 1.00, "array-port": 1.01, "connection": 1.02, "node": 1.03}
 
 
 class Cause(Struct, frozen=True):
     """A part of the SAN that failed, or LUNs that fail alone, on all nodes or only at `part`.
 
     `through`: the failed connections that it explains. `also_possible`: parts that would explain the same.
+    `access`: the ALUA states of its failed paths, if all have one that explains the failure.
     """
 
     id: str
@@ -36,64 +41,38 @@ class Cause(Struct, frozen=True):
     part: Part | None = None
     luns: tuple[str, ...] = ()
     also_possible: tuple[Part, ...] = ()
+    access: tuple[str, ...] = ()
+    flapping: Flapping | None = None
 
 
-def causes(graph: Graph) -> list[Cause]:
-    """Return the causes of all failures in a graph."""
-    down = graph.down
-    return [*_scattered(graph, [*_of_down(graph, down), *_of_luns(graph, down)]), *_of_unsteady(graph, down)]
+def causes(graph: Graph, now: float = 0.0, served: Mapping[str, int] | None = None) -> list[Cause]:
+    """Return the causes of all failures in a graph.
 
-
-def _of_down(graph: Graph, down: int) -> Iterator[Cause]:
-    if not down:
-        return
-    works = graph.current & ~down
-    linked, unlinked = (_with_link(graph.connections, link) for link in (UP, DOWN))
-    suspects = [
-        found
-        for part in graph.parts.values()
-        if part.through & down and not part.through & works and (found := _suspect(part, down, linked, unlinked))
-    ]
-    for each, others in _explained(down, suspects):
-        yield _cause(each, "isolated" if each.isolated else "down", others)
-
-
-def _with_link(connections: Iterable[Connection], link: str) -> int:
-    return sum(1 << number for number, connection in enumerate(connections) if connection.link == link)
-
-
-def _suspect(part: Part, down: int, linked: int, unlinked: int) -> Suspect | None:
-    """Return a part with the failures that it explains, None if there are none.
-
-    If an initiator port has no link, its first hop failed. If it has link, something behind the first hop failed.
+    `served`: by WWID, connections that are down, and over which the LUN worked when it failed over others.
     """
-    isolated = bool(part.first & down & linked)
-    explained_elsewhere = unlinked if isolated else unlinked & ~part.first
-    covers = part.through & down & ~explained_elsewhere
-    return suspect(part, covers, isolated=isolated) if covers else None
+    return [*_scattered(graph, [*_of_down(graph), *_of_luns(graph, served or {})]), *_of_unsteady(graph, now)]
 
 
-def _of_unsteady(graph: Graph, down: int) -> Iterator[Cause]:
-    marginal = sound = 0
-    for group in graph.luns:
-        marginal |= group.marginal
-        sound |= group.usable & ~group.marginal
-    shaky = ((marginal & ~sound & ~down) | graph.unsteady) & graph.current
-    steady = sound & ~shaky
-    parts = [part for part in graph.parts.values() if part.through & shaky and not part.through & steady]
-    for each, others in _explained(shaky, [suspect(part, part.through & shaky) for part in parts]):
+def _of_down(graph: Graph) -> Iterator[Cause]:
+    if graph.down:
+        evidence = Evidence(graph.down, graph.current & ~graph.down, graph.linked, graph.unlinked)
+        for each, others in explained(graph.down, [*suspects(graph, graph.parts.values(), evidence)]):
+            yield _cause(each, "isolated" if each.isolated else "down", others)
+
+
+def _of_unsteady(graph: Graph, now: float) -> Iterator[Cause]:
+    """Yield the parts that were lost again and again, and those whose paths a node calls marginal or unsteady."""
+    lost = {each.blame.part: each for each in flapping(graph, now)}
+    for part, one in lost.items():
+        yield Cause(UNSTEADY + part.id, part.kind, "unsteady", one.through, part, (), one.blame.others, flapping=one)
+    marginal = union(group.marginal for group in graph.luns)
+    sound = union(group.usable & ~group.marginal for group in graph.luns)
+    shaky = ((marginal & ~sound & ~graph.down) | graph.unsteady) & graph.current
+    steady, rest = sound & ~shaky, shaky & ~union(one.through for one in lost.values())
+    parts = [part for part in graph.parts.values() if part.through & rest and not part.through & steady]
+    possible = [suspect(part, part.through & shaky) for part in parts if part not in lost and part.id != DIRECT_CABLES]
+    for each, others in explained(rest, possible):
         yield _cause(each, "unsteady", others)
-
-
-def _explained(trouble: int, suspects: list[Suspect]) -> Iterator[tuple[Suspect, tuple[Part, ...]]]:
-    """Yield the smallest explanation, each suspect with its alternatives."""
-    chosen = smallest(trouble, suspects) if trouble else []
-    for each in chosen:
-        alone = each.covers & trouble
-        for other in chosen:
-            alone &= ~other.covers if other is not each else -1
-        others = [other for other in suspects if other not in chosen and alone and not alone & ~other.covers]
-        yield each, tuple(other.part for other in sorted(others, key=lambda one: one.order)[:_ALTERNATIVES])
 
 
 def _cause(found: Suspect, state: State, others: tuple[Part, ...]) -> Cause:
@@ -101,50 +80,59 @@ def _cause(found: Suspect, state: State, others: tuple[Part, ...]) -> Cause:
     return Cause(name, found.part.kind, state, found.covers, found.part, also_possible=others)
 
 
-def _of_luns(graph: Graph, down: int) -> Iterator[Cause]:
-    """Yield the LUNs that fail although the connection works.
+def failing_alone(graph: Graph) -> dict[str, tuple[int, int]]:
+    """Return the LUNs that fail over working connections, with these and the connections over which they work.
 
     Right after a repair, paths still fail because their checkers have not tested them again.
     """
     failing: dict[str, int] = defaultdict(int)
     working: dict[str, int] = defaultdict(int)
     for group in graph.luns:
-        fails = group.paths & ~group.usable & ~down & ~group.returning
+        fails = group.paths & ~group.usable & ~graph.down & ~group.returning
         for wwid in group.luns if fails else ():
             failing[wwid] |= fails
     for group in graph.luns if failing else ():
-        for wwid in group.luns:
-            if wwid in failing:
-                working[wwid] |= group.usable & ~down
+        for wwid in failing.keys() & group.luns:
+            working[wwid] |= group.usable & ~graph.down
+    return {wwid: (fails, working[wwid]) for wwid, fails in failing.items()}
+
+
+def _of_luns(graph: Graph, served: Mapping[str, int]) -> Iterator[Cause]:
     alike: dict[tuple[int, int], list[str]] = defaultdict(list)
-    for wwid, fails in failing.items():
-        alike[fails, working[wwid]].append(wwid)
+    for wwid, (fails, works) in failing_alone(graph).items():
+        alike[fails, works | served.get(wwid, 0)].append(wwid)
     found: dict[str, list[str]] = defaultdict(list)
     parts: dict[str, tuple[Part | None, int]] = {}
     for (fails, works), luns in alike.items():
-        for part in _where(graph, fails, works):
+        likely = _SHARED_WEIGHTS if sum(len(of) for key, of in alike.items() if key[0] == fails) > 1 else _LUN_WEIGHTS
+        for part in _where(graph, fails, works, _ALUA_WEIGHTS if _access(graph, luns, fails) else likely):
             place = part.id if part else ""
             found[place] += luns
             parts[place] = part, parts.get(place, (None, 0))[1] | (part.through & fails if part else fails)
     for place, luns in found.items():
         part, through = parts[place]
         kind = "path" if part and part.kind == "connection" else "lun"
-        first = min(luns)
-        yield Cause(
-            f"{kind}:{first}@{place}" if place else f"{kind}:{first}", kind, "down", through, part, tuple(luns)
-        )
+        name = f"{kind}:{min(luns)}@{place}" if place else f"{kind}:{min(luns)}"
+        yield Cause(name, kind, "down", through, part, tuple(luns), access=_access(graph, luns, through))
 
 
-def _where(graph: Graph, fails: int, works: int) -> list[Part | None]:
+def _access(graph: Graph, luns: Collection[str], fails: int) -> tuple[str, ...]:
+    """Return the ALUA states of failed paths of LUNs, none unless each of these connections has one."""
+    groups = (group for group in graph.luns if group.refused and not {*luns}.isdisjoint(group.luns))
+    refused = [(state, over) for group in groups for state, over in group.refused if over & fails]
+    return () if fails & ~union(over for _, over in refused) else tuple(sorted({state for state, _ in refused}))
+
+
+def _where(graph: Graph, fails: int, works: int, weights: Mapping[str, float]) -> list[Part | None]:
     """Return the parts at which LUNs fail, None for everywhere."""
     if not works:
         return [None]
-    suspects = [
-        Suspect(part, part.through & fails, _LUN_WEIGHTS[part.kind])
+    possible = [
+        Suspect(part, part.through & fails, weights[part.kind])
         for part in graph.parts.values()
-        if part.kind in _LUN_WEIGHTS and part.through & fails and not part.through & works
+        if part.kind in weights and part.through & fails and not part.through & works
     ]
-    return [each.part for each in smallest(fails, suspects)]
+    return [each.part for each in smallest(fails, possible)]
 
 
 def _scattered(graph: Graph, found: list[Cause]) -> Iterator[Cause]:
@@ -152,16 +140,13 @@ def _scattered(graph: Graph, found: list[Cause]) -> Iterator[Cause]:
     single: dict[str, list[Cause]] = defaultdict(list)
     for cause in found:
         if cause.kind in ("connection", "path") and cause.part:
-            first = graph.connections[(cause.through & -cause.through).bit_length() - 1]
-            single[graph.fabric_of[first.target]].append(cause)
+            single[graph.fabric_of[graph.first_of(cause.through).target]].append(cause)
     for cause in found:
         if not any(len(alike) > _SCATTERED and cause in alike for alike in single.values()):
             yield cause
     for letter, alike in single.items():
         if len(alike) > _SCATTERED:
-            through = 0
-            for cause in alike:
-                through |= cause.through
+            through = union(cause.through for cause in alike)
             part = graph.parts[f"fabric:{letter}"]
             luns = tuple(sorted({wwid for cause in alike for wwid in cause.luns}))
             yield Cause(f"scattered:{letter}", "scattered", "down", through, part, luns)

@@ -11,7 +11,9 @@ from pathfleet.core.fabric import texts
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.impact import Answer
+from pathfleet.core.fabric.membership import DIRECT
 from pathfleet.core.fabric.naming import Names
+from pathfleet.core.fabric.parts import DIRECT_CABLES
 
 PartState = Literal["up", "partly", "down", "isolated", "unsteady", "unknown"]
 
@@ -23,10 +25,14 @@ class Component(Struct, frozen=True):
     state: PartState
 
 
-class FabricEntry(Component, frozen=True):
-    """A fabric, or a storage network."""
+class FabricEntry(Component, frozen=True, rename="kebab"):
+    """A fabric, or a storage network. `name`: its letter, or `direct` for all cables straight to an array.
+
+    `known_as`: its WWN or IP network, as the nodes report it.
+    """
 
     name: str
+    known_as: tuple[str, ...] = ()
 
 
 class SwitchEntry(Component, frozen=True):
@@ -50,7 +56,7 @@ class ControllerEntry(Component, frozen=True):
 
 
 class HostPort(Component, frozen=True):
-    """An initiator port. `link` is null where the kernel does not report it."""
+    """An initiator port. `link` is null where the kernel does not report it. `interfaces` carry its address."""
 
     node: str
     name: str
@@ -59,6 +65,7 @@ class HostPort(Component, frozen=True):
     adapter: str | None = None
     switch: str | None = None
     link: str | None = None
+    interfaces: tuple[str, ...] = ()
 
 
 class ArrayPort(Component, frozen=True):
@@ -105,7 +112,10 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
         by_kind.setdefault(part.kind, []).append(part)
     controllers = {port: part.id for part in by_kind.get("controller", ()) for port in texts.ports(part, graph)}
     return FabricDocument(
-        tuple(FabricEntry(part.id, states.of(part), part.name) for part in by_kind.get("fabric", ())),
+        tuple(
+            FabricEntry(part.id, states.of(part), part.name, known_as(part, graph))
+            for part in by_kind.get("fabric", ())
+        ),
         tuple(
             SwitchEntry(part.id, states.of(part), f"fabric:{part.of}", int(part.name))
             for part in by_kind.get("switch", ())
@@ -122,13 +132,21 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
     )
 
 
+def known_as(part: Part, graph: Graph) -> tuple[str, ...]:
+    """Return the WWNs or IP networks of the fabric that a part is, or of a switch's fabric."""
+    if part.kind not in ("fabric", "switch", "switch-link") or part.id == DIRECT_CABLES:
+        return ()
+    used = (graph.connections[number] for number in members(part.through & graph.current or part.through))
+    return tuple(sorted({name for each in used if (name := graph.initiators[each.node, each.initiator].fabric)}))
+
+
 class _States:
     """The state of parts by the causes and by what works."""
 
     def __init__(self, graph: Graph, causes: Iterable[Cause]) -> None:
         self._graph = graph
         self._down = graph.down
-        of_parts = [cause for cause in causes if cause.kind != "lun"]
+        of_parts = [cause for cause in causes if cause.kind not in ("lun", "scattered")]
         of_parts.sort(key=lambda cause: cause.state != "unsteady")  # a part that comes and goes can be down now
         self._causes = {cause.part.id: cause.state for cause in of_parts if cause.part}
 
@@ -144,7 +162,7 @@ class _States:
 
 
 def _switch(letter: str, domain: int | None) -> str | None:
-    return None if domain is None else f"switch:{letter}/{domain}"
+    return None if domain is None or letter == DIRECT else f"switch:{letter}/{domain}"
 
 
 def _host_port(part: Part, graph: Graph, states: _States) -> HostPort:
@@ -161,6 +179,7 @@ def _host_port(part: Part, graph: Graph, states: _States) -> HostPort:
         adapter,
         _switch(letter, port.switch),
         port.link,
+        tuple(each.name for each in port.physical or ()),
     )
 
 

@@ -7,12 +7,13 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.graph import KINDS, Part, members
+from pathfleet.core.fabric.graph import KINDS, Part, members, union
 
 #: One more suspect always weighs more than unlikely kinds.
 WEIGHTS: Final[Mapping[str, float]] = {
     "host-port": 1.00,
     "array-port": 1.00,
+    "interface": 1.005,
     "adapter": 1.01,
     "connection": 1.01,
     "controller": 1.02,
@@ -24,6 +25,7 @@ WEIGHTS: Final[Mapping[str, float]] = {
     "node": 1.06,
 }
 _ISOLATED: Final = 0.02
+_ALTERNATIVES: Final = 3
 #: The maximum number of steps. Then the best set so far counts.
 _STEPS: Final = 20_000
 
@@ -54,6 +56,15 @@ def smallest(troubled: int, suspects: Iterable[Suspect]) -> list[Suspect]:
         alone = next((each for each in concerned if each.covers & trouble == trouble), None)
         found += [alone] if alone else _Search(trouble, concerned).best
     return found
+
+
+def explained(trouble: int, suspects: Collection[Suspect]) -> Iterator[tuple[Suspect, tuple[Part, ...]]]:
+    """Yield the smallest explanation, each suspect with its alternatives."""
+    chosen = smallest(trouble, suspects) if trouble else []
+    for each in chosen:
+        alone = each.covers & trouble & ~union(other.covers for other in chosen if other is not each)
+        others = [other for other in suspects if alone and not alone & ~other.covers and other not in chosen]
+        yield each, tuple(other.part for other in sorted(others, key=lambda one: one.order)[:_ALTERNATIVES])
 
 
 def _apart(troubled: int, suspects: Iterable[Suspect]) -> Iterator[tuple[int, list[Suspect]]]:

@@ -10,7 +10,7 @@ from msgspec import Struct
 from pathfleet.core.fabric import texts
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
-from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.graph import Disk, Graph
 from pathfleet.core.fabric.naming import Names, count
 from pathfleet.core.fabric.watch import Seen, is_settled
 from pathfleet.core.paths.maps import Daemon
@@ -35,6 +35,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
 
     `severity` is `error` if a LUN has no path left on a node, `info` if no LUN is concerned. `nodes` and `luns` are
     all that it concerns. `cells` says exactly which LUN on which node is in its state because of it.
+    `disks` use the part without a map. `losses`: when a part that comes and goes was lost (epoch seconds).
     """
 
     id: str
@@ -51,6 +52,8 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     luns: tuple[str, ...] = ()
     also_possible: tuple[Possible, ...] = ()
     cells: tuple[Cells, ...] = ()
+    disks: tuple[Disk, ...] = ()
+    losses: tuple[int, ...] = ()
 
 
 class Explained:
@@ -158,11 +161,18 @@ def entries(seen: Seen, graph: Graph, names: Names, now: float) -> tuple[CauseEn
     """Return the causes as they leave, the worst first."""
     settled = is_settled(seen, graph, now)
     failing = frozenset(wwid for cause in seen.causes if cause.kind == "lun" for wwid in cause.luns)
-    found = [
-        _entry(cause, affected(cause, graph, failing), seen, graph, names, settled=settled) for cause in seen.causes
-    ]
-    order = ("error", "warning", "info")
-    return tuple(sorted(found, key=lambda entry: (order.index(entry.severity), -len(entry.luns))))
+    found = [(cause, affected(cause, graph, failing, seen.served)) for cause in seen.causes]
+    found.sort(key=lambda each: _urgency(each[1]))
+    return tuple(_entry(*each, seen, graph, names, settled=settled) for each in found)
+
+
+def _severity(found: Affected) -> Severity:
+    return "error" if found.lost or found.cut_off else "warning" if found.nodes else "info"
+
+
+def _urgency(found: Affected) -> tuple[int, bool, bool, int]:
+    severity = ("error", "warning", "info").index(_severity(found))
+    return severity, "standby" not in found.left, "last" not in found.left, -len(found.luns)
 
 
 def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names, *, settled: bool) -> CauseEntry:
@@ -172,14 +182,16 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         cause.kind,
         cause.state,
         settled,
-        "error" if found.lost else "warning" if found.luns else "info",
+        _severity(found),
         texts.title(cause, graph, names),
         texts.effect(cause, found, names),
-        texts.remedy(cause, seen.causes),
+        texts.remedy(cause, seen.causes, graph, names),
         int(since) if since is not None else None,
         texts.ports(cause.part, graph),
         found.nodes,
         found.luns,
         tuple(Possible(part.id, part.kind, texts.ports(part, graph)) for part in cause.also_possible),
         found.cells,
+        found.disks,
+        cause.flapping.losses if cause.flapping else (),
     )

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Literal
+from typing import Final, Literal
 
 from msgspec import Struct
 
 from pathfleet.core.fabric.causes import Cause
-from pathfleet.core.fabric.graph import Graph, LunGroup
+from pathfleet.core.fabric.graph import Disk, Gap, Graph, LunGroup
+from pathfleet.core.fabric.report import NAMESPACES
 
 Effect = Literal["no-path", "fewer-paths", "marginal", "unknown"]
+#: What a LUN has left on a node, the worst first.
+Left = Literal["none", "standby", "last", "fewer", "marginal"]
+
+_EFFECTS: Final[Mapping[Left, Effect]] = {"none": "no-path", "marginal": "marginal"}
 
 
 class Cells(Struct, frozen=True):
@@ -25,7 +30,9 @@ class Cells(Struct, frozen=True):
 class Affected(Struct, frozen=True):
     """The LUNs and nodes that lose paths by a cause.
 
-    `lost`: LUNs without any path left, on the nodes `lost_on`. `halved`: each LUN has half of its paths.
+    `lost`: LUNs without any path left, on the nodes `lost_on`. `left`: LUNs by what they have left and by node.
+    `halved`: each LUN with `fewer` has half of its paths. `disks` and `gaps` use a connection that is down.
+    `cut_off`: one of these is known to have no other.
     """
 
     nodes: tuple[str, ...]
@@ -33,33 +40,66 @@ class Affected(Struct, frozen=True):
     lost: tuple[str, ...]
     lost_on: tuple[str, ...]
     halved: bool
-    cells: tuple[Cells, ...] = ()
+    left: Mapping[Left, Mapping[str, set[str]]] = {}
+    disks: tuple[Disk, ...] = ()
+    gaps: tuple[Gap, ...] = ()
+    cut_off: bool = False
+
+    @property
+    def cells(self) -> tuple[Cells, ...]:
+        """The cells of the matrix that the cause explains."""
+        return tuple(
+            each for left, of in sorted(self.left.items()) for each in _cells(_EFFECTS.get(left, "fewer-paths"), of)
+        )
 
 
-def affected(cause: Cause, graph: Graph, failing: frozenset[str] = frozenset()) -> Affected:
+def affected(
+    cause: Cause, graph: Graph, failing: frozenset[str] = frozenset(), served: Mapping[str, int] | None = None
+) -> Affected:
     """Return the LUNs that have fewer paths by a cause.
 
-    `failing`: LUNs with a cause of their own. That they have no path left is the effect of that one. A part that comes
-    and goes takes no path away: while it is down, that is another cause.
+    `failing`: LUNs with a cause of their own. That they have no path left is the effect of that one, unless they were
+    still `served` through this part. A part that comes and goes takes no path away: while it is down, that is another
+    cause.
     """
+    failing -= {wwid for wwid, over in (served or {}).items() if over & cause.through}
     nodes, luns, halves = set[str](), set[str](), set[bool]()
-    by_effect: dict[Effect, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
-    down = graph.down
+    left: dict[Left, dict[str, set[str]]] = defaultdict(lambda: defaultdict(set))
     for group, concerned in _concerned(cause, graph):
         nodes.add(group.node)
         luns.update(concerned)
-        works = group.usable & ~down
+        works = group.usable & ~graph.down
         if cause.state == "unsteady":
             if group.marginal & cause.through:
-                by_effect["marginal"][group.node].update(concerned)
+                left["marginal"][group.node].update(concerned)
         elif works:
-            by_effect["fewer-paths"][group.node].update(concerned)
-            halves.add(works.bit_count() * 2 == group.paths.bit_count())
-        elif gone := concerned - failing if group.paths & ~down and not cause.luns else concerned:
-            by_effect["no-path"][group.node].update(gone)
-    lost = by_effect["no-path"]
-    cells = tuple(each for effect, by_node in sorted(by_effect.items()) for each in _cells(effect, by_node))
-    return Affected(_sorted(nodes), _sorted(luns), _sorted(*lost.values()), _sorted(lost), halves == {True}, cells)
+            is_half = works.bit_count() * 2 == group.paths.bit_count()
+            is_last = works.bit_count() == 1 and not is_half
+            kind: Left = "standby" if not works & ~group.standby else "last" if is_last else "fewer"
+            left[kind][group.node].update(concerned)
+            halves.add(is_half or kind != "fewer")
+        elif gone := concerned - failing if group.paths & ~graph.down and not cause.luns else concerned:
+            left["none"][group.node].update(gone)
+    taken = cause.through if cause.state == "unsteady" else cause.through & graph.down
+    disks = tuple(disk for disk, over in graph.disks if over & taken)
+    gaps = tuple(gap for gap in graph.gaps if (gap.over or graph.of_node(gap.node)) & taken)
+    cut_off = any(disk.users for disk in disks) or any(_is_cut_off(gap, graph) for gap in gaps)
+    lost = left.get("none", {})
+    return Affected(
+        _sorted(nodes, (disk.node for disk in disks), (gap.node for gap in gaps)),
+        _sorted(luns),
+        _sorted(*lost.values()),
+        _sorted(lost),
+        halves == {True},
+        dict(left),
+        disks,
+        gaps,
+        cut_off and cause.state != "unsteady",
+    )
+
+
+def _is_cut_off(gap: Gap, graph: Graph) -> bool:
+    return gap.reason == NAMESPACES and bool(gap.over) and not gap.over & ~graph.down
 
 
 def _concerned(cause: Cause, graph: Graph) -> Iterator[tuple[LunGroup, frozenset[str]]]:

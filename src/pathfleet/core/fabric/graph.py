@@ -1,4 +1,4 @@
-"""The parts that connections run through: ports, adapters, switches, fabrics, controllers, arrays.
+"""The SAN as all nodes report it: connections, the parts that they run through, and what depends on them.
 
 Connections are numbered. A set of them is an int whose bit N stands for connection N, so that a question about
 thousands of connections is one operation.
@@ -6,20 +6,28 @@ thousands of connections is one operation.
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import Final
+import math
+from collections.abc import Iterable, Iterator, Mapping
+from functools import cached_property, reduce
+from operator import or_
 
 from msgspec import Struct
 
-from pathfleet.core.fabric import membership
+from pathfleet.core.fabric.membership import membership
+from pathfleet.core.fabric.notes import NO_NOTES, Notes
+from pathfleet.core.fabric.parts import DIRECT_CABLES, KINDS, Connection, Part, parts_of
 from pathfleet.core.fabric.report import (
     DOWN,
     GONE,
     MARGINAL,
+    NAMESPACES,
     NO_PATH,
+    NO_ROOM,
+    REFUSED,
     RETURNING,
+    STANDBY,
     UNTOLD,
+    UP,
     USABLE,
     FabricReport,
     Initiator,
@@ -27,69 +35,42 @@ from pathfleet.core.fabric.report import (
     profiles_of,
 )
 
-#: From the likeliest to break to the least likely.
-KINDS: Final = (
-    "host-port",
-    "array-port",
-    "adapter",
-    "connection",
-    "controller",
-    "switch",
-    "fabric",
-    "access",
-    "switch-link",
-    "array",
-    "node",
-)
-
-
-#: Kind, name, and what the part belongs to.
-_Key = tuple[str, str, str | None]
+__all__ = [
+    "KINDS",
+    "Connection",
+    "Disk",
+    "Gap",
+    "Graph",
+    "LunGroup",
+    "Outage",
+    "Part",
+    "Testimony",
+    "build",
+    "members",
+    "union",
+]
 
 
 class Testimony(Struct, frozen=True):
     """The published connections of a node, and the WWIDs of its report.
 
     `wwids` is None if they do not belong to `report`. A node that is not `current` only shapes the graph.
+    `started`: when its agent started. `lacks`: why `report` does not have all LUNs of the node.
     """
 
     node: str
     report: FabricReport
     wwids: tuple[str, ...] | None
     current: bool = True
-
-
-class Connection(Struct, frozen=True, gc=False):
-    """An initiator port and a target port that see each other. Each LUN has at most one path over it."""
-
-    node: str
-    initiator: str
-    target: str
-    session: str
-    link: str | None
-
-    @property
-    def id(self) -> str:
-        """The id of the part that is this connection alone."""
-        return f"connection:{self.node}/{self.initiator}>{self.target}"
-
-
-class Part(Struct, frozen=True):
-    """A part and the connections `through` it. It is the first hop from the node for those in `first`.
-
-    `of`: the node, fabric or array that the part belongs to.
-    """
-
-    id: str
-    kind: str
-    name: str
-    of: str | None
-    through: int
-    first: int
+    started: int = 0
+    lacks: str | None = None
 
 
 class LunGroup(Struct, frozen=True):
-    """LUNs of a node with the same connections, of which some are usable, marginal, or returning after a repair."""
+    """LUNs of a node with the same connections, of which some are usable, marginal, or returning after a repair.
+
+    `standby`: usable only once the array fails over. `refused`: failed paths by their ALUA state.
+    """
 
     node: str
     luns: tuple[str, ...]
@@ -97,9 +78,42 @@ class LunGroup(Struct, frozen=True):
     usable: int
     marginal: int
     returning: int
+    standby: int = 0
+    refused: tuple[tuple[str, int], ...] = ()
 
 
-class Graph(Struct, frozen=True):
+class Disk(Struct, frozen=True):
+    """A disk that `users` on a node use without a map, so it has one path. Without any, they are unknown."""
+
+    node: str
+    device: str
+    users: tuple[str, ...] = ()
+    wwid: str | None = None
+
+
+class Gap(Struct, frozen=True):
+    """Storage of a node that the graph does not hold. It uses the connections `over`, or unknown ones if 0."""
+
+    node: str
+    reason: str
+    over: int = 0
+
+
+class Outage(Struct, frozen=True):
+    """Connections of a node that were down. `unlinked`: all of their ports' connections, if these lost their link.
+
+    `found`: they failed at an unknown time before `start`.
+    """
+
+    node: str
+    over: int
+    start: int
+    end: float
+    unlinked: int
+    found: bool
+
+
+class Graph(Struct, frozen=True, dict=True):
     """The SAN at one moment. `current`: connections of nodes whose values are of the present."""
 
     connections: tuple[Connection, ...]
@@ -112,8 +126,43 @@ class Graph(Struct, frozen=True):
     #: The letter of each port's fabric; the name of each target port's array.
     fabric_of: Mapping[str, str]
     array_of: Mapping[str, str]
+    #: Each disk with its connection.
+    disks: tuple[tuple[Disk, int], ...] = ()
+    gaps: tuple[Gap, ...] = ()
+    #: The oldest first. By node, the time in which it missed none; nodes of earlier releases report none.
+    outages: tuple[Outage, ...] = ()
+    watched: Mapping[str, tuple[float, float]] = {}
+    #: Other names of arrays, and the notes that keep all ids as they are.
+    aliases: Mapping[str, str] = {}
+    notes: Notes = NO_NOTES
 
-    @property
+    def of_node(self, node: str) -> int:
+        """Return the connections of a node."""
+        part = self.parts.get(f"node:{node}")
+        return part.through if part else 0
+
+    def first_of(self, connections: int) -> Connection:
+        """Return the first of some connections."""
+        return self.connections[next(members(connections))]
+
+    @cached_property
+    def linked(self) -> int:
+        """The connections whose initiator port has link."""
+        return _set(number for number, each in enumerate(self.connections) if each.link == UP)
+
+    @cached_property
+    def unlinked(self) -> int:
+        """The connections whose initiator port has no link."""
+        return _set(number for number, each in enumerate(self.connections) if each.link == DOWN)
+
+    @cached_property
+    def cabled(self) -> int:
+        """The connections that can be one cable: known direct ones, and networks with only two ports."""
+        switched = {part.of for part in self.parts.values() if part.kind == "switch"}
+        others = (part for part in self.parts.values() if part.kind == "fabric" and part.name not in switched)
+        return union(part.through for part in others if part.id == DIRECT_CABLES or part.through.bit_count() == 1)
+
+    @cached_property
     def down(self) -> int:
         """The connections that carry nothing now.
 
@@ -140,39 +189,98 @@ def members(connections: int) -> Iterator[int]:
         connections ^= lowest
 
 
-def build(testimonies: Iterable[Testimony]) -> Graph:
+def union(sets: Iterable[int]) -> int:
+    """Return the connections that are in any of these sets."""
+    return reduce(or_, sets, 0)
+
+
+def _set(numbers: Iterable[int]) -> int:
+    return union(1 << number for number in numbers)
+
+
+def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
     """Return the graph of all published connections."""
     known = sorted(testimonies, key=lambda testimony: testimony.node)
+    reports = {each.node: each.report for each in sorted(known, key=lambda each: not each.current)}
+    ports = membership(reports, {each.node: each.wwids or () for each in known}, notes)
     connections: list[Connection] = []
-    luns: list[LunGroup] = []
-    current = unsteady = 0
+    placed: list[tuple[Testimony, int]] = []
     for each in known:
-        start = len(connections)
-        connections += _connections(each)
-        if each.current:
-            current |= (1 << len(connections)) - (1 << start)
-            unsteady |= sum(1 << start + place for place in {*each.report.unsteady})
-            luns += _luns(each, start)
-    initiators = {(each.node, port.name): port for each in known for port in each.report.initiators}
-    targets = {port.name: port for each in known for port in each.report.targets}
-    reports = {each.node: each.report for each in known}
-    fabrics, arrays = membership.fabrics(reports), membership.arrays(reports.values(), targets)
-    parts = _parts(connections, initiators, targets, fabrics, arrays)
-    return Graph(tuple(connections), parts, tuple(luns), current, unsteady, initiators, targets, fabrics, arrays)
+        placed.append((each, len(connections)))
+        connections += _connections(each.node, ports.reports[each.node])
+    current = [(each, start) for each, start in placed if each.current]
+    initiators = {
+        (each.node, port.name): port
+        for each in known
+        for port in each.report.initiators
+        if f"{each.node}/{port.name}" in ports.fabric_of
+    }
+    return Graph(
+        connections=tuple(connections),
+        parts=parts_of(connections, initiators, ports.targets, ports.fabric_of, ports.array_of),
+        luns=tuple(group for each in current for group in _luns(*each)),
+        current=union((1 << len(each.report.nexuses)) - 1 << start for each, start in current),
+        unsteady=union(_set(each.report.unsteady) << start for each, start in current if each.report.watched is None),
+        initiators=initiators,
+        targets=ports.targets,
+        fabric_of=ports.fabric_of,
+        array_of=ports.array_of,
+        disks=tuple(
+            (Disk(each.node, disk.device, disk.users, disk.wwid), 1 << start + disk.over)
+            for each, start in current
+            for disk in each.report.bare
+        ),
+        gaps=tuple(gap for each in current for gap in _gaps(*each)),
+        outages=tuple(sorted((one for each in placed for one in _outages(*each)), key=lambda one: one.start)),
+        watched={
+            each.node: (max(each.report.watched, each.started), math.inf if each.current else each.report.time)
+            for each in known
+            if each.report.watched is not None
+        },
+        aliases=ports.aliases,
+        notes=ports.notes,
+    )
 
 
-def _connections(testimony: Testimony) -> Iterator[Connection]:
-    report = testimony.report
+def _connections(node: str, report: FabricReport) -> Iterator[Connection]:
     for initiator, target, session in report.nexuses:
         port = report.initiators[initiator]
-        yield Connection(testimony.node, port.name, report.targets[target].name, session, port.link)
+        yield Connection(node, port.name, report.targets[target].name, session, port.link)
 
 
 def _luns(testimony: Testimony, start: int) -> Iterator[LunGroup]:
     for profile, luns in profiles_of(testimony.report, testimony.wwids or ()):
         if luns:
-            places = (_places(profile, letters) << start for letters in (None, USABLE, MARGINAL, RETURNING))
-            yield LunGroup(testimony.node, luns, *places)
+            paths, usable, marginal, returning, standby = (
+                _places(profile, letters) << start for letters in (None, USABLE, MARGINAL, RETURNING, STANDBY)
+            )
+            refused = tuple(
+                (state, _places(profile, one) << start) for one, state in REFUSED.items() if one in profile
+            )
+            yield LunGroup(testimony.node, luns, paths, usable, marginal, returning, standby, refused)
+
+
+def _gaps(testimony: Testimony, start: int) -> Iterator[Gap]:
+    node, report = testimony.node, testimony.report
+    yield from (Gap(node, each.reason, _set(each.over) << start) for each in report.omitted)
+    if report.cut:
+        yield Gap(node, NO_ROOM)
+    if testimony.lacks:
+        yield Gap(node, testimony.lacks)
+    if report.watched is None:  # earlier releases report NVMe controllers, but not their namespaces
+        names = (report.targets[target].node or "" for _, target, _ in report.nexuses)
+        nvme = _set(place for place, name in enumerate(names) if name.startswith("nqn."))
+        if unused := nvme & ~union(_places(profile, None) for profile in report.profiles):
+            yield Gap(node, NAMESPACES, unused << start)
+
+
+def _outages(testimony: Testimony, start: int) -> Iterator[Outage]:
+    nexuses = testimony.report.nexuses
+    for each in testimony.report.outages:
+        ports = {nexuses[place][0] for place in each.over}
+        unlinked = _set(place for place, nexus in enumerate(nexuses) if nexus[0] in ports) if each.unlinked else 0
+        end = math.inf if each.end is None else each.end
+        yield Outage(testimony.node, _set(each.over) << start, each.start, end, unlinked << start, each.found)
 
 
 def _places(profile: str, letters: str | None) -> int:
@@ -182,80 +290,3 @@ def _places(profile: str, letters: str | None) -> int:
         for place, letter in enumerate(profile)
         if (letter != NO_PATH if letters is None else letter in letters)
     )
-
-
-def _parts(
-    connections: Iterable[Connection],
-    initiators: Mapping[tuple[str, str], Initiator],
-    targets: Mapping[str, Target],
-    fabrics: Mapping[str, str],
-    arrays: Mapping[str, str],
-) -> dict[str, Part]:
-    adapters, groups = _shared_adapters(initiators), _groups(targets, arrays)
-    through: dict[_Key, int] = defaultdict(int)
-    first: dict[_Key, int] = defaultdict(int)
-    for number, connection in enumerate(connections):
-        bit = 1 << number
-        port, target = initiators[connection.node, connection.initiator], targets[connection.target]
-        letter, array = fabrics[target.name], arrays[target.name]
-        near = [*_near(connection.node, port, letter, adapters)]
-        for key in near:
-            first[key] |= bit
-        group = target.group if len(groups[array]) > 1 else None
-        far = (*_far(connection, array), *_behind(target, group, array), *_switches(port, target, letter))
-        for key in {*near, *far}:
-            through[key] |= bit
-    parts = [Part(_id(*key), key[0], key[1], key[2], bits, first[key]) for key, bits in through.items()]
-    return {part.id: part for part in sorted(parts, key=lambda part: part.id)}
-
-
-def _near(node: str, port: Initiator, letter: str, adapters: Collection[tuple[str, str]]) -> Iterator[_Key]:
-    """Yield the parts that can be the first hop from the node."""
-    yield "host-port", port.name, node
-    yield "node", node, None
-    yield "fabric", letter, None
-    if port.adapter and (node, port.adapter) in adapters:
-        yield "adapter", port.adapter, node
-    if port.switch is not None:
-        yield "switch", str(port.switch), letter
-
-
-def _far(connection: Connection, array: str) -> Iterator[_Key]:
-    yield "access", array, connection.node
-    yield "connection", f"{connection.initiator}>{connection.target}", connection.node
-
-
-def _behind(target: Target, group: int | None, array: str) -> Iterator[_Key]:
-    yield "array-port", target.name, None
-    yield "array", array, None
-    if group is not None:
-        yield "controller", str(group), array
-
-
-def _switches(port: Initiator, target: Target, letter: str) -> Iterator[_Key]:
-    if target.switch is not None:
-        yield "switch", str(target.switch), letter
-        if port.switch is not None and port.switch != target.switch:
-            yield "switch-link", "-".join(map(str, sorted((port.switch, target.switch)))), letter
-
-
-def _id(kind: str, name: str, of: str | None) -> str:
-    return f"{kind}:{name}" if of is None else f"{kind}:{of}/{name}"
-
-
-def _shared_adapters(initiators: Mapping[tuple[str, str], Initiator]) -> set[tuple[str, str]]:
-    """Return the adapters that have several ports: of the others, the port alone is a part."""
-    seen: set[tuple[str, str]] = set()
-    shared: set[tuple[str, str]] = set()
-    for (node, _), port in initiators.items():
-        if port.adapter:
-            (shared if (node, port.adapter) in seen else seen).add((node, port.adapter))
-    return shared
-
-
-def _groups(targets: Mapping[str, Target], arrays: Mapping[str, str]) -> Mapping[str, set[int]]:
-    found: dict[str, set[int]] = defaultdict(set)
-    for name, port in targets.items():
-        if port.group is not None:
-            found[arrays[name]].add(port.group)
-    return found

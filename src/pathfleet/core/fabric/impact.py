@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, Literal
 
 from msgspec import Struct
 
 from pathfleet.core.fabric.causes import Cause
-from pathfleet.core.fabric.graph import Graph, LunGroup, Part
+from pathfleet.core.fabric.graph import Disk, Graph, LunGroup, Part, members, union
+from pathfleet.core.fabric.naming import disk_use, gap_name, listed
+from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
 
 #: From the narrowest part to the widest: the first that all remaining paths run through is named.
-_NARROWEST: Final = ("host-port", "array-port", "controller", "switch", "fabric")
+_NARROWEST: Final = ("host-port", "interface", "array-port", "adapter", "controller", "switch", "fabric")
+_UNSEEN: Final = {
+    "controller": "the controller of the remaining array ports is not known",
+    "switch": "the remaining paths run between other switches, and may cross this one",
+    "switch-link": "the remaining paths run between other switches, and may use this link",
+}
 
 
 Answer = Literal["yes", "without-spare", "no", "cannot-tell"]
@@ -26,13 +33,24 @@ class Loss(Struct, frozen=True):
     through: tuple[str, ...] = ()
 
 
+class Doubt(Struct, frozen=True):
+    """Why the effect on these nodes is not known."""
+
+    nodes: tuple[str, ...]
+    reason: str
+
+
 class Impact(Struct, frozen=True, rename="kebab"):
     """Whether the components can be taken out, and the LUNs that lose paths.
 
     `yes`: every LUN that loses a path keeps others that share no part. `without-spare`: it keeps another one. `no`:
-    some lose the last.
-    `repair_first`: ids of causes whose repair leaves more paths to LUNs that are lost or single. `unknown`: nodes of
-    which nothing is known now.
+    some lose the last (`lost`, `disks`), keep only `standby` or `unsteady` ones, or have none and wait for these
+    parts. `cannot-tell`: no loss is known, but there are `doubts`, or `unknown` nodes of which nothing is known now.
+    `reason` says this in words.
+
+    `repair_first`: ids of causes whose repair gives a better answer. `already_down`: components that carry nothing
+    now. `pathless`: their LUNs that have no path now. `leaving`: LUNs of nodes that are taken out. `limits`: what
+    hosts cannot see, so that the answer does not cover it.
     """
 
     components: tuple[str, ...]
@@ -42,61 +60,190 @@ class Impact(Struct, frozen=True, rename="kebab"):
     reduced: tuple[Loss, ...] = ()
     repair_first: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
+    reason: str = ""
+    standby: tuple[Loss, ...] = ()
+    unsteady: tuple[Loss, ...] = ()
+    pathless: tuple[Loss, ...] = ()
+    leaving: tuple[Loss, ...] = ()
+    disks: tuple[Disk, ...] = ()
+    already_down: tuple[str, ...] = ()
+    doubts: tuple[Doubt, ...] = ()
+    limits: tuple[str, ...] = ()
 
 
-def answer(graph: Graph, part: Part, unknown: Collection[str] = ()) -> Answer:
+def answer(graph: Graph, part: Part, unknown: Collection[str] = (), causes: Iterable[Cause] = ()) -> Answer:
     """Return whether one part can be taken out now."""
-    return _Losses(graph, [part]).answer(_silent([part], unknown))
+    return answers(graph, [part], causes, unknown)[part.id]
+
+
+def answers(
+    graph: Graph, parts: Iterable[Part], causes: Iterable[Cause], unknown: Collection[str]
+) -> dict[str, Answer]:
+    """Return by id whether each of these parts can be taken out alone."""
+    paths = _Paths(graph, causes)
+    return {part.id: _Removal(paths, [part], unknown).verdict()[0] for part in parts}
 
 
 def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), unknown: Collection[str] = ()) -> Impact:
     """Return the effect of taking out these parts. LUNs on nodes that are taken out do not count."""
-    found, silent = _Losses(graph, parts), _silent(parts, unknown)
-    repairs = (cause for cause in causes if cause.state != "unsteady" and cause.through & found.missed)
+    causes = [*causes]
+    found = _Removal(_Paths(graph, causes), parts, unknown)
+    word, reason = found.verdict()
     return Impact(
-        tuple(part.id for part in parts),
-        found.answer(silent),
-        _merged(found.of["lost"]),
-        _merged(found.of["single"]),
-        _merged(found.of["reduced"]),
-        tuple(cause.id for cause in repairs),
-        silent,
+        components=tuple(part.id for part in parts),
+        answer=word,
+        lost=_merged(found.of["lost"]),
+        single=_merged(found.of["single"]),
+        reduced=_merged(found.of["reduced"]),
+        repair_first=tuple(cause.id for cause in causes if found.is_helped_by(cause)),
+        unknown=found.silent,
+        reason=reason,
+        standby=_merged(found.of["standby"]),
+        unsteady=_merged(found.of["unsteady"]),
+        pathless=_merged(found.of["pathless"]),
+        leaving=_merged(found.of["leaving"]),
+        disks=tuple(found.disks),
+        already_down=found.already_down,
+        doubts=tuple(Doubt(tuple(sorted(nodes)), why) for why, nodes in found.doubts.items()),
+        limits=tuple(_limits(graph, parts, found.removed)),
     )
 
 
-def _silent(parts: Iterable[Part], unknown: Iterable[str]) -> tuple[str, ...]:
-    """Return the nodes with unknown LUNs, without those that are taken out."""
-    return tuple(sorted({*unknown} - {part.name for part in parts if part.kind == "node"}))
+class _Paths:
+    """What all questions about one graph need."""
+
+    def __init__(self, graph: Graph, causes: Iterable[Cause]) -> None:
+        self.graph = graph
+        self.shaky = graph.unsteady | union(cause.through for cause in causes if cause.flapping)
+        self._parts_of: dict[int, list[Part]] = defaultdict(list)
+        shared = (part for part in graph.parts.values() if part.kind in _NARROWEST and part.id != DIRECT_CABLES)
+        for part in sorted(shared, key=lambda part: _NARROWEST.index(part.kind)):
+            for number in members(part.through):
+                self._parts_of[number].append(part)
+        self._addresses = [
+            ({(node, each.name) for each in carriers(port)}, graph.parts[f"host-port:{node}/{name}"].through)
+            for (node, name), port in graph.initiators.items()
+            if port.physical
+        ]
+
+    def through(self, parts: Sequence[Part]) -> int:
+        """Return the connections that need these parts, also those of other addresses on the same cables."""
+        interfaces = {each for part in parts for each in part.interfaces}
+        beside = union(over for needed, over in self._addresses if needed <= interfaces) if interfaces else 0
+        return beside | union(part.through for part in parts)
+
+    def sound(self, group: LunGroup) -> int:
+        """Return the paths of LUNs that can be relied on."""
+        return group.usable & ~(self.graph.down | self.shaky | group.standby | group.marginal)
+
+    def shared(self, paths: int) -> str:
+        """Return the id of the narrowest part that all these paths run through, "" without one."""
+        return next((part.id for part in self._parts_of[next(members(paths))] if not paths & ~part.through), "")
 
 
-class _Losses:
-    """Groups of LUNs by what they lose, each with the part that all remaining paths run through.
+class _Removal:
+    """Parts that are taken out. `of` has groups of LUNs by what they lose, each with the part that they depend on."""
 
-    `missed`: connections whose repair would help LUNs that are lost or single.
-    """
-
-    def __init__(self, graph: Graph, parts: Sequence[Part]) -> None:
-        self.of: dict[str, list[tuple[LunGroup, str]]] = {"lost": [], "single": [], "reduced": []}
-        self.missed = removed = 0
-        for part in parts:
-            removed |= part.through
-        leaving = {part.name for part in parts if part.kind == "node"}
-        works = graph.current & ~graph.down
-        shared = [part for kind in _NARROWEST for part in graph.parts.values() if part.kind == kind]
+    def __init__(self, paths: _Paths, parts: Sequence[Part], unknown: Iterable[str]) -> None:
+        self._paths, self._parts, graph = paths, parts, paths.graph
+        self._leaving = {part.name for part in parts if part.kind == "node"}
+        self.removed = paths.through(parts)
+        self._at_worst = self.removed | union(part.maybe for part in parts)
+        self.silent = tuple(sorted({*unknown} - self._leaving))
+        self.already_down = tuple(
+            part.id for part in parts if part.through & graph.down and not part.through & graph.current & ~graph.down
+        )
+        self.of: dict[str, list[tuple[LunGroup, str]]] = defaultdict(list)
+        self.disks: list[Disk] = []
+        self.doubts: dict[str, set[str]] = defaultdict(set)
         for group in graph.luns:
-            before = group.usable & works
-            if group.node not in leaving and before & removed:
-                left = before & ~removed
-                through = next((part.id for part in shared if not left & ~part.through), "") if left else ""
-                kind = "lost" if not left else "single" if through else "reduced"
-                self.of[kind].append((group, through))
-                if kind != "reduced":
-                    self.missed |= group.paths & ~left & ~removed
+            if group.paths & self._at_worst:
+                self._judge(group)
+        self._judge_others()
 
-    def answer(self, silent: Collection[str]) -> Answer:
-        if self.of["lost"]:
-            return "no"
-        return "cannot-tell" if silent else "without-spare" if self.of["single"] else "yes"
+    def _judge(self, group: LunGroup) -> None:
+        works, sound = group.usable & ~self._paths.graph.down, self._paths.sound(group)
+        left, sure = works & ~self.removed, sound & ~self._at_worst
+        if group.node in self._leaving:
+            self.of["leaving"].append((group, ""))
+        elif not works:
+            if group.paths & self.removed:
+                self.of["pathless"].append((group, ""))
+        elif works & self.removed and not left & sound:
+            self.of["lost" if not left else "unsteady" if left & ~group.standby else "standby"].append((group, ""))
+        elif works & self._at_worst and not sure:
+            self.doubts[next(_UNSEEN[part.kind] for part in self._parts if part.maybe & left)].add(group.node)
+        elif (through := self._paths.shared(sure or left)) or not sure:
+            self.of["single"].append((group, through))
+        elif works & self.removed:
+            self.of["reduced"].append((group, ""))
+
+    def _judge_others(self) -> None:
+        """Judge the disks without a map, and what the graph does not hold."""
+        for disk, over in self._paths.graph.disks:
+            if disk.node not in self._leaving and over & self._at_worst:
+                if disk.users and over & self.removed:
+                    self.disks.append(disk)
+                else:
+                    self.doubts[f"{disk_use(disk)}, which has no map and may need it"].add(disk.node)
+        for gap in self._paths.graph.gaps:
+            is_near = gap.over & self._at_worst if gap.over else any(p.node in (None, gap.node) for p in self._parts)
+            if is_near and gap.node not in self._leaving and gap.node not in self.silent:
+                self.doubts[f"{gap_name(gap.reason)} may depend on it"].add(gap.node)
+
+    def verdict(self) -> tuple[Answer, str]:
+        """Return the answer and its reason."""
+        of, down = self.of, self._paths.graph.down
+        is_down = len(self.already_down) == len(self._parts) and not self.removed & self._paths.graph.current & ~down
+        waiting = any(group.paths & self.removed & (down | group.returning) for group, _ in of["pathless"])
+        rules: tuple[tuple[object, Answer, str], ...] = (
+            (of["lost"], "no", "LUNs would lose their last path"),
+            (self.disks, "no", listed(map(disk_use, self.disks))),
+            (of["standby"], "no", "LUNs would keep only standby paths, so the array must fail over first"),
+            (of["unsteady"], "no", "LUNs would keep only paths that are marginal or come and go"),
+            (waiting and is_down, "no", "it is already down, and LUNs that need it have no path"),
+            (waiting, "no", "LUNs that need it have no path already"),
+            (self.silent, "cannot-tell", "some nodes do not report"),
+            (self.doubts, "cannot-tell", "not everything that may depend on it is known"),
+            (is_down, "without-spare" if of["single"] else "yes", "it is already down; nothing more is lost"),
+            (of["single"], "without-spare", "every LUN that loses a path keeps another, but some depend on one part"),
+            (of["pathless"], "without-spare", "no LUN loses its last path, but some have none already"),
+            (of["reduced"], "yes", "every LUN that loses a path keeps others that share no part"),
+            (self._leaving, "yes", "no other node loses a path; first move or stop what uses LUNs there"),
+        )
+        return next(((word, why) for applies, word, why in rules if applies), ("yes", "no LUN loses a path"))
+
+    def is_helped_by(self, cause: Cause) -> bool:
+        """Return whether the repair of a cause leaves more paths to LUNs that are short of them."""
+        luns = frozenset(cause.luns) if cause.kind in ("lun", "path") else None
+        for kind in ("lost", "standby", "unsteady", "single", "pathless"):
+            for group, _ in self.of[kind]:
+                works = group.usable & ~self._paths.graph.down
+                lacks = works & ~self._paths.sound(group) if cause.state == "unsteady" else group.paths & ~works
+                kept = -1 if kind == "pathless" else ~self.removed
+                if cause.through & lacks & kept and not (luns and luns.isdisjoint(group.luns)):
+                    return True
+        return False
+
+
+def _limits(graph: Graph, parts: Sequence[Part], removed: int) -> Iterator[str]:
+    """Yield what hosts cannot see of these parts."""
+    kinds = {part.kind for part in parts}
+    if "controller" in kinds:
+        yield (
+            "Some arrays move the ports of a failed controller to its partner, unseen by hosts. Check on the array"
+            " that the other controllers work."
+        )
+    if kinds & {"controller", "array", "array-port"} and len({*graph.array_of.values()}) > 1:
+        yield "Virtual arrays on the same hardware count as separate ones until `pathfleet fabric join` joins them."
+    switched = {part.of for part in graph.parts.values() if part.kind == "switch"}
+    if any(part.kind == "fabric" and part.name not in switched and part.id != DIRECT_CABLES for part in parts):
+        yield "Hosts cannot see Ethernet switches. Check that no other storage network uses the same ones."
+    if removed & ~union(part.through for part in parts):
+        yield "All addresses and VLANs on the same cables count as taken out."
+    nodes = {graph.connections[number].node for number in members(removed & graph.current)}
+    if earlier := sorted(nodes - graph.watched.keys() - {part.name for part in parts if part.kind == "node"}):
+        yield f"The release of pathfleet on {listed(earlier)} does not report disks that are used without a map."
 
 
 def _merged(found: Iterable[tuple[LunGroup, str]]) -> tuple[Loss, ...]:

@@ -3,10 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.graph import Graph, Part
+from pathfleet.core.fabric.graph import Disk, Graph, Part
+from pathfleet.core.fabric.parts import DIRECT_CABLES
+from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE
+
+#: The reason of a gap: a node reports its connections, but not which LUNs use them.
+UNPLACED: Final = "unplaced"
+_GAPS: Final = {
+    NAMESPACES: "NVMe namespaces whose paths are not reported",
+    UNNAMED: "paths whose ports have no name",
+    NO_ROOM: "LUNs or connections that do not fit into the report",
+    UNREADABLE: "disks without a map whose users cannot be read",
+    UNPLACED: "LUNs whose paths are not reported now",
+}
 
 
 class Names(Struct, frozen=True):
@@ -36,6 +49,7 @@ class Names(Struct, frozen=True):
 
 _PARTS = {
     "host-port": "initiator port {name} on {of}",
+    "interface": "interface {name} on {of}",
     "adapter": "adapter {name} in {of}",
     "array-port": "port {name} of array {array}",
     "controller": "controller {name} of array {array}",
@@ -54,10 +68,24 @@ _BETWEEN = {"connection": (">", " to "), "switch-link": ("-", " and ")}
 
 def part_name(part: Part, graph: Graph, names: Names) -> str:
     """Return a part for use within a sentence."""
+    if part.id == DIRECT_CABLES:
+        return "the direct cables"
     array = {"array-port": graph.array_of.get(part.name), "controller": part.of}.get(part.kind, part.name)
     sign, word = _BETWEEN.get(part.kind, ("\0", ""))
     name = part.name.replace(sign, word)
     return _PARTS[part.kind].format(name=name, of=part.of, array=names.array(array or ""))
+
+
+def gap_name(reason: str) -> str:
+    """Return what the graph does not hold, for use within a sentence."""
+    return _GAPS.get(reason, "disks that are not reported")
+
+
+def disk_use(disk: Disk) -> str:
+    """Return what uses a disk without a map: `/mnt on pve1 uses only sda`."""
+    users = listed(disk.users) or "a program"
+    verb = "use" if len(disk.users) > 1 else "uses" if disk.users else "may use"
+    return f"{users} on {disk.node} {verb} only {disk.device}"
 
 
 def count(number: int, noun: str) -> str:

@@ -6,19 +6,21 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import components, document, watch
+from pathfleet.core.fabric import components, document, notes, watch
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTrouble, StoreTrouble
 from pathfleet.core.fabric.graph import Graph, Part, Testimony, build
-from pathfleet.core.fabric.impact import Impact, answer, impact
-from pathfleet.core.fabric.naming import Names
-from pathfleet.core.fabric.report import digest, is_same
+from pathfleet.core.fabric.impact import Impact, answers, impact
+from pathfleet.core.fabric.lookup import find
+from pathfleet.core.fabric.naming import UNPLACED, Names
+from pathfleet.core.fabric.notes import NO_NOTES, Notes
+from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, digest, is_same, profiles_of
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.wire import STALE
-from pathfleet.errors import NotFound
+from pathfleet.errors import Malformed
 
 
 class Fabric:
@@ -34,6 +36,25 @@ class Fabric:
         self._titles: Mapping[str, str] = {}
         #: When the store failed. No cause settles after that.
         self._lost_at: float | None = None
+        self._notes = self._built_with = NO_NOTES
+        #: Why the stored notes are not used, None if they are.
+        self.trouble: str | None = None
+
+    def note(self, content: bytes | None) -> None:
+        """Take the content of the store's file `notes.FILE` for the next `follow`."""
+        try:
+            self._notes, self.trouble = notes.decode(content), None
+        except Malformed as error:
+            self.trouble = str(error)
+
+    @property
+    def has_new_ids(self) -> bool:
+        """Whether fabrics, arrays or ports have ids that the stored notes do not keep yet."""
+        return self._graph.notes != self._notes
+
+    def graph(self, stored: Notes) -> Graph:
+        """Return the SAN as it is with these notes."""
+        return build(self._known.values(), stored)
 
     def follow(
         self, columns: Mapping[str, Column], now: float, *, is_first: bool = False, is_store_lost: bool = False
@@ -46,11 +67,12 @@ class Fabric:
         self._lost_at = (self._lost_at or now) if is_store_lost else None
         known = {name: found for name, column in columns.items() if (found := self._testimony(column, now))}
         troubles = tuple(_troubles(columns.values(), is_store_lost=is_store_lost))
-        self._columns = columns
-        if self._seen and troubles == self._troubles and _same(known, self._known):
+        self._columns = dict(columns)
+        is_as_before = (troubles, self._notes) == (self._troubles, self._built_with) and _same(known, self._known)
+        if self._seen and is_as_before and now < self._seen.until:
             return (), ()
         self._known, self._troubles, before = known, troubles, self._titles
-        self._graph = build(known.values())
+        self._graph, self._built_with = self.graph(self._notes), self._notes
         self._seen = watch.follow(
             None if is_first else self._seen, self._graph, now, [trouble.id for trouble in troubles]
         )
@@ -66,15 +88,18 @@ class Fabric:
         if found is None:
             return None
         current = bool(column.online) and not column.is_unheard and abs(now - found.time) <= STALE
-        if before and before.wwids is not None and before.current == current and is_same(before.report, found):
+        if before and before.current == current and column is self._columns.get(column.node):
             return before
+        if before and before.current == current and is_same(before.report, found):
+            found = before.report
+        started = column.published.info.start if column.published.info else 0
         wwids = tuple(sorted({*column.maps, *column.had})) if found.luns else ()
         if found.of == digest(wwids):  # without multipathd there are ports and sessions only
-            return Testimony(column.node, found, wwids, current)
-        if before and before.wwids is not None:
-            made = Testimony(column.node, before.report, before.wwids, current)
+            made = Testimony(column.node, found, wwids, current, started, _lacks(column, found, wwids))
+        elif before and before.wwids is not None:
+            made = Testimony(column.node, before.report, before.wwids, current, started, UNPLACED)
         else:
-            made = Testimony(column.node, found, None, current)
+            made = Testimony(column.node, found, None, current, started, UNPLACED)
         return before if before == made else made
 
     def causes(self, now: float) -> CausesDocument:
@@ -106,24 +131,17 @@ class Fabric:
         if not with_answers:
             return found
         parts = (part for part in self._graph.parts.values() if part.kind not in ("connection", "access"))
-        answers = {part.id: answer(self._graph, part, found.unknown) for part in parts}
-        return replace(found, answers=answers)
+        return replace(found, answers=answers(self._graph, parts, seen.causes, found.unknown))
 
     def impact(self, components: Iterable[str]) -> Impact:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
-        parts = [self._part(name) for name in components]
-        return impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
+        parts = [*dict.fromkeys(find(self._graph, name, self._columns) for name in components)]
+        found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
+        return replace(found, limits=(*found.limits, f"pathfleet {self.trouble}")) if self.trouble else found
 
-    def _part(self, name: str) -> Part:
-        """Return a part by its id, or by the name of a port."""
-        if name in self._graph.parts:
-            return self._graph.parts[name]
-        ports = [part for part in self._graph.parts.values() if part.kind in _NAMED and part.name == name]
-        if len(ports) == 1:
-            return ports[0]
-        if ports:
-            raise NotFound(f"{name!r} names {len(ports)} parts: use one of {', '.join(part.id for part in ports)}")
-        raise NotFound(f"the SAN has no part {name!r}: `pathfleet impact` lists all parts")
+    def known_as(self, part: Part) -> tuple[str, ...]:
+        """Return the WWNs or IP networks of a fabric, or of a switch's fabric."""
+        return components.known_as(part, self._graph)
 
     @property
     def parts(self) -> Mapping[str, Part]:
@@ -137,7 +155,7 @@ class Fabric:
 
     def _tells(self, node: str) -> bool:
         found = self._known.get(node)
-        return found is not None and found.wwids is not None and self._columns[node].doubt is None
+        return found is not None and found.current and found.wwids is not None and self._columns[node].doubt is None
 
     @property
     def names(self) -> Names:
@@ -156,7 +174,14 @@ class Fabric:
 
 
 _STOPPED = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
-_NAMED = ("host-port", "array-port", "node", "array")
+
+
+def _lacks(column: Column, report: FabricReport, wwids: tuple[str, ...]) -> str | None:
+    """Return why the connections of a node do not account for all its maps."""
+    if not report.luns:
+        return UNPLACED if column.maps or column.had else None
+    nowhere = (wwid for profile, luns in profiles_of(report, wwids) if not profile.strip(NO_PATH) for wwid in luns)
+    return UNNAMED if any(wwid in column.maps and column.maps[wwid].paths_active for wwid in nowhere) else None
 
 
 def _same(new: Mapping[str, Testimony], old: Mapping[str, Testimony]) -> bool:
@@ -170,7 +195,7 @@ def _without(titles: Mapping[str, str], others: Mapping[str, str]) -> tuple[str,
 def _array_of(graph: Graph, paths: int) -> str | None:
     if not paths:
         return None
-    return graph.array_of[graph.connections[(paths & -paths).bit_length() - 1].target]
+    return graph.array_of[graph.first_of(paths).target]
 
 
 def _troubles(columns: Iterable[Column], *, is_store_lost: bool) -> Iterator[StoreTrouble | NodeTrouble]:

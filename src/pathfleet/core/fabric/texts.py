@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
 
 from pathfleet.core.fabric.causes import Cause
-from pathfleet.core.fabric.effects import Affected, affected
+from pathfleet.core.fabric.effects import Affected, Left, affected
 from pathfleet.core.fabric.graph import Graph, Part, members
-from pathfleet.core.fabric.naming import Names, count, listed, part_name
+from pathfleet.core.fabric.naming import Names, count, disk_use, gap_name, listed, part_name
+from pathfleet.core.fabric.parts import AT_ARRAY, AT_NODE, DIRECT_CABLES
 
 __all__ = ["Affected", "affected", "effect", "ports", "remedy", "title"]
 
 _REMEDIES = {
     "host-port": "Check the cable, the transceiver and the switch port.",
+    "interface": "Check the cable, the transceiver and the switch port.",
     "adapter": "See `dmesg` on the node; reseat or replace the adapter.",
     "node": "Check what the ports of the node share: adapter, patch panel, zoning.",
     "array-port": "Check the cable and the transceiver, then the log of the array.",
@@ -22,18 +25,50 @@ _REMEDIES = {
     "fabric": "Check the power of its switches.",
     "switch-link": "Check the links between the switches.",
     "access": "Check zoning and the entry of the host on the array.",
-    "connection": "Check zoning. With iSCSI, log in again.",
+    "connection": "Check zoning.",
     "scattered": "Look for congestion or a change of zones.",
 }
-_ISOLATED = {
-    "host-port": "Check zoning and login. With iSCSI, check address and VLAN.",
-    "fabric": "Was a zone set changed?",
+_OVER_IP = {
+    "node": "Check what the ports of the node share: adapter, network settings, firewall.",
+    "array-port": "Check the target service and the link on the array, then VLAN, route and firewall.",
+    "array": "Check the target service and the log of the array, then route and firewall.",
+    "access": "Check the target service and the entry of the host on the array, then VLAN, route and firewall.",
+    "connection": "Check route and firewall, then log in again.",
+    "scattered": "Look for congestion, a wrong MTU or a changed firewall.",
 }
+_OVER_CABLE = {
+    "host-port": "Check the cable, and the port of the array at its other end.",
+    "node": "Check the adapter of the node and its cables to the array.",
+    "array-port": "Check the cable, then the log of the array.",
+    "access": "Check the cables, and the entry of the host on the array.",
+    "connection": "Check the cable, and the entry of the host on the array.",
+    "scattered": "See the log of the array.",
+}
+_BY_MEDIUM = {"ip": _OVER_IP, "cable": _OVER_CABLE}
+#: For a part with link, by the medium.
+_ISOLATED = {
+    "fc": "Check zoning and login.",
+    "ip": "Check address, VLAN, route and firewall, and the target service on the array.",
+    "cable": "Check the entry of the host on the array.",
+}
+#: What one LUN has left, and what several have.
+_LEFT: Mapping[Left, tuple[str, str]] = {
+    "standby": (
+        "has only standby paths: the array must fail over",
+        "have only standby paths: the array must fail over",
+    ),
+    "last": ("runs on its last path", "run on their last path"),
+    "fewer": ("runs on fewer paths", "run on fewer paths"),
+}
+_HALVED = ("runs on half its paths", "run on half their paths")
+_DELAYED = ("uses it, and its I/O is delayed each time", "use it, and their I/O is delayed each time")
+_DISKS_NAMED = 3
 
 
 def title(cause: Cause, graph: Graph, names: Names) -> str:
     """Return the title of a cause."""
     text = _of_luns(cause, graph, names) if cause.kind in ("lun", "path") else _of_part(cause, graph, names)
+    text += f" (ALUA state: {listed(cause.access)})" if cause.access else ""
     node = cause.part and (cause.part.name if cause.part.kind == "node" else cause.part.of)
     return text if node and text.startswith(node) else text[:1].upper() + text[1:]
 
@@ -59,7 +94,7 @@ def _of_part(cause: Cause, graph: Graph, names: Names) -> str:
     if cause.kind == "scattered":
         return f"{count(cause.through.bit_count(), 'connection')} in {name} fail with nothing in common"
     if cause.state == "unsteady":
-        return f"{name} comes and goes"
+        return _unsteady(cause, name)
     if cause.state == "isolated":
         return f"{name}: hosts have link but reach no array port" if part.kind == "fabric" else _isolated(name)
     match part.kind:
@@ -79,37 +114,84 @@ def _isolated(name: str) -> str:
     return f"{name} has link but reaches no array"
 
 
+def _unsteady(cause: Cause, name: str) -> str:
+    if cause.flapping and cause.flapping.blame.partly:
+        return f"several connections of {name} come and go together"
+    if cause.kind == "node" or (cause.flapping and cause.flapping.blame.isolated):
+        return f"the storage connections of {name} come and go"
+    return f"{name} comes and goes"
+
+
 def effect(cause: Cause, found: Affected, names: Names) -> str:
-    """Return the effect of a cause on LUNs."""
-    if not found.luns:
-        return "No LUN uses it."
+    """Return the effect of a cause on LUNs, the worst first."""
+    nothing = "Its LUNs have no path for another reason." if found.luns else "No LUN uses it."
+    return " ".join(_effects(cause, found, names)) or nothing
+
+
+def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
     if found.lost:
         luns = count(len(found.lost), "LUN") if len(found.lost) > 1 else f"LUN {names.lun(found.lost[0])}"
         verb = "have" if len(found.lost) > 1 else "has"
-        return f"{luns} on {listed(found.lost_on)} {verb} no path: I/O fails or is queued."
-    nodes = count(len(found.nodes), "node") if len(found.nodes) > 1 else found.nodes[0]
-    verb = "run" if len(found.luns) > 1 else "runs"
-    if cause.state == "unsteady":
-        verb, whose = ("use", "their") if len(found.luns) > 1 else ("uses", "its")
-        return f"{count(len(found.luns), 'LUN')} on {nodes} {verb} it, and {whose} I/O is delayed each time."
-    paths = "half their paths" if found.halved and len(found.luns) > 1 else "half its paths" if found.halved else ""
-    return f"{count(len(found.luns), 'LUN')} on {nodes} {verb} on {paths or 'fewer paths'}."
+        yield f"{luns} on {listed(found.lost_on)} {verb} no path: I/O fails or is queued."
+    if found.disks:
+        uses = listed(map(disk_use, found.disks), _DISKS_NAMED)
+        yield f"Without a map, {uses}: I/O fails{' each time' if cause.state == 'unsteady' else ''}."
+    if cause.state == "unsteady" and found.luns:
+        yield _sentence(dict.fromkeys(found.nodes, found.luns), _DELAYED)
+    for left, ends in _LEFT.items():
+        if left in found.left:
+            yield _sentence(found.left[left], _HALVED if left == "fewer" and found.halved else ends)
+    for reason in sorted({gap.reason for gap in found.gaps}):
+        nodes = listed(sorted({gap.node for gap in found.gaps if gap.reason == reason}))
+        yield f"On {nodes}, {gap_name(reason)} may depend on it."
 
 
-def remedy(cause: Cause, causes: Iterable[Cause]) -> str:
-    """Return the steps to repair one of these causes."""
-    part = cause.part
+def _sentence(by_node: Mapping[str, Iterable[str]], ends: tuple[str, str]) -> str:
+    luns = len(set[str]().union(*by_node.values()))
+    nodes = count(len(by_node), "node") if len(by_node) > 1 else next(iter(by_node))
+    return f"{count(luns, 'LUN')} on {nodes} {ends[luns > 1]}."
+
+
+def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, names: Names | None = None) -> str:
+    """Return the steps to repair one of these causes. Without a graph, they are those for Fibre Channel."""
+    part, medium = cause.part, _medium(cause, graph) if graph else "fc"
+    if cause.kind in ("lun", "path"):
+        return _for_luns(cause)
+    text = _BY_MEDIUM.get(medium, {}).get(cause.kind) or _REMEDIES.get(cause.kind, "")
+    if cause.state == "isolated" or (cause.flapping and cause.flapping.blame.isolated):
+        text = "Was a zone set changed?" if medium == "fc" and cause.kind not in AT_NODE else _ISOLATED[medium]
     if cause.state == "unsteady" and part:
-        when = f"`pathfleet history --since 7d --cause {part.id}`"
-        return f"Replace the cable or the transceiver before it fails. {when} shows when."
-    if cause.kind == "path" and part:
-        return f"Run `pathfleet node {part.of} --paths`."
-    if cause.kind == "lun":
-        luns = "it" if len(cause.luns) == 1 else "them"
-        return f"Map {luns} there again on the array." if part else f"Map {luns} to the nodes again on the array."
-    text = (_ISOLATED if cause.state == "isolated" else {}).get(cause.kind) or _REMEDIES.get(cause.kind, "")
-    of_fabrics = [each for each in causes if each.kind in ("switch", "fabric")]
+        wider = [each for each in cause.also_possible if each.through != part.through]
+        return _for_unsteady(cause, part, text, [part_name(each, graph, names) for each in wider if graph and names])
+    of_fabrics = [each for each in causes if each.kind in ("switch", "fabric") and each.state != "unsteady"]
     return f"{text} Leave the other fabric alone." if of_fabrics == [cause] and cause.state == "down" else text
+
+
+def _medium(cause: Cause, graph: Graph) -> str:
+    first = graph.first_of(cause.through)
+    if f"fabric:{graph.fabric_of[first.target]}" == DIRECT_CABLES:
+        return "cable"
+    return "fc" if "fc" in graph.initiators[first.node, first.initiator].transport else "ip"
+
+
+def _for_luns(cause: Cause) -> str:
+    luns, whose = ("it", "its") if len(cause.luns) == 1 else ("them", "their")
+    if cause.access:
+        return f"See on the array why the port group is not active for {luns}: a failover, an upgrade or replication?"
+    if cause.part and cause.kind == "path":
+        return f"Run `pathfleet node {shlex.quote(cause.part.of or '')} --paths`."
+    where = "there" if cause.part else "to the nodes"
+    return f"Map {luns} {where} again on the array, or check {whose} ALUA state."
+
+
+def _for_unsteady(cause: Cause, part: Part, check: str, others: list[str]) -> str:
+    if others:
+        check += f" It can also be {' or '.join(others)}."
+    elif check in (_REMEDIES["host-port"], _REMEDIES["array-port"]):
+        check = "Replace the cable or the transceiver before it fails."
+    name = shlex.quote(part.id)
+    when = f"{check} `pathfleet history --since 7d --cause {name}` shows when."
+    return f"{when} After the repair, run `pathfleet fabric replaced {name}`." if cause.flapping else when
 
 
 def ports(part: Part | None, graph: Graph) -> tuple[str, ...]:
@@ -129,8 +211,8 @@ def ports(part: Part | None, graph: Graph) -> tuple[str, ...]:
 
 
 def _ends(kind: str) -> tuple[str, ...]:
-    if kind in ("host-port", "adapter", "node"):
+    if kind in AT_NODE:
         return ("near",)
-    if kind in ("array-port", "controller", "array"):
+    if kind in AT_ARRAY:
         return ("far",)
     return ("near", "far") if kind in ("fabric", "connection", "access") else ()

@@ -1,0 +1,49 @@
+"""The store's file `fabric.json`: what the cluster knows about its SAN beyond the reports of nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from pathfleet.core.wire import Time
+from pathfleet.errors import Malformed
+
+FILE: Final = "fabric.json"
+VERSION: Final = 1
+
+
+class Notes(Struct, frozen=True):
+    """The content of the file. Keys that are array ports have no IQN.
+
+    Agents add `letters` (by array port and by name of a fabric), `arrays` and `ports` (names by array port), so that
+    ids stay when the SAN grows. Admins add `joined` (the array that another one is part of) and `replaced` (by id,
+    the time up to which the losses of a part do not count).
+    """
+
+    version: int = VERSION
+    letters: Mapping[str, str] = {}
+    arrays: Mapping[str, str] = {}
+    ports: Mapping[str, str] = {}
+    joined: Mapping[str, str] = {}
+    replaced: Mapping[str, Time] = {}
+
+
+NO_NOTES: Final = Notes()
+
+
+def decode(content: bytes | None) -> Notes:
+    """Return the notes in the file. Raises Malformed."""
+    try:
+        return msgspec.json.decode(content, type=Notes) if content else NO_NOTES
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise Malformed(f"cannot read {FILE}, so fabrics may have other letters than before: {error}") from error
+
+
+def encode(notes: Notes) -> bytes:
+    """Return the file. Raises Malformed for notes of a later release, of which a part would be lost."""
+    if notes.version > VERSION:
+        raise Malformed(f"a later release of pathfleet wrote {FILE}: change it on a node with that release")
+    return msgspec.json.encode(notes, order="sorted")
