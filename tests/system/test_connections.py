@@ -7,16 +7,19 @@ from pathlib import Path
 import pytest
 
 from pathfleet.core.fabric.report import DOWN, UP, Initiator
+from pathfleet.lab import san_file
 from pathfleet.lab.clock import Clock
-from pathfleet.lab.connections import LabConnections, group_of
+from pathfleet.lab.connections import LabConnections, group_of, port_of
 from pathfleet.lab.fabric import Fabric
 from pathfleet.lab.kernel import Kernel
 from pathfleet.lab.sysfs_tree import Tree
 from pathfleet.system import addresses
 from pathfleet.system.addresses import Interface
-from pathfleet.system.connections import Connections, port_group
+from pathfleet.system.connections import Connections
+from pathfleet.system.ports import port_group
 from pathfleet.system.sysfs import Sysfs
-from tests.core.fabric.san import TOPOLOGIES, topology
+from tests.core.fabric.san import TOPOLOGIES
+from tests.lab.shapes import SHAPES, interfaces
 
 
 def write(root: Path, path: str, text: str) -> None:
@@ -24,31 +27,27 @@ def write(root: Path, path: str, text: str) -> None:
     (root / path).write_text(f"{text}\n")
 
 
-def carriers(root: Path, fabric: Fabric, host: str) -> dict[str, Interface]:
-    """Write the state of a host's network interfaces; return which one has each address."""
-    ports = {nexus.initiator: nexus for nexus in fabric.nexuses[host] if nexus.transport != "fc"}
-    for number, port in enumerate(ports):
-        broken = {port.name, f"cable:{port.name}", port.switch} & fabric.broken
-        write(root, f"class/net/eth{number}/carrier", "0" if broken else "1")
-    return {port.address: Interface(f"eth{number}", port.switch) for number, port in enumerate(ports)}
-
-
-@pytest.mark.parametrize("name", TOPOLOGIES)
-def test_a_tree_of_files_tells_the_same_as_the_simulated_kernel(name: str, tmp_path: Path) -> None:
-    fabric = Fabric(topology(name))
-    kernels = [Kernel(fabric, host, Clock(), lambda _: None) for host in fabric.nexuses]
-    for broken in ("", fabric.topology.switches[0].name, next(iter(fabric.nexuses.values()))[0].target.name):
+@pytest.mark.parametrize("written", [TOPOLOGIES["nvme"], *SHAPES.values()], ids=["nvme", *SHAPES])
+def test_a_tree_of_files_tells_the_same_as_the_simulated_kernel(written: str, tmp_path: Path) -> None:
+    fabric = Fabric(san_file.load(written))
+    host, nexuses = next(iter(fabric.nexuses.items()))
+    kernel = Kernel(fabric, host, Clock(), lambda _: None)
+    tree, sysfs, simulated = Tree(kernel, tmp_path / "sys"), Sysfs(tmp_path / "sys"), LabConnections(kernel)
+    found = Connections(sysfs, interfaces=partial(interfaces, kernel))
+    for broken in ("", *nexuses[0].parts, *nexuses[0].initiator.nics):
         if broken:
             fabric.set_broken(broken, broken=True)
-        for kernel in kernels:
-            root = tmp_path / f"{broken}-{kernel.host}"
-            Tree(kernel, root).write()
-            found = Connections(Sysfs(root), interfaces=partial(carriers, root, fabric, kernel.host))
-            assert found.read() == LabConnections(kernel).read()
-            assert {path: found.port_group(path) for path in kernel.paths} == {
-                name: None if path.nexus.transport == "nvme-tcp" else group_of(path.nexus)
-                for name, path in kernel.paths.items()
-            }
+        tree.write()
+        assert found.read() == simulated.read(), broken
+        assert found.unmapped(frozenset()) == simulated.unmapped(frozenset())
+        for session in found.read():
+            assert found.current(session.initiator) == simulated.current(session.initiator)
+        for name, path in kernel.paths.items():
+            assert sysfs.port(name) == port_of(path)
+            assert found.port_group(name) == (None if path.nexus.transport == "nvme-tcp" else group_of(path.nexus))
+            assert found.access_state(name) == simulated.access_state(name)
+        if broken:
+            fabric.set_broken(broken, broken=False)
 
 
 def test_a_remote_port_that_the_kernel_gave_up_or_that_is_a_host_is_no_connection(tmp_path: Path) -> None:

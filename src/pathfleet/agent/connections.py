@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent.known_maps import Reports
 from pathfleet.core.fabric import observation
-from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Pair, Session
-from pathfleet.core.fabric.report import DOWN, UP
-from pathfleet.core.paths.health import Facts, Verdict, target_of
+from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Portals, Session, Unmapped
+from pathfleet.core.fabric.outage_log import Log
+from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
+from pathfleet.core.paths.health import Facts, Verdict, usable
+from pathfleet.core.paths.ports import Port
 from pathfleet.core.wire import Content
 from pathfleet.errors import SettingsError
 from pathfleet.store import VALUE_LIMIT
@@ -37,6 +40,32 @@ class Reader(Protocol):
         """Return the target port group of a path device."""
 
 
+@runtime_checkable
+class DeviceReader(Protocol):
+    """A reader that also knows what has no session or no map."""
+
+    def current(self, port: Initiator) -> Initiator:
+        """Return what can be read now of a port that has no session."""
+
+    def attachment(self, device: str) -> tuple[str | None, bool | None] | None:
+        """Return a device's adapter and whether its cable ends at the array, None if there is no such device."""
+
+    def access_state(self, device: str) -> str | None:
+        """Return the ALUA state of a device whose connection works."""
+
+    def unmapped(self, mapped: frozenset[str]) -> tuple[Unmapped, ...]:
+        """Return the SAN disks in use, other than these path devices."""
+
+
+class _Devices(Struct, frozen=True):
+    """A reading of a `DeviceReader`. `attachments`: those of the unmapped disks, which show that one was removed."""
+
+    idle: tuple[Initiator, ...] = ()
+    access: Mapping[str, str | None] = {}
+    unmapped: tuple[Unmapped, ...] = ()
+    attachments: tuple[object, ...] = ()
+
+
 class Connections:
     """The published connections of this node. Without a directory, a restart forgets lost ones."""
 
@@ -44,6 +73,7 @@ class Connections:
         self, reader: Reader, directory: Path | None = None, *, clock: Callable[[], float] = time.time
     ) -> None:
         self._reader = reader
+        self._device_reader = reader if isinstance(reader, DeviceReader) else None
         self._file = StateFile(directory, "connections.json", Memory) if directory else None
         self._clock = clock
         self._sessions: tuple[Session, ...] | None = None
@@ -54,6 +84,10 @@ class Connections:
         self._working: set[Pair | str] | None = None
         self._returned: Mapping[Pair | str, float] = {}
         self._groups: dict[str, int | None] = {}
+        self._devices = _Devices()
+        #: The maps of the last look, their path devices, and the failed ones.
+        self._paths: tuple[object, frozenset[str], list[str]] = ((), frozenset(), [])
+        self._log = Log(int(clock()))
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
         self._known, self._written = Known(), Memory()
@@ -69,58 +103,91 @@ class Connections:
 
         `verdicts` are the last known maps, None before the first reading.
         """
-        sessions = self._reader.read()
+        maps = tuple(verdicts or ())
+        sessions = self._portals().merged(self._reader.read())
+        devices = self._read_devices(sessions, maps)
         states, now = self._states, self._clock()
         if sessions != self._sessions:
             states = {session.pair: DOWN if session.initiator.link == DOWN else session.state for session in sessions}
             self._losses = observation.losses(self._losses, self._states, states, now)
         unsteady = observation.unsteady(self._losses, now)
         working: set[Pair | str] = {pair for pair, state in states.items() if state == UP}
-        working |= {verdict.map.uuid for verdict in verdicts or () if verdict.active}
+        working |= {verdict.map.uuid for verdict in maps if verdict.active}
         before = working if self._working is None else self._working
         returned = observation.returned(self._returned, before, working, now)
         self._states, self._working = states, None if verdicts is None else working
-        if (sessions, unsteady, returned) == (self._sessions, self._unsteady, self._returned):
+        if (sessions, unsteady, returned, devices) == (self._sessions, self._unsteady, self._returned, self._devices):
             return False
-        self._sessions, self._unsteady, self._returned = sessions, unsteady, returned
+        self._sessions, self._unsteady, self._returned, self._devices = sessions, unsteady, returned, devices
         return True
+
+    def _portals(self) -> Portals:
+        return Portals((*(session.target.name for session in self._sessions or ()), *self._known.targets))
+
+    def _read_devices(self, sessions: Iterable[Session], verdicts: tuple[Verdict, ...]) -> _Devices:
+        reader = self._device_reader
+        if reader is None:
+            return self._devices
+        if verdicts is not self._paths[0]:
+            paths = [path for verdict in verdicts for group in verdict.map.path_groups for path in group.paths]
+            failed = [path.dev for path in paths if not usable(path) and path.dev_st == "running"]
+            self._paths = verdicts, frozenset(path.dev for path in paths), failed
+        _, mapped, failed = self._paths
+        busy = {session.initiator.name for session in sessions}
+        unmapped = reader.unmapped(mapped)
+        return _Devices(
+            tuple(reader.current(port) for name, port in self._known.initiators.items() if name not in busy),
+            {device: state for device in failed if (state := reader.access_state(device))},
+            unmapped,
+            tuple(reader.attachment(disk.device) for disk in unmapped),
+        )
 
     def content(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports) -> Content:
         """Return the content of `pathfleet-fabric`. `verdicts` is None while the maps are unknown."""
-        made_of = (self._sessions, self._unsteady, self._returned, verdicts, gone, facts.baseline)
+        made_of = (self._sessions, self._unsteady, self._returned, self._devices, verdicts, gone, facts.baseline)
         if len(made_of) != len(self._made_of) or any(a is not b for a, b in zip(made_of, self._made_of, strict=True)):
             found = self._observe(verdicts, facts, gone)
-            self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT)
+            failing, now = found.failing(), int(self._clock())
+            self._log = self._log.after(found.states.keys() - failing, failing, now, complete=verdicts is not None)
+            self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)
             self._made_of = made_of
         return self._content
 
     def _observe(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports) -> Observation:
-        if verdicts is None:
-            found = observation.observe(self._with_groups((), facts), {}, {}, self._known)
-            self._known = replace(found.known, luns=self._known.luns)  # for when the maps are known again
-            return found
-        letters = {**{wwid: {} for wwid in gone}, **observation.letters(verdicts, facts.ports)}
+        portals, before, read = self._portals(), self._known, self._devices
+        paths = observation.paths_of(verdicts or (), facts.ports, portals, read.access)
+        unmapped = [(disk, portals.pair(disk.port.initiator, disk.port.target)) for disk in read.unmapped]
+        devices = {pair: (disk.device, disk.port) for disk, pair in unmapped if pair}
+        devices |= {pair: (device, facts.ports.get(device, Port())) for pair, device in paths.devices.items()}
+        letters = {} if verdicts is None else {**{wwid: {} for wwid in gone}, **paths.letters}
         expected = {**facts.baseline, **{wwid: map_.paths_total for wwid, map_ in gone.items()}}
-        found = observation.observe(self._with_groups(verdicts, facts), letters, expected, self._known)
-        self._known = found.known
-        return found
+        expected |= {wwid: expected.get(wwid, 0) - surplus for wwid, surplus in paths.surplus.items()}
+        found = observation.observe(self._all_sessions(devices), letters, expected, before, read.idle)
+        self._known = now = found.known
+        if verdicts is None:  # for when the maps are known again
+            self._known = Known(
+                {**before.initiators, **now.initiators}, {**before.targets, **now.targets}, before.luns
+            )
+        return replace(found, unmapped=unmapped, unnamed=paths.unnamed)
 
-    def _with_groups(self, verdicts: Iterable[Verdict], facts: Facts) -> list[Session]:
-        """Return the sessions with the port groups of their targets. Each one is read once."""
-        for verdict in verdicts:
-            for path in (path for group in verdict.map.path_groups for path in group.paths):
-                target = target_of(path, facts.ports)
-                if target and target not in self._groups:
-                    self._groups[target] = self._reader.port_group(path.dev)
-        groups = self._groups
-        return [
-            replace(session, target=replace(session.target, group=groups.get(session.target.name)))
-            for session in self._sessions or ()
-        ]
+    def _all_sessions(self, devices: Mapping[Pair, tuple[str, Port]]) -> Iterator[Session]:
+        """Yield the sessions and the other connections of these devices, with the port groups of their targets."""
+        sessions = {session.pair: session for session in self._sessions or ()}
+        ports = {session.initiator.name: session.initiator for session in sessions.values()}
+        for (near, far), (device, port) in devices.items():
+            if self._groups.get(far) is None:
+                self._groups[far] = self._reader.port_group(device)
+            if (near, far) not in sessions and self._device_reader and port.transport:
+                attachment = self._device_reader.attachment(device)
+                adapter, direct = attachment or (None, None)
+                initiator = ports.get(near) or Initiator(near, port.transport, adapter=adapter, direct=direct)
+                sessions[near, far] = Session(initiator, Target(far), UNTOLD if attachment else GONE)
+        for session in sessions.values():
+            yield replace(session, target=replace(session.target, group=self._groups.get(session.target.name)))
 
     async def keep(self) -> None:
         """Write the lost connections if they changed. Raises SettingsError, CannotTell."""
-        memory = observation.memory(self._known, self._losses)
+        memory = observation.memory(self._known, self._losses, self._log.entries)
         if self._file is not None and memory != self._written:
             await written(partial(self._file.replace, memory))
             self._written = memory
@@ -134,3 +201,4 @@ class Connections:
             self._file = None
             return
         self._known, self._losses = observation.remembered(self._written), dict(self._written.losses)
+        self._log = replace(self._log, entries=self._written.outages)

@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from enum import StrEnum
+from itertools import pairwise, product
 from typing import Literal
 
 from msgspec import Struct
 
+from pathfleet.core import typed
 from pathfleet.errors import SettingsError
 from pathfleet.lab.topology import Array, Host, Initiator, Lun, SanTransport, Target, Topology, named
 
@@ -29,7 +31,8 @@ class Nexus(Struct, eq=False):
     """An initiator port and a target port that are cabled and zoned together. Each LUN has one path over it.
 
     `logged_in`: the host wants the session. `connected`: no part between the ports is broken. The host's kernel
-    numbers each SCSI host or NVMe controller (`instance`) and each SCSI target (`target_id`).
+    numbers each SCSI host or NVMe controller (`instance`) and each SCSI target (`target_id`), and each `session`.
+    `card` and `function` number the initiator port on the PCI bus. `only`: the LUN of a target that has just one.
     """
 
     host: str
@@ -42,12 +45,23 @@ class Nexus(Struct, eq=False):
     target_id: int = 0
     logged_in: bool = True
     connected: bool = True
+    session: int = 0
+    card: int = 0
+    function: int = 0
+    only: str | None = None
 
     def __post_init__(self) -> None:
-        """Collect the names of the components that I/O passes."""
+        """Collect the names of the components that I/O passes, in addition to those given."""
         one, other = self.initiator, self.target
         ends = (one.name, cable(one.name), cable(other.name), other.name, self.controller, self.array.name)
-        self.parts = (*ends, *dict.fromkeys((one.switch, other.switch)), self.name)
+        below = (one.adapter, *(one.nics if len(one.nics) == 1 else ()))
+        names = (*ends, one.switch, other.switch, *below, *self.parts, self.name)
+        self.parts = tuple(dict.fromkeys(name for name in names if name))
+
+    @property
+    def node(self) -> str:
+        """The WWNN, IQN or NQN of the target."""
+        return f"{self.array.node}.{self.only}" if self.only else self.array.node
 
     @property
     def transport(self) -> SanTransport:
@@ -82,7 +96,7 @@ class Change(Struct, frozen=True):
 
 
 def cable(port: str) -> str:
-    """Return the name of the cable at a port."""
+    """Return the name of the cable at a port, or of the uplink of a switch."""
     return f"cable:{port}"
 
 
@@ -93,13 +107,14 @@ class Fabric:
         self.topology = topology
         self.kinds = dict(named(topology))
         self.luns = {lun.name: LiveLun(lun, lun.size, lun.wwid) for lun in topology.luns}
+        self.domains = {switch.name: switch.domain or number for number, switch in enumerate(topology.switches, 1)}
         self.broken: set[str] = set()
         self.marginal: set[str] = set()
         self.nexuses = {host.name: _nexuses(topology, host) for host in topology.hosts}
         self._through: dict[str, list[Nexus]] = defaultdict(list)
         for nexuses in self.nexuses.values():
             for nexus in nexuses:
-                for part in nexus.parts:
+                for part in dict.fromkeys((*nexus.parts, *nexus.initiator.nics)):
                     self._through[part].append(nexus)
         self.kinds |= {part: "cable" for part in self._through if part.startswith("cable:")}
         self._luns_of: dict[str, dict[str, list[LiveLun]]] = {}
@@ -111,6 +126,8 @@ class Fabric:
 
     def luns_over(self, nexus: Nexus) -> list[LiveLun]:
         """Return the LUNs behind a nexus, hidden ones included, in the order of their numbers."""
+        if nexus.only:
+            return [self.luns[nexus.only]]
         by_array = self._luns_of.get(nexus.host)
         if by_array is None:
             by_array = self._luns_of[nexus.host] = defaultdict(list)
@@ -123,11 +140,29 @@ class Fabric:
         """Whether I/O passes between the two ports."""
         return nexus.logged_in and nexus.connected
 
+    def has_link(self, nexus: Nexus, nic: str | None = None) -> bool:
+        """Whether the initiator port of a nexus has link, or one interface below it.
+
+        An interface that carries VLANs has a switch of its own, which never fails.
+        """
+        port = nexus.initiator
+        if nic is None:
+            return self.broken.isdisjoint((port.name, cable(port.name))) and any(
+                self.has_link(nexus, each) for each in port.nics or (port.name,)
+            )
+        peer = (port.to, cable(port.to), nexus.controller, nexus.array.name) if port.to else (port.switch,)
+        beyond = () if len(port.nics) == 1 else (port.name, cable(port.name), *peer)
+        return self.broken.isdisjoint((nic, port.adapter, *beyond))
+
     def access(self, nexus: Nexus, lun: LiveLun) -> Access:
         """Return the LUN's access state at the target port of a nexus."""
         state = lun.access.get(nexus.target.name)
         if state is not None:
             return state
+        if nexus.array.standby:  # the next controller takes over from a broken one
+            controllers = (lun.lun.controller, *(each.name for each in nexus.array.controllers))
+            owner = next((name for name in controllers if name not in self.broken), None)
+            return Access.OPTIMIZED if nexus.controller == owner else Access.STANDBY
         owned = not nexus.array.alua or nexus.controller == lun.lun.controller
         return Access.OPTIMIZED if owned else Access.NON_OPTIMIZED
 
@@ -142,6 +177,11 @@ class Fabric:
     def set_broken(self, name: str, *, broken: bool) -> None:
         """Break or repair a component. No I/O passes through a broken one."""
         self._update(name, self.broken, there=broken)
+        for array in self.topology.arrays:
+            if array.standby and any(controller.name == name for controller in array.controllers):
+                for live in self.luns.values():
+                    if live.lun.array == array.name:
+                        self._tell_all(Change("state", lun=live))
 
     def set_marginal(self, name: str, *, marginal: bool) -> None:
         """Choose whether a component loses some I/O."""
@@ -195,7 +235,7 @@ class Fabric:
     def through(self, name: str) -> list[Nexus]:
         """Return the nexuses that pass a component. `INITIATOR>TARGET` names a single one."""
         if name not in self.kinds and name not in self._through:
-            raise SettingsError(f"this lab has no component {name!r}")
+            raise SettingsError(f"this lab has no component {name!r}{typed.hint(name, self.kinds)}")
         return self._through.get(name, [])
 
     def _update(self, name: str, faulty: set[str], *, there: bool) -> None:
@@ -203,7 +243,7 @@ class Fabric:
         before = [(self.reachable(nexus), self.is_marginal(nexus)) for nexus in nexuses]
         (faulty.add if there else faulty.discard)(name)
         for nexus, was in zip(nexuses, before, strict=True):
-            nexus.connected = self.broken.isdisjoint(nexus.parts)
+            nexus.connected = self.broken.isdisjoint(nexus.parts) and self.has_link(nexus)
             if (self.reachable(nexus), self.is_marginal(nexus)) != was:
                 self._tell(nexus.host, Change("state", nexus))
 
@@ -218,28 +258,48 @@ class Fabric:
 
 def _nexuses(topology: Topology, host: Host) -> tuple[Nexus, ...]:
     nexuses = tuple(_pairs(topology, host))
+    cards = [port.adapter or (port.nics or (port.name,))[0] for port in host.ports]
+    places = {port.name: place for place, port in enumerate(host.ports)}
     next_free = 1
     for number, nexus in enumerate(nexuses):
-        before = [other for other in nexuses[:number] if other.initiator is nexus.initiator]
-        if nexus.transport == "fc" and before:
-            nexus.instance, nexus.target_id = before[0].instance, len(before)
-        else:  # each Fibre Channel port, iSCSI session and NVMe connection has an instance of its own
+        port, before = nexus.initiator, nexuses[number - 1]
+        place = places[port.name]
+        nexus.session, nexus.card, nexus.function = (
+            number + 1,
+            cards.index(cards[place]),
+            cards[:place].count(cards[place]),
+        )
+        if number and before.initiator is port and (port.transport == "fc" or port.iscsi == "offload"):
+            nexus.instance, nexus.target_id = before.instance, before.target_id + 1
+        else:  # each port of a card, iSCSI session in software and NVMe connection has an instance of its own
             nexus.instance, next_free = next_free, next_free + 1
     return nexuses
 
 
 def _pairs(topology: Topology, host: Host) -> Iterator[Nexus]:
     fabric_of = topology.fabric_of()
-    for initiator in host.ports:
-        for array in topology.arrays:
-            if array.transport != initiator.transport:
-                continue
-            for controller in array.controllers:
-                for target in controller.ports:
-                    seen = fabric_of[initiator.switch] == fabric_of[target.switch]
-                    names = {array.name, controller.name, target.name}
-                    if seen and _zoned(topology, {host.name, initiator.name}, names):
-                        yield Nexus(host.name, initiator, array, controller.name, target)
+    for port, array in product(host.ports, topology.arrays):
+        if array.transport != port.transport:
+            continue
+        luns = (
+            lun.name for lun in topology.luns if lun.array == array.name and host.name in (lun.hosts or [host.name])
+        )
+        sessions = [*product(luns if array.target_per_lun else [None], range(array.sessions))]
+        for controller, target in ((each.name, target) for each in array.controllers for target in each.ports):
+            switched = not port.to and fabric_of[port.switch] == fabric_of.get(target.switch)
+            names = {array.name, controller, target.name}
+            if port.to == target.name or (switched and _zoned(topology, {host.name, port.name}, names)):
+                route = _route(topology, port.switch, target.switch)
+                for number, (only, _) in enumerate(sessions, 1):
+                    own = [f"{port.name}>{target.name}#{number}"] if len(sessions) > 1 else []
+                    yield Nexus(host.name, port, array, controller, target, (*route, *own), only=only)
+
+
+def _route(topology: Topology, one: str, other: str) -> list[str]:
+    """Return the uplinks and the switches that traffic between two switches passes."""
+    up, down = topology.uplinks(one), topology.uplinks(other)
+    hops = [*pairwise(up), *pairwise(down)]
+    return [part for edge, core in hops if (edge in up) != (edge in down) for part in (cable(edge), core)]
 
 
 def _zoned(topology: Topology, initiator: set[str], target: set[str]) -> bool:

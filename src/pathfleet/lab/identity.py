@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import hashlib
-import re
 
-from pathfleet.errors import SettingsError
-
-_UNITS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40, "P": 1 << 50}
-_SIZE = re.compile(r"([1-9][0-9]{0,18})([KMGTP]?)(?:iB|B)?")
+from pathfleet.core import quantities
+from pathfleet.errors import BadValue, SettingsError
 
 
 def _digits(name: str, count: int) -> str:
@@ -33,6 +30,16 @@ def wwnn(name: str) -> str:
     return f"0x20{_digits(f'wwnn/{name}', 14)}"
 
 
+def sas_address(name: str) -> str:
+    """Return the address of a SAS port."""
+    return f"0x5{_digits(f'sas/{name}', 15)}"
+
+
+def mac(name: str) -> str:
+    """Return the hardware address of an Ethernet port."""
+    return bytes.fromhex(f"02{_digits(f'mac/{name}', 10)}").hex(":")
+
+
 def iqn(name: str) -> str:
     """Return the name of an iSCSI node."""
     return f"iqn.2026-01.org.example:{name}"
@@ -43,17 +50,19 @@ def nqn(name: str) -> str:
     return f"nqn.2026-01.org.example:{name}"
 
 
-def ip(fabric: int, number: int) -> str:
+def ip(fabric: int, number: int, *, ipv6: bool = False) -> str:
     """Return the address of the `number`th port in a fabric. Each fabric has its own network."""
+    if ipv6:
+        return f"fd00:{100 + fabric}::{number + 1:x}"
     return f"10.{100 + fabric}.{number // 250}.{number % 250 + 1}"
 
 
 def size_bytes(text: str) -> int:
     """Return a size like `100G` in bytes; 1K is 1024. Raises SettingsError."""
-    match = _SIZE.fullmatch(text)
-    if match is None:
-        raise SettingsError(f"size = {text!r}: write a whole number and K, M, G, T or P, for example 100G")
-    size = int(match[1]) * _UNITS[match[2]]
+    try:
+        size = quantities.size(text)
+    except BadValue as error:
+        raise SettingsError(f"size = {text!r}: write a number and K, M, G, T or P, for example 100G") from error
     if size % 512:
         raise SettingsError(f"size = {text!r}: write a multiple of 512 bytes")
     return size

@@ -18,6 +18,8 @@ from pathfleet.system.uevents import Uevent
 
 #: I/O finds a failed path that carries it within this time (simulated seconds).
 IO_SECONDS = 0.1
+#: SAS has no `dev_loss_tmo`: its driver removes the devices of an absent port almost at once.
+_SAS_SECONDS = 1.0
 
 
 class _Numbers:
@@ -62,6 +64,8 @@ class Kernel:
         self.clock = clock
         self.paths: dict[str, Path] = {}
         self.maps: dict[str, Map] = {}
+        #: The mount point of each mounted disk. It stays when the kernel removes the disk.
+        self.mounts: dict[Path, str] = {}
         self.observer: Observer | None = None
         self._emit = emit
         self._by_nexus: dict[Nexus, dict[LiveLun, Path]] = {}
@@ -78,6 +82,7 @@ class Kernel:
         """Start with the reachable devices and without maps."""
         for known in (self.paths, self.maps, self._by_nexus, self.by_minor, self.by_wwid, self._io, self._away):
             known.clear()
+        self.mounts.clear()
         self._numbers = {"sd": _Numbers(), "nvme": _Numbers(), "dm": _Numbers()}
         for nexus in self.fabric.nexuses[self.host]:
             if self.fabric.reachable(nexus):
@@ -92,6 +97,10 @@ class Kernel:
             and fabric.visible(nexus, path.lun)
             and fabric.access(nexus, path.lun) is not Access.UNAVAILABLE
         )
+
+    def listed(self) -> list[Nexus]:
+        """Return the connections that the kernel has found and not given up."""
+        return [nexus for nexus in self.fabric.nexuses[self.host] if nexus.logged_in and nexus in self._by_nexus]
 
     def has_devices(self, nexus: Nexus) -> bool:
         """Whether there are devices over a nexus."""
@@ -204,6 +213,8 @@ class Kernel:
             self._find_again(change)
         elif change.what == "gone":
             self.delete(list(self._paths_of(change)))
+            if change.nexus is not None:
+                self._by_nexus.pop(change.nexus, None)
         elif change.what == "size":
             for path in self._paths_of(change):
                 path.size = path.lun.size
@@ -222,12 +233,14 @@ class Kernel:
             self._find_again(Change("back", nexus))
         elif nexus not in self._away:
             since = self._away[nexus] = self.clock.now
-            if nexus.transport != "iscsi" and self.dev_loss_seconds < math.inf:
-                self.clock.after(self.dev_loss_seconds, lambda: self._port_lost(nexus, since))
+            seconds = {"iscsi": math.inf, "sas": _SAS_SECONDS}.get(nexus.transport, self.dev_loss_seconds)
+            if seconds < math.inf:
+                self.clock.after(seconds, lambda: self._port_lost(nexus, since))
 
     def _port_lost(self, nexus: Nexus, since: float) -> None:
         if self._away.get(nexus) == since:
             self.delete(list(self._by_nexus.get(nexus, {}).values()))
+            self._by_nexus.pop(nexus, None)
 
     def _paths_of(self, change: Change) -> Iterator[Path]:
         if change.nexus is not None:
@@ -267,7 +280,17 @@ class Kernel:
                 self.paths[path.name] = path
                 self.by_wwid.setdefault(lun.wwid, []).append(path)
                 found.append(path)
+                if lun.lun.mount:
+                    self._mount(path, lun.lun.mount)
         return found
+
+    def _mount(self, path: Path, place: str) -> None:
+        """Mount the first disk of a LUN that serves it, and mount it again when that disk returns."""
+        before = next((each for each in self.mounts if each.lun is path.lun), None)
+        if before is None and self.fabric.access(path.nexus, path.lun) is not Access.STANDBY:
+            self.mounts[path] = place
+        elif before is not None and before.nexus is path.nexus:
+            self.mounts[path] = self.mounts.pop(before)
 
     def delete(self, paths: list[Path]) -> None:
         """Remove devices."""
@@ -275,7 +298,8 @@ class Kernel:
             del self.paths[path.name]
             del self._by_nexus[path.nexus][path.lun]
             self.by_wwid[path.lun.wwid].remove(path)
-            self._numbers[_kind(path.nexus)].give_back(path.number)
+            if path not in self.mounts:  # an open disk keeps its number
+                self._numbers[_kind(path.nexus)].give_back(path.number)
             path.active = False
             self._emit(Uevent("remove", path.name))
         if self.observer:

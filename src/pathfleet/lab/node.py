@@ -12,6 +12,7 @@ from pathfleet.lab import configuration, devices
 from pathfleet.lab.assembly import Bindings
 from pathfleet.lab.clock import Clock
 from pathfleet.lab.configuration import DEFAULTS, Configuration
+from pathfleet.lab.connections import port_of
 from pathfleet.lab.daemon import Daemon
 from pathfleet.lab.fabric import Fabric
 from pathfleet.lab.kernel import Kernel
@@ -39,7 +40,7 @@ class LabSysfs(Sysfs):
     def _port_of(self, path: devices.Path) -> Port:
         port = self._ports.get(path)
         if port is None:
-            port = self._ports[path] = _port(path)
+            port = self._ports[path] = port_of(path)
         return port
 
     def size_bytes(self, dm: str) -> int | None:
@@ -145,13 +146,5 @@ def _base(fabric: Fabric) -> Configuration:
     luns = fabric.topology.luns
     aliases = {lun.wwid: {"alias": lun.alias} for lun in luns if lun.alias}
     wwids = frozenset(lun.wwid for lun in luns if lun.listed)
-    return Configuration({**DEFAULTS, **fabric.topology.defaults}, aliases, wwids=wwids)
-
-
-def _port(path: devices.Path) -> Port:
-    nexus = path.nexus
-    if nexus.transport == "fc":
-        return Port("fc", nexus.initiator.address, nexus.target.address, path.hctl)
-    if nexus.transport == "iscsi":
-        return Port("iscsi", nexus.initiator.address, f"{nexus.array.node}@{nexus.target.address}", path.hctl)
-    return Port("nvme-tcp", nexus.initiator.address, nexus.target.address)
+    blacklist = [f"^{lun.wwid}$" for lun in luns if lun.mount]
+    return Configuration({**DEFAULTS, **fabric.topology.defaults}, aliases, blacklist, wwids=wwids)

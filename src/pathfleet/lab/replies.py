@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pathfleet.lab.connections import initiator_name
 from pathfleet.lab.daemon import Daemon
 from pathfleet.lab.devices import Map, Path, group_priority
 
@@ -116,8 +117,8 @@ def _addresses(path: Path) -> tuple[str, str, str, str, str]:
         adapter = f"0000:{0x3B + nexus.instance:02x}:00.0"
         return nexus.initiator.node, nexus.array.node, nexus.initiator.address, nexus.target.address, adapter
     if nexus.transport == "iscsi":
-        adapter = nexus.initiator.address if nexus.connected else "[undef]"
-        return "[undef]", nexus.array.node, "[undef]", "[undef]", adapter
+        adapter = initiator_name(nexus) if nexus.connected and nexus.initiator.iscsi == "tcp" else "[undef]"
+        return "[undef]", nexus.node, "[undef]", "[undef]", adapter
     return "[undef]", "[undef]", "[undef]", "[undef]", "[undef]"
 
 

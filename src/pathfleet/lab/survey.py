@@ -71,7 +71,7 @@ def _paths(verdict: Verdict, snapshot: Snapshot) -> Iterable[_Seen]:
     for group in verdict.map.path_groups:
         for path in group.paths:
             port = snapshot.facts.ports.get(path.dev)
-            if port and port.initiator and port.target and port.transport in get_args(SanTransport):
+            if port and port.initiator and port.target and port.transport in ("fc", "iscsi", "nvme-tcp"):
                 transport = msgspec.convert(port.transport, SanTransport)
                 yield _Seen(verdict.map.uuid, transport, port.initiator, port.target, group.pri == best)
 

@@ -8,23 +8,17 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-from pathfleet.core.fabric.observation import Session
-from pathfleet.core.fabric.report import UP, Initiator, Target
 from pathfleet.errors import SettingsError
 from pathfleet.lab import devices
-from pathfleet.lab.connections import LabConnections, adapter_of, group_of
-from pathfleet.lab.fabric import Nexus
+from pathfleet.lab.connections import LabConnections, access_state, group_of, initiator_of
 from pathfleet.lab.kernel import Kernel
+from pathfleet.lab.sysfs_ports import Entries, remote_of, write_port, write_session, write_texts
 
 _SECTOR_BYTES = 512
 
 
-#: A tree by path: the content of a file, the target of a link, or None for a directory.
-Entries = dict[str, bytes | str | None]
-
-
 class Tree:
-    """The tree of one host in the directory `root`, which belongs to it."""
+    """The tree of one host in the directory `root`, which belongs to it. Mounts are in `proc` beside it."""
 
     def __init__(self, kernel: Kernel, root: Path) -> None:
         self._kernel = kernel
@@ -72,75 +66,39 @@ class Tree:
 
 def _entries(kernel: Kernel) -> Entries:
     tree: Entries = {"block": None}
+    for nexus in kernel.fabric.nexuses[kernel.host]:
+        write_port(tree, nexus, initiator_of(kernel.fabric, nexus))
     for nexus, session in LabConnections(kernel).listed():
-        _write_connection(tree, nexus, session)
+        write_session(tree, nexus, session)
     for path in kernel.paths.values():
-        _write_path(tree, path)
+        _write_path(tree, path, kernel)
+    if any(lun.mount for lun in kernel.fabric.topology.luns):
+        _write_mounts(tree, kernel)
     for map_ in kernel.maps.values():
         _write_map(tree, map_)
     return tree
 
 
-def _write_connection(tree: Entries, nexus: Nexus, session: Session) -> None:
-    """Write what sysfs has of a connection, with or without LUNs."""
-    address, _, port = nexus.target.address.rpartition(":")
-    host = f"host{nexus.instance}"
-    if nexus.transport == "fc":
-        remote = _remote(nexus)
-        _class(tree, f"{_adapter(nexus)}/{host}/fc_host/{host}")
-        _texts(tree, f"class/fc_host/{host}", port_name=nexus.initiator.address, port_id=_port_id(session.initiator))
-        _texts(tree, f"class/fc_host/{host}", port_state="Online" if session.initiator.link == UP else "Linkdown")
-        _texts(tree, f"class/fc_remote_ports/{remote}", port_name=nexus.target.address, roles="FCP Target")
-        _texts(tree, f"class/fc_remote_ports/{remote}", node_name=nexus.array.node, port_id=_port_id(session.target))
-        _texts(tree, f"class/fc_remote_ports/{remote}", port_state="Online" if session.state == UP else "Blocked")
-    elif nexus.transport == "iscsi":
-        name = f"session{nexus.instance}"
-        _class(tree, f"devices/platform/{host}/{name}/iscsi_session/{name}")
-        _texts(tree, f"class/iscsi_host/{host}", ipaddress=nexus.initiator.address)
-        state = "LOGGED_IN" if session.state == UP else "FAILED"
-        _texts(tree, f"class/iscsi_session/{name}", targetname=nexus.array.node, state=state)
-        connection = f"class/iscsi_connection/connection{nexus.instance}:0"
-        _texts(tree, connection, persistent_address=address, persistent_port=port)
-    else:
-        controller = f"class/nvme/nvme{nexus.instance}"
-        told = f"traddr={address},trsvcid={port},host_traddr={nexus.initiator.address}"
-        state = "live" if session.state == UP else "connecting"
-        _class(tree, f"devices/virtual/nvme-fabrics/ctl/nvme{nexus.instance}", "nvme")
-        _texts(tree, controller, transport="tcp", address=told, subsysnqn=nexus.array.node, state=state)
+def _write_mounts(tree: Entries, kernel: Kernel) -> None:
+    lines = ""
+    for number, (path, place) in enumerate(kernel.mounts.items(), 2):
+        escaped = place.replace(" ", r"\040")
+        lines += f"{number} 1 {path.dev_t} / {escaped} rw - ext4 /dev/{path.name} rw\n"
+        if kernel.paths.get(path.name) is path:
+            write_texts(tree, str(tree[f"block/{path.name}"]).removeprefix("../"), dev=path.dev_t)
+    tree["../proc/self/mountinfo"] = lines.encode()
 
 
-def _class(tree: Entries, device: str, kind: str = "") -> None:
-    """Make a device and its link below `class`."""
-    *_, parent, name = device.split("/")
-    tree[device] = None
-    tree[f"class/{kind or parent}/{name}"] = f"../../{device}"
-
-
-def _port_id(port: Initiator | Target) -> str:
-    """Return a Fibre Channel address: the switch in its highest byte."""
-    return f"0x{port.switch or 0:02x}0100"
-
-
-def _adapter(nexus: Nexus) -> str:
-    return f"devices/pci0000:00/{adapter_of(nexus)}.0"
-
-
-def _remote(nexus: Nexus) -> str:
-    return f"rport-{nexus.instance}:0-{nexus.target_id}"
-
-
-def _write_path(tree: Entries, path: devices.Path) -> None:
+def _write_path(tree: Entries, path: devices.Path, kernel: Kernel) -> None:
     nexus = path.nexus
     if nexus.transport == "nvme-tcp":
         _write_nvme(tree, path)
         return
-    target = f"target{nexus.instance}:0:{nexus.target_id}/{path.hctl}/block/{path.name}"
-    if nexus.transport == "fc":
-        device = f"{_adapter(nexus)}/host{nexus.instance}/{_remote(nexus)}/{target}"
-    else:
-        device = f"devices/platform/host{nexus.instance}/session{nexus.instance}/{target}"
+    device = f"{remote_of(nexus)}/target{nexus.instance}:0:{nexus.target_id}/{path.hctl}/block/{path.name}"
     _block(tree, device, path)
-    _texts(
+    state = "offline" if path.offline else "running" if nexus.connected else "transport-offline"
+    write_texts(tree, f"{device}/device", state=state, access_state=access_state(kernel.fabric, path) or "")
+    write_texts(
         tree, f"{device}/device", wwid=_designator(path.lun.wwid), vendor=nexus.array.vendor, model=nexus.array.product
     )
     tree[f"{device}/device/vpd_pg80"] = _serial(path.lun.lun.wwid[-16:])
@@ -165,33 +123,23 @@ def _designator(wwid: str) -> str:
 
 
 def _write_nvme(tree: Entries, path: devices.Path) -> None:
-    controller = f"devices/virtual/nvme-fabrics/ctl/nvme{path.nexus.instance}"
+    controller = remote_of(path.nexus)
     _block(tree, f"{controller}/{path.name}", path)
-    _texts(tree, f"{controller}/{path.name}", wwid=path.lun.wwid)
-    _texts(tree, controller, model=path.nexus.array.product)
+    write_texts(tree, f"{controller}/{path.name}", wwid=path.lun.wwid)
+    write_texts(tree, controller, model=path.nexus.array.product)
     tree[f"{controller}/{path.name}/device"] = f"../../nvme{path.nexus.instance}"
 
 
 def _block(tree: Entries, device: str, path: devices.Path) -> None:
-    _text(tree, f"{device}/size", str(path.size // _SECTOR_BYTES))
+    write_texts(tree, device, size=str(path.size // _SECTOR_BYTES))
     tree[f"block/{path.name}"] = f"../{device}"
 
 
 def _write_map(tree: Entries, map_: devices.Map) -> None:
     device = f"devices/virtual/block/dm-{map_.minor}"
-    _text(tree, f"{device}/size", str(map_.size // _SECTOR_BYTES))
-    _text(tree, f"{device}/dm/uuid", f"mpath-{map_.wwid}")
-    _text(tree, f"{device}/dm/name", map_.name)
+    write_texts(tree, device, size=str(map_.size // _SECTOR_BYTES))
+    write_texts(tree, f"{device}/dm", uuid=f"mpath-{map_.wwid}", name=map_.name)
     tree[f"{device}/slaves"] = None
     for path in map_.paths:
         tree[f"{device}/slaves/{path.name}"] = f"../../../../../block/{path.name}"
     tree[f"block/dm-{map_.minor}"] = f"../{device}"
-
-
-def _texts(tree: Entries, directory: str, **attributes: str) -> None:
-    for name, text in attributes.items():
-        _text(tree, f"{directory}/{name}", text)
-
-
-def _text(tree: Entries, name: str, text: str) -> None:
-    tree[name] = f"{text}\n".encode()

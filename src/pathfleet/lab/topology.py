@@ -4,25 +4,28 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Container, Iterable, Iterator
-from typing import Literal
+from typing import Annotated, Literal
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from pathfleet.errors import SettingsError
 
-SanTransport = Literal["fc", "iscsi", "nvme-tcp"]
+SanTransport = Literal["fc", "iscsi", "nvme-tcp", "sas"]
+IscsiDriver = Literal["tcp", "offload", "iser"]
 Version = Literal["0.8.5", "0.9.4", "0.11.1", "0.14.3"]
 
 
 class Switch(Struct, frozen=True):
-    """A switch. It is connected to the other switches of its fabric, and to no other fabric."""
+    """A switch. An edge switch reaches its fabric only through `uplink`; the others are connected to each other."""
 
     name: str
     fabric: str
+    domain: Annotated[int, Meta(ge=1, le=239)] | None = None
+    uplink: str | None = None
 
 
 class Target(Struct, frozen=True):
-    """A target port. `address`: a WWPN, or `IP:PORT`."""
+    """A target port. `switch` is empty for a direct cable. `address`: a WWPN, a SAS address, or `IP:PORT`."""
 
     name: str
     switch: str
@@ -37,7 +40,11 @@ class Controller(Struct, frozen=True):
 
 
 class Array(Struct, frozen=True, rename="kebab"):
-    """An array. `node` is the WWNN, IQN or NQN of all its ports. Without `alua` all ports are equal."""
+    """An array. `node` is the WWNN, IQN or NQN of all its ports. Without `alua` all ports are equal.
+
+    `standby`: only a LUN's controller serves it. Of iSCSI: `target_per_lun`, the number of `sessions` for each pair of
+    ports, and the `group_address` from which logins are redirected to the ports.
+    """
 
     name: str
     transport: SanTransport
@@ -47,6 +54,10 @@ class Array(Struct, frozen=True, rename="kebab"):
     product: str = "ARRAY"
     revision: str = "1.0"
     alua: bool = True
+    standby: bool = False
+    target_per_lun: bool = False
+    sessions: int = 1
+    group_address: str | None = None
 
     def ports(self) -> Iterator[Target]:
         """Yield the ports of all controllers."""
@@ -54,14 +65,22 @@ class Array(Struct, frozen=True, rename="kebab"):
             yield from controller.ports
 
 
-class Initiator(Struct, frozen=True):
-    """An initiator port. `address`: a WWPN, or an IP address. `node`: the WWNN of a Fibre Channel port, else empty."""
+class Initiator(Struct, frozen=True, omit_defaults=True):
+    """An initiator port. `address`: a WWPN, or an IP address. `node`: the WWNN of a Fibre Channel port, else empty.
+
+    `to`: the target port at the end of a direct cable. `adapter`: a card that it shares. `nics`: the interfaces below
+    a VLAN or a bond.
+    """
 
     name: str
     switch: str
     transport: SanTransport
     address: str
     node: str = ""
+    to: str | None = None
+    adapter: str | None = None
+    nics: tuple[str, ...] = ()
+    iscsi: IscsiDriver = "tcp"
 
 
 class Host(Struct, frozen=True):
@@ -75,7 +94,8 @@ class Host(Struct, frozen=True):
 class Lun(Struct, frozen=True, rename="kebab"):
     """A LUN. `size` is in bytes. `hosts` see it (empty: all). `listed`: it is in the hosts' wwids files.
 
-    `in_use`: its maps are open and carry I/O, which finds a failed path at once.
+    `in_use`: its maps are open and carry I/O, which finds a failed path at once. `mount`: it is blacklisted, and hosts
+    mount one of its disks there.
     """
 
     name: str
@@ -88,6 +108,7 @@ class Lun(Struct, frozen=True, rename="kebab"):
     alias: str | None = None
     in_use: bool = True
     listed: bool = True
+    mount: str | None = None
 
 
 class Zone(Struct, frozen=True):
@@ -115,6 +136,16 @@ class Topology(Struct, frozen=True):
         """Return the fabric of each switch."""
         return {switch.name: switch.fabric for switch in self.switches}
 
+    def uplinks(self, switch: str) -> list[str]:
+        """Return a switch and those above it, up to the core. Raises SettingsError if they form a loop."""
+        above = {each.name: each.uplink for each in self.switches}
+        found = [switch]
+        while uplink := above.get(found[-1]):
+            if uplink in found:
+                raise SettingsError(f"switch {switch}: its uplinks form a loop; leave out the uplink of the core")
+            found.append(uplink)
+        return found
+
 
 def checked(topology: Topology) -> Topology:
     """Return the topology if its parts fit together. Raises SettingsError, which names the part."""
@@ -122,10 +153,8 @@ def checked(topology: Topology) -> Topology:
     _check_unique(topology)
     hosts = {host.name for host in topology.hosts}
     components = {name for name, _ in named(topology)}
-    ports = [(port.name, port.switch) for array in topology.arrays for port in array.ports()]
-    ports += [(port.name, port.switch) for host in topology.hosts for port in host.ports]
-    for name, switch in ports:
-        _check_known("switch", f"port {name}", (switch,), topology.fabric_of())
+    _check_uplinks(topology)
+    _check_cables(topology)
     for lun in topology.luns:
         if lun.controller not in controllers.get(lun.array, ()):
             raise SettingsError(f"lun {lun.name}: array {lun.array!r} has no controller {lun.controller!r}")
@@ -133,6 +162,33 @@ def checked(topology: Topology) -> Topology:
     for zone in topology.zones:
         _check_known("component", f"zone {zone.name}", zone.members, components)
     return topology
+
+
+def _check_uplinks(topology: Topology) -> None:
+    fabrics = topology.fabric_of()
+    for switch in topology.switches:
+        if switch.uplink and fabrics.get(switch.uplink) != switch.fabric:
+            raise SettingsError(f"switch {switch.name}: fabric {switch.fabric} has no switch {switch.uplink!r}")
+        topology.uplinks(switch.name)
+
+
+def _check_cables(topology: Topology) -> None:
+    fabrics, free = topology.fabric_of(), {}
+    for array in topology.arrays:
+        for target in array.ports():
+            if not target.switch:
+                free[target.name] = array.transport
+            elif array.transport == "sas":
+                raise SettingsError(f"port {target.name}: SAS has direct cables; leave out its switch")
+            else:
+                _check_known("switch", f"port {target.name}", (target.switch,), fabrics)
+    for port in (port for host in topology.hosts for port in host.ports):
+        if not port.to:
+            _check_known("switch", f"port {port.name}", (port.switch,), fabrics)
+        elif port.switch:
+            raise SettingsError(f"port {port.name}: write either `switch` or `to`")
+        elif free.pop(port.to, None) != port.transport:
+            raise SettingsError(f"port {port.name}: {port.to!r} is no free {port.transport} port of an array")
 
 
 def _check_known(kind: str, user: str, names: Iterable[str], known: Container[str]) -> None:
@@ -155,6 +211,8 @@ def named(topology: Topology) -> Iterator[tuple[str, str]]:
         yield host.name, "host"
         for initiator in host.ports:
             yield initiator.name, "hba"
+        yield from {port.adapter: "adapter" for port in host.ports if port.adapter}.items()
+        yield from {nic: "nic" for port in host.ports for nic in port.nics}.items()
     for lun in topology.luns:
         yield lun.name, "lun"
 

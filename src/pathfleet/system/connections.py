@@ -1,7 +1,7 @@
 """The connections of this node to its arrays, as sysfs lists them: Fibre Channel, iSCSI, and NVMe over fabrics.
 
-Links and sessions are read each time. What changes only with them (addresses, fabrics, adapters) is kept for a minute.
-Remote ports that the kernel gave up are left out.
+Links and sessions are read each time. What changes only with them (addresses, fabrics, adapters) is kept until one of
+them changes, or for a minute. Remote ports that the kernel gave up are left out.
 """
 
 from __future__ import annotations
@@ -11,20 +11,29 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from pathfleet.core.fabric.observation import Session
-from pathfleet.core.fabric.report import DOWN, UP, Initiator, Target
+from msgspec.structs import replace
+
+from pathfleet.core.fabric.observation import Session, Unmapped, distinct
+from pathfleet.core.fabric.report import DOWN, UP, Initiator, PhysicalPort, Target
 from pathfleet.system import addresses
 from pathfleet.system.addresses import Interface
-from pathfleet.system.ports import nvme_port
+from pathfleet.system.ports import ip_address, pci_function, port_group
 from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.unmapped import UnmappedDisks
 
 _KEEP_SECONDS: Final = 60.0
-_PCI: Final = re.compile(r"([0-9a-f]{4,}:[0-9a-f]{2}:[0-9a-f]{2})\.[0-9a-f]")
-#: scsi_transport_fc.c: what a port may be; of the others nothing follows.
-_FC_LINK: Final = {"Online": UP, "Linkdown": DOWN, "Offline": DOWN}
-_FC_SESSION: Final = {"Online": UP, "Blocked": DOWN, "Offline": DOWN, "Linkdown": DOWN}
-#: Target port group: the designator of type 5 in the device identification page (SPC-4, 7.8.6).
-_PORT_GROUP: Final = 5
+#: scsi_transport_fc.c. A link without a login is `Bypassed` in lpfc, and `Offline` in libfc. Other drivers use
+#: `Offline` for a disabled port, so nothing follows from it.
+_FC_LINK: Final = {"Online": UP, "Marginal": UP, "Bypassed": UP, "Linkdown": DOWN}
+_FC_SESSION: Final = {"Online": UP, "Marginal": UP, "Blocked": DOWN, "Offline": DOWN, "Linkdown": DOWN}
+#: By the first word of `port_type`, which is `Unknown` without link.
+_FC_DIRECT: Final = {"Point-To-Point": True, "LPort": True, "NPort": False, "NLPort": False, "NPIV": False}
+_OFFLOAD_LINK: Final = {"LINK UP": UP, "LINK DOWN": DOWN}
+_DISCOVERY: Final = "nqn.2014-08.org.nvmexpress.discovery"
+#: The kernel stacks network interfaces no deeper (MAX_NEST_DEV).
+_DEPTH: Final = 8
+#: Classes of sysfs, and the attribute with the state of each member.
+_STATES: Final = {"fc_host": "port_state", "fc_remote_ports": "port_state", "iscsi_session": "state", "nvme": "state"}
 
 
 class Connections:
@@ -42,18 +51,27 @@ class Connections:
         self._read_interfaces = interfaces
         self._interfaces: dict[str, Interface] = {}
         self._kept: dict[str, str | None] = {}
+        self._below: dict[str, list[str]] = {}
+        self._states: dict[str, dict[str, str]] = {kind: {} for kind in _STATES}
         self._read_again = 0.0
+        self._unmapped = UnmappedDisks(sysfs, clock)
 
     def read(self) -> tuple[Session, ...]:
-        """Return the connections of now, in the order of their ports."""
-        if self._clock() >= self._read_again:
+        """Return the connections of now, in the order of their ports. One is up if any of its sessions is."""
+        states = {
+            kind: {name: self._sysfs.attribute(kind, name, attribute) or "" for name in self._listed(kind)}
+            for kind, attribute in _STATES.items()
+        }
+        if states != self._states or self._clock() >= self._read_again:
             self.forget()
-        found = {session.pair: session for session in (*self._fc(), *self._iscsi(), *self._nvme())}
-        return tuple(found[pair] for pair in sorted(found))
+        self._states = states
+        return distinct((*self._fc(), *self._iscsi(), *self._nvme()))
 
     def forget(self) -> None:
         """Read everything again the next time: a port may have another address now."""
         self._kept.clear()
+        self._below.clear()
+        self._sysfs.forget_closed()
         self._read_again = self._clock() + _KEEP_SECONDS
         try:
             self._interfaces = self._read_interfaces()
@@ -64,91 +82,151 @@ class Connections:
         """Return the target port group over which a path device reaches its LUN."""
         return port_group(self._sysfs.content(f"block/{device}/device/vpd_pg83"))
 
+    def current(self, port: Initiator) -> Initiator:
+        """Return what can be read now of a port that has no session."""
+        found = self._initiator(port.name, port.transport)
+        if found.link is None and port.physical:  # an interface that is down can lose its address
+            physical = tuple(replace(each, link=self._carrier(each.name)) for each in port.physical)
+            return replace(found, link=DOWN if _are_down(physical) else None, physical=physical)
+        if found.link is None and port.transport == "iscsi":  # an offloading card keeps its host
+            for host in self._listed("iscsi_host"):
+                if port.name in (self._slow("iscsi_host", host, name) for name in ("hwaddress", "ipaddress")):
+                    return self._iscsi_port(port.name, host)
+        return found
+
+    def attachment(self, device: str) -> tuple[str | None, bool | None] | None:
+        """Return a device's adapter and whether its cable ends at the array, None if there is no such device."""
+        path = self._sysfs.real_path(f"block/{device}")
+        if path is None:
+            return None
+        return _slot(path), "/expander-" not in path if "/end_device-" in path else None
+
+    def access_state(self, device: str) -> str | None:
+        """Return the ALUA state that the kernel last read for a device whose connection works."""
+        is_running = self._sysfs.text(f"block/{device}/device/state") == "running"
+        return self._sysfs.text(f"block/{device}/device/access_state") if is_running else None
+
+    def unmapped(self, mapped: frozenset[str]) -> tuple[Unmapped, ...]:
+        """Return the SAN disks in use, other than these path devices."""
+        return self._unmapped.read(mapped)
+
     def _fc(self) -> Iterator[Session]:
-        hosts = {host: found for host in self._listed("fc_host") if (found := self._fc_host(host))}
-        for remote in self._listed("fc_remote_ports"):
-            host = f"host{remote.removeprefix('rport-').partition(':')[0]}"
-            state = _FC_SESSION.get(self._sysfs.attribute("fc_remote_ports", remote, "port_state") or "")
-            name = self._slow("fc_remote_ports", remote, "port_name")
-            roles = self._slow("fc_remote_ports", remote, "roles") or ""
-            if host in hosts and name and state and "Target" in roles:
-                domain = _domain(self._slow("fc_remote_ports", remote, "port_id"))
+        hosts = {host: found for host in self._states["fc_host"] if (found := self._fc_host(host))}
+        for remote, word in self._states["fc_remote_ports"].items():
+            host = hosts.get(f"host{remote.removeprefix('rport-').partition(':')[0]}")
+            name, state = self._slow("fc_remote_ports", remote, "port_name"), _FC_SESSION.get(word)
+            # a port that returns is online before it has its roles again
+            if (
+                host
+                and name
+                and state
+                and "Target" in (self._sysfs.attribute("fc_remote_ports", remote, "roles") or "")
+            ):
+                domain = None if host.direct else _domain(self._slow("fc_remote_ports", remote, "port_id"))
                 target = Target(name, self._slow("fc_remote_ports", remote, "node_name"), switch=domain)
-                yield Session(hosts[host], target, state)
+                yield Session(host, target, state)
 
     def _fc_host(self, host: str) -> Initiator | None:
         name = self._slow("fc_host", host, "port_name")
         if name is None:
             return None
-        link = _FC_LINK.get(self._sysfs.attribute("fc_host", host, "port_state") or "")
-        fabric = self._slow("fc_host", host, "fabric_name")
+        link, adapter = _FC_LINK.get(self._states["fc_host"][host]), self._adapter(f"class/fc_host/{host}")
+        # lpfc also calls a port point-to-point while a switch refuses its login
+        kind = self._slow("fc_host", host, "port_type") if self._states["fc_host"][host] == "Online" else None
+        direct = _FC_DIRECT.get((kind or "").partition(" ")[0])
+        if direct:
+            return Initiator(name, "fc", link, adapter=adapter, direct=True)
         domain = _domain(self._slow("fc_host", host, "port_id"))
-        return Initiator(name, "fc", link, fabric, domain, self._adapter(f"class/fc_host/{host}"))
+        return Initiator(name, "fc", link, self._slow("fc_host", host, "fabric_name"), domain, adapter, direct)
 
     def _iscsi(self) -> Iterator[Session]:
-        for session in self._listed("iscsi_session"):
+        ports: dict[str, Initiator] = {}
+        for session, word in self._states["iscsi_session"].items():
             host = re.search(r"/(host[0-9]+)/", self._link(f"class/iscsi_session/{session}") or "")
-            near = host and self._slow("iscsi_host", host[1], "ipaddress")
-            far = self._portal(session)
-            if near and far:
-                state = UP if self._sysfs.attribute("iscsi_session", session, "state") == "LOGGED_IN" else DOWN
-                yield Session(self._ip_port(near, "iscsi"), Target(far, far.partition("@")[0]), state)
+            near = host and self._keep(f"{session}/near", self._sysfs.iscsi_initiator, host[1], session)
+            far = self._keep(f"{session}/far", self._sysfs.iscsi_portal, session)
+            if host and near and far:
+                port = ports[near] = ports.get(near) or self._iscsi_port(near, host[1])
+                yield Session(port, Target(far, far.rpartition("@")[0]), UP if word == "LOGGED_IN" else DOWN)
 
-    def _portal(self, session: str) -> str | None:
-        if session not in self._kept:
-            self._kept[session] = self._sysfs.iscsi_portal(session)
-        return self._kept[session]
+    def _iscsi_port(self, name: str, host: str) -> Initiator:
+        port = self._initiator(name, "iscsi")
+        if port.link is not None:
+            return port
+        link = _OFFLOAD_LINK.get(self._sysfs.attribute("iscsi_host", host, "port_state") or "")
+        return replace(port, link=link, adapter=port.adapter or self._adapter(f"class/iscsi_host/{host}"))
 
     def _nvme(self) -> Iterator[Session]:
-        for controller in self._listed("nvme"):
-            port = nvme_port(
-                self._slow("nvme", controller, "transport"), self._slow("nvme", controller, "address") or ""
-            )
+        for controller, word in self._states["nvme"].items():
+            subsystem = self._slow("nvme", controller, "subsysnqn")
+            if subsystem == _DISCOVERY or self._slow("nvme", controller, "cntrltype") == "discovery":
+                continue
+            port = self._sysfs.nvme_ports(f"class/nvme/{controller}")
             if port.initiator and port.target and port.transport:
-                state = UP if self._sysfs.attribute("nvme", controller, "state") == "live" else DOWN
-                near = self._ip_port(port.initiator, port.transport)
-                yield Session(near, Target(port.target, self._slow("nvme", controller, "subsysnqn")), state)
+                near = self._initiator(port.initiator, port.transport)
+                yield Session(near, Target(port.target, subsystem), UP if word == "live" else DOWN)
 
-    def _ip_port(self, address: str, transport: str) -> Initiator:
-        """Return a port by its IP address. The carrier of its interface is its link."""
-        interface = self._interfaces.get(address)
-        if interface is None:
-            return Initiator(address, transport)
-        carrier = self._sysfs.attribute("net", interface.name, "carrier")
-        link = {"1": UP, "0": DOWN}.get(carrier or "")
-        return Initiator(
-            address, transport, link, interface.network, adapter=self._adapter(f"class/net/{interface.name}")
+    def _initiator(self, name: str, transport: str) -> Initiator:
+        """Return a port by its WWPN, its IP address or its network interface."""
+        if transport.endswith("fc"):
+            hosts = (host for host in map(self._fc_host, self._states["fc_host"]) if host and host.name == name)
+            return replace(next(hosts, Initiator(name, transport)), transport=transport)
+        interface = self._interfaces.get(ip_address(name) or "")
+        top = interface.name if interface else name
+        if top not in self._below:
+            self._below[top] = sorted({*self._physical(top, _DEPTH)})
+        physical = tuple(
+            PhysicalPort(each, self._carrier(each), self._adapter(f"class/net/{each}")) for each in self._below[top]
         )
+        # a bridge keeps its carrier while a guest is attached
+        link = DOWN if _are_down(physical) else self._carrier(top)
+        adapters = {each.adapter for each in physical}
+        adapter = adapters.pop() if len(adapters) == 1 else None
+        network = interface.network if interface else None
+        return Initiator(name, transport, link, network, adapter=adapter, physical=physical or None)
+
+    def _physical(self, interface: str, depth: int) -> Iterator[str]:
+        """Yield the interfaces with hardware below a VLAN, a bond or a bridge, or the interface itself."""
+        entries = self._sysfs.names(f"class/net/{interface}") or ()
+        lower = [entry.removeprefix("lower_") for entry in entries if entry.startswith("lower_")]
+        if not lower and "device" in entries:
+            yield interface
+        for each in lower if depth else ():
+            yield from self._physical(each, depth - 1)
+
+    def _carrier(self, interface: str) -> str | None:
+        # `carrier` cannot be read while the interface is turned off
+        word = self._sysfs.attribute("net", interface, "carrier") or self._sysfs.attribute(
+            "net", interface, "operstate"
+        )
+        return {"1": UP, "0": DOWN, "down": DOWN}.get(word or "")
 
     def _adapter(self, path: str) -> str | None:
-        """Return the PCI slot in the path of a device, without the function: the last one is the card."""
-        found = _PCI.findall(self._link(path) or "")
-        return found[-1] if found else None
+        return _slot(self._link(path))
 
     def _link(self, path: str) -> str | None:
-        if path not in self._kept:
-            self._kept[path] = self._sysfs.real_path(path)
-        return self._kept[path]
+        return self._keep(path, self._sysfs.real_path, path)
 
     def _slow(self, kind: str, name: str, attribute: str) -> str | None:
-        key = f"{kind}/{name}/{attribute}"
-        if key not in self._kept:
-            self._kept[key] = self._sysfs.attribute(kind, name, attribute)
+        return self._keep(f"{kind}/{name}/{attribute}", self._sysfs.attribute, kind, name, attribute)
+
+    def _keep(self, key: str, read: Callable[..., str | None], *arguments: str) -> str | None:
+        if self._kept.get(key) is None:
+            self._kept[key] = read(*arguments)
         return self._kept[key]
 
     def _listed(self, kind: str) -> tuple[str, ...]:
         return self._sysfs.names(f"class/{kind}") or ()
 
 
-def port_group(page: bytes | None) -> int | None:
-    """Return the target port group in a device identification page, None if there is none."""
-    start = 4
-    while page and start + 4 <= len(page):
-        kind, length = page[start + 1] & 0x0F, page[start + 3]
-        if kind == _PORT_GROUP and length >= 4 and start + 8 <= len(page):
-            return int.from_bytes(page[start + 6 : start + 8], "big")
-        start += 4 + length
-    return None
+def _are_down(physical: tuple[PhysicalPort, ...]) -> bool:
+    return {each.link for each in physical} == {DOWN}
+
+
+def _slot(path: str | None) -> str | None:
+    """Return the PCI slot in the path of a device."""
+    function = pci_function(path)
+    return function and function.rpartition(".")[0]
 
 
 def _domain(port_id: str | None) -> int | None:

@@ -18,7 +18,7 @@ from pathfleet.system.sysfs import MapDevice, Sysfs, cleaned
 _PAGE_HEADER_BYTES = 4
 _MOUNTINFO_FIELDS = 5
 
-_Mounts = Mapping[str | None, list[str]]
+Mounts = Mapping[str | None, list[str]]
 
 
 def disks(
@@ -31,10 +31,10 @@ def disks(
         return None, (f"cannot read {sysfs}/block",)
     wwids = {device: wwid for wwid, devices in luns.items() for device in devices}
     map_of = {device: wwid for wwid, map_ in maps.items() for device in map_.slaves or ()}
-    mounts, trouble = _mounts(sysfs.parent)
+    mounts, trouble = mounts_below(sysfs.parent)
     names = sorted({*wwids, *map_of})
     found = [
-        replace(_disk(reader, name, mounts), wwid=wwids.get(name), map=map_of.get(name), target=targets.get(name))
+        replace(read_disk(reader, name, mounts), wwid=wwids.get(name), map=map_of.get(name), target=targets.get(name))
         for name in names
     ]
     return tuple(found), (trouble,) if trouble else ()
@@ -49,7 +49,8 @@ def of_luns(sysfs: Path) -> tuple[Disk, ...]:
     return found
 
 
-def _disk(sysfs: Sysfs, name: str, mounts: _Mounts) -> Disk:
+def read_disk(sysfs: Sysfs, name: str, mounts: Mounts) -> Disk:
+    """Return a disk with what uses it or its partitions."""
     directory = f"block/{name}"
     partitions = tuple(entry for entry in sysfs.names(directory) or () if entry.startswith(name))
     places = [directory, *(f"{directory}/{partition}" for partition in partitions)]
@@ -74,7 +75,7 @@ def _serial(sysfs: Sysfs, device: str) -> str | None:
     return sysfs.text(f"{device}/serial") if page is None else cleaned(page[_PAGE_HEADER_BYTES:])
 
 
-def _mounts(root: Path) -> tuple[_Mounts, str | None]:
+def mounts_below(root: Path) -> tuple[Mounts, str | None]:
     """Return mount points by device number (proc_pid_mountinfo(5)), or the reason why they are unknown."""
     # only root can read the view of process 1, which includes mounts hidden from this process
     for name in ("proc/1/mountinfo", "proc/self/mountinfo"):

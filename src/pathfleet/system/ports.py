@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import ipaddress
 import re
 from collections.abc import Mapping
 
 from pathfleet.core.paths.ports import Port, Transport
 
+#: Target port group: the designator of type 5 in the device identification page (SPC-4, 7.8.6).
+_PORT_GROUP = 5
+_PCI = re.compile(r"[0-9a-f]{4,}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-9a-f]")
 _WWPN = re.compile(r"pn-(0x[0-9A-Fa-f]{1,16})")
 #: The parent directory of a device that identifies its transport, in the order of the search.
 _BY_PARENT: tuple[tuple[re.Pattern[str], Transport], ...] = (
@@ -55,6 +59,31 @@ def endpoint(address: str, port: str | None) -> str:
     """Return `ADDRESS:PORT`, with brackets around an IPv6 address."""
     host = f"[{address}]" if ":" in address else address
     return f"{host}:{port}" if port else host
+
+
+def port_group(page: bytes | None) -> int | None:
+    """Return the target port group in a device identification page, None if there is none."""
+    start = 4
+    while page and start + 4 <= len(page):
+        kind, length = page[start + 1] & 0x0F, page[start + 3]
+        if kind == _PORT_GROUP and length >= 4 and start + 8 <= len(page):
+            return int.from_bytes(page[start + 6 : start + 8], "big")
+        start += 4 + length
+    return None
+
+
+def ip_address(text: str | None) -> str | None:
+    """Return an IP address in its short form, None for other text. iSCSI prints IPv6 with all zeros."""
+    try:
+        return str(ipaddress.ip_address((text or "").partition("%")[0]))
+    except ValueError:
+        return None
+
+
+def pci_function(path: str | None) -> str | None:
+    """Return the PCI function in the path of a device: the last one is on the card, the others are bridges."""
+    found = _PCI.findall(path or "")
+    return found[-1] if found else None
 
 
 def completed(port: Port, before: Port) -> Port:

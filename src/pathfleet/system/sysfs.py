@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from pathfleet.core.paths.dmstatus import name_of, unmangled, wwid_of
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.ports import by_parent, completed, endpoint, is_complete, nvme_port
+from pathfleet.system.ports import by_parent, completed, endpoint, ip_address, is_complete, nvme_port, pci_function
 
 _SECTOR_BYTES = 512  # the unit of every `size` in sysfs, independent of the device's sectors
 _READ_LIMIT = 4096
@@ -49,15 +49,20 @@ class _Known(Struct, frozen=True):
     link: str
     port: Port
     read_again: float
+    moves: int
 
 
 class Sysfs:
     """The sysfs mounted at `root`. Caches ports, so use it from one thread at a time."""
 
     def __init__(self, root: Path = Path("/sys"), *, clock: Callable[[], float] = time.monotonic) -> None:
+        self.root = root
         self._root = str(root)
         self._clock = clock
         self._known: dict[str, _Known] = {}
+        #: The last addresses of sessions and controllers by their directory, and how often one changed.
+        self._addresses: dict[tuple[str, str], str] = {}
+        self._moves = 0
 
     def ports(self, devices: Iterable[str]) -> dict[str, Port]:
         """Return the port of each path device (`sda`, `nvme0n1`) that exists, and forget all others.
@@ -68,6 +73,11 @@ class Sysfs:
         links = {device: self._device_link(device) for device in devices}
         self._known = {device: self._current(device, link, now) for device, link in links.items() if link is not None}
         return {device: entry.port for device, entry in self._known.items()}
+
+    def port(self, device: str) -> Port | None:
+        """Return the port of a block device as it is now, None if there is no such device."""
+        link = self._device_link(device)
+        return None if link is None else self._port(device, link)
 
     def size_bytes(self, device: str) -> int | None:
         """Return the size of a block device."""
@@ -98,11 +108,12 @@ class Sysfs:
             return None
         found: defaultdict[str, list[str]] = defaultdict(list)
         for disk in disks:
-            if wwid := self._wwid(disk):
+            if wwid := self.wwid(disk):
                 found[wwid].append(disk)
         return {wwid: tuple(names) for wwid, names in sorted(found.items())}
 
-    def _wwid(self, disk: str) -> str | None:
+    def wwid(self, disk: str) -> str | None:
+        """Return the WWID of a disk as udev names it."""
         if re.fullmatch(r"nvme[0-9]+n[0-9]+", disk):
             text = self._block(disk, "wwid") or ""
             return text if _NVME_WWID.fullmatch(text) else None
@@ -139,17 +150,17 @@ class Sysfs:
         return tuple(sorted(unmangled(name) for name in names if name))
 
     def _current(self, device: str, link: str, now: float) -> _Known:
-        before = self._known.get(device)
-        if before is not None and before.link == link and now < before.read_again:
+        before, moves = self._known.get(device), self._moves
+        if before is not None and (before.link, before.moves) == (link, moves) and now < before.read_again:
             return before
         port = self._port(device, link)
         if before is not None and before.link == link:
             port = completed(port, before.port)
-        return _Known(link, port, now + (_KEEP_SECONDS if is_complete(port) else _RETRY_SECONDS))
+        return _Known(link, port, now + (_KEEP_SECONDS if is_complete(port) else _RETRY_SECONDS), moves)
 
     def _port(self, device: str, link: str) -> Port:
         if _NVME.fullmatch(device):
-            return nvme_port(self._block(device, "device/transport"), self._block(device, "device/address") or "")
+            return self.nvme_ports(f"block/{device}/device")
         parents = link.split("/")
         hctl = next((part for part in reversed(parents) if _HCTL.fullmatch(part)), None)
         host = f"host{hctl.partition(':')[0]}" if hctl else ""
@@ -159,7 +170,7 @@ class Sysfs:
             initiator = self.attribute("fc_host", host, "port_name")
             target = self.attribute("fc_remote_ports", parent, "port_name")
         elif transport == "iscsi":
-            initiator = self.attribute("iscsi_host", host, "ipaddress")
+            initiator = self.iscsi_initiator(host, parent)
             target = self.iscsi_portal(parent)
         elif transport == "sas":
             initiator = self._sas_initiator(parents)
@@ -177,13 +188,52 @@ class Sysfs:
         address = self._block(device, "device/sas_address")  # RAID controllers that hide their end devices
         return Port("sas" if address else None, None, address, hctl)
 
+    def nvme_ports(self, controller: str) -> Port:
+        """Return the ports of the NVMe controller in this directory."""
+        port = nvme_port(self.text(f"{controller}/transport"), self.text(f"{controller}/address") or "")
+        return Port(port.transport, self._last(controller, port.target or "", port.initiator), port.target)
+
+    def iscsi_initiator(self, host: str, session: str) -> str | None:
+        """Return the initiator port of an iSCSI session: its address, or its interface if the driver has none."""
+        directory = f"class/iscsi_host/{host}"
+        address = self._last(f"class/iscsi_session/{session}", host, self.attribute("iscsi_host", host, "ipaddress"))
+        if address or "ipaddress" in (self.names(directory) or ()):
+            return address
+        # be2iscsi has only `hwaddress`. iSER has what the admin bound it to, and lies below its RDMA device.
+        for attribute in ("netdev", "hwaddress"):
+            if (name := self.attribute("iscsi_host", host, attribute)) not in (None, "default"):
+                return name
+        interfaces = self.names(f"{directory}/../../../net") or ()
+        return interfaces[0] if len(interfaces) == 1 else pci_function(self._link(directory))
+
     def iscsi_portal(self, session: str) -> str | None:
-        """Return the target port of an iSCSI session, `IQN@ADDRESS:PORT`."""
+        """Return the target port of an iSCSI session, `IQN@ADDRESS:PORT`, after the array has redirected it."""
         iqn = self.attribute("iscsi_session", session, "targetname")
         connection = f"connection{session.removeprefix('session')}:0"
-        address = self.attribute("iscsi_connection", connection, "persistent_address")
-        port = self.attribute("iscsi_connection", connection, "persistent_port")
-        return f"{iqn}@{endpoint(address, port)}" if iqn and address and port else None
+        asked, asked_port, address, port = (
+            self.attribute("iscsi_connection", connection, name)
+            for name in ("persistent_address", "persistent_port", "address", "port")
+        )
+        if not (iqn and asked and asked_port):
+            return None
+        portal, reached = endpoint(asked, asked_port), None
+        if port and (address := ip_address(address)):
+            reached = portal if ip_address(asked) in (None, address) else endpoint(address, port)
+        return f"{iqn}@{self._last(f'class/iscsi_session/{session}', portal, reached) or portal}"
+
+    def _last(self, directory: str, what: str, address: str | None) -> str | None:
+        """Return an address or its last value: the kernel reads it from a socket, which a failed session lacks."""
+        before = self._addresses.get((directory, what))
+        if address and address != before:
+            self._moves += before is not None
+            self._addresses[directory, what] = address
+        return address or before
+
+    def forget_closed(self) -> None:
+        """Forget the addresses of sessions and controllers that no longer exist."""
+        for key in [*self._addresses]:
+            if not (self.root / key[0]).exists():
+                del self._addresses[key]
 
     def _sas_initiator(self, parents: list[str]) -> str | None:
         # the initiator port is the first port below the host; its phys are next to the attached device

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import Final, TypeVar
 
@@ -10,7 +11,25 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric import report
-from pathfleet.core.fabric.report import GONE, NO_PATH, RETURNING, UNTOLD, UP, USABLE, Initiator, Target
+from pathfleet.core.fabric.outage_log import KEPT_SECONDS, Entry, Log
+from pathfleet.core.fabric.report import (
+    DOWN,
+    GONE,
+    NO_PATH,
+    NO_ROOM,
+    REFUSED,
+    RETURNING,
+    UNNAMED,
+    UNTOLD,
+    UP,
+    USABLE,
+    BareDisk,
+    Initiator,
+    Omission,
+    Target,
+    portal_of,
+)
+from pathfleet.core.fabric.report import Pair as Pair  # noqa: PLC0414 - importable from here too
 from pathfleet.core.paths.health import Verdict, initiator_of, target_of, usable
 from pathfleet.core.paths.maps import Path
 from pathfleet.core.paths.ports import Port
@@ -18,8 +37,6 @@ from pathfleet.core.wire import Content
 
 AnyPort = TypeVar("AnyPort", Initiator, Target)
 
-#: A connection: the names of its initiator port and of its target port.
-Pair = tuple[str, str]
 #: The times at which connections were lost.
 Losses = Mapping[Pair, tuple[float, ...]]
 
@@ -27,14 +44,16 @@ Losses = Mapping[Pair, tuple[float, ...]]
 _LOSSES: Final = 3
 _SOON_SECONDS: Final = 600.0
 #: The same applies to that number of occasions within a week, until the connection has been quiet for two days.
-_KEPT_SECONDS: Final = 7 * 86400.0
 _QUIET_SECONDS: Final = 2 * 86400.0
 #: Path checkers need up to 20 s to find all paths usable after a connection or a LUN returned.
 _RETURN_SECONDS: Final = 30.0
 
 _GHOST: Final = "ghost"
 #: Letters of report.py from the best to the worst: of two paths over one connection the better one counts.
-_BEST_FIRST: Final = "usmdg"
+_BEST_FIRST: Final = "usmtbadg"
+_LETTER_OF: Final = {state: letter for letter, state in REFUSED.items()}
+#: The room for disks without a map: their number, the users of each, and the characters of a user.
+_DISKS, _USERS, _USER_LENGTH = 32, 3, 80
 
 
 class Session(Struct, frozen=True):
@@ -50,6 +69,50 @@ class Session(Struct, frozen=True):
         return self.initiator.name, self.target.name
 
 
+class Unmapped(Struct, frozen=True):
+    """A SAN disk that is in use outside of a map. `omitted`: the reason why it is only counted."""
+
+    device: str
+    port: Port
+    wwid: str | None = None
+    users: tuple[str, ...] = ()
+    omitted: str | None = None
+
+
+class Portals:
+    """One name for each iSCSI portal, that of its first target. Some arrays have a target for each volume."""
+
+    def __init__(self, targets: Iterable[str] = ()) -> None:
+        self._names: dict[str, str] = {}
+        for target in targets:
+            self.name(target)
+
+    def name(self, target: str) -> str:
+        """Return the name under which a target port is published."""
+        return self._names.setdefault(portal_of(target), target) if "@" in target else target
+
+    def pair(self, initiator: str | None, target: str | None) -> Pair | None:
+        """Return the connection between two ports, None if one has no name."""
+        return (initiator, self.name(target)) if initiator and target else None
+
+    def merged(self, sessions: Iterable[Session]) -> tuple[Session, ...]:
+        """Return one session for each initiator port and portal."""
+        return distinct(
+            session if name == session.target.name else replace(session, target=Target(name, name.rpartition("@")[0]))
+            for session in sessions
+            for name in [self.name(session.target.name)]
+        )
+
+
+def distinct(sessions: Iterable[Session]) -> tuple[Session, ...]:
+    """Return one session for each pair of ports, in their order. It is up if any of the pair's sessions is."""
+    found: dict[Pair, Session] = {}
+    for session in sessions:
+        if session.state == UP or session.pair not in found:
+            found[session.pair] = session
+    return tuple(found[pair] for pair in sorted(found))
+
+
 class Known(Struct, frozen=True):
     """Ports with the last attributes that could be read, and by WWID the connections over which a LUN had paths."""
 
@@ -59,15 +122,67 @@ class Known(Struct, frozen=True):
 
 
 class Observation(Struct, frozen=True):
-    """All connections of a node with their state, and each LUN's letters over them."""
+    """All connections of a node with their state, and each LUN's letters over them.
+
+    `unmapped`: disks with their connection. `unnamed`: the number of usable paths without one.
+    """
 
     known: Known
     states: Mapping[Pair, str]
     luns: Mapping[str, Mapping[Pair, str]]
+    unmapped: Sequence[tuple[Unmapped, Pair | None]] = ()
+    unnamed: int = 0
 
-    def content(self, unsteady: Collection[Pair], returned: Collection[Pair | str] = (), *, limit: int) -> Content:
+    def failing(self) -> dict[Pair, bool]:
+        """Return the connections that carry nothing, and whether the initiator port of each has lost its link."""
+        works: dict[Pair, bool] = {}
+        for paths in self.luns.values() if UNTOLD in self.states.values() else ():
+            for pair, letter in paths.items():
+                works[pair] = works.get(pair) or letter in USABLE
+        return {
+            pair: unlinked
+            for pair, state in self.states.items()
+            if (unlinked := self.known.initiators[pair[0]].link == DOWN)
+            or not (works.get(pair, True) if state == UNTOLD else state == UP)
+        }
+
+    def content(
+        self, unsteady: Collection[Pair], returned: Collection[Pair | str] = (), *, limit: int, log: Log | None = None
+    ) -> Content:
         """Return the content of `pathfleet-fabric`. `returned`: connections and WWIDs whose paths are returning."""
-        pairs = _within_bounds(self.states)
+        room = report.NEXUSES
+        while True:
+            pairs = _within_bounds(self.states, room)
+            body = self._content(pairs, unsteady, returned, limit, log)
+            if not pairs or report.fits(body, limit):
+                return body
+            room = len(pairs) * 3 // 4
+
+    def _further(self, places: Mapping[Pair, int], log: Log | None) -> Content:
+        bare: list[BareDisk] = []
+        # by reason, the connection of each thing that is left out
+        left: dict[str, list[int | None]] = defaultdict(list)
+        left[UNNAMED] += [None] * self.unnamed
+        left[NO_ROOM] += [None] * (len(self.states) - len(places))
+        for disk, pair in self.unmapped:
+            place = places.get(pair) if pair else None
+            if disk.omitted or place is None or len(bare) == _DISKS:
+                left[disk.omitted or (NO_ROOM if pair else UNNAMED)].append(place)
+            else:
+                users = tuple(user[:_USER_LENGTH] for user in disk.users[:_USERS])
+                bare.append(BareDisk(disk.device, place, disk.wwid, users))
+        omitted = [_omission(reason, over) for reason, over in left.items() if over]
+        lists = {"outages": [*log.outages(places)] if log else [], "bare": bare, "omitted": omitted}
+        return {**({"watched": log.watched} if log else {}), **{key: each for key, each in lists.items() if each}}
+
+    def _content(
+        self,
+        pairs: list[Pair],
+        unsteady: Collection[Pair],
+        returned: Collection[Pair | str],
+        limit: int,
+        log: Log | None,
+    ) -> Content:
         initiators, targets = ([*dict.fromkeys(pair[end] for pair in pairs)] for end in (0, 1))
         profiles: dict[tuple[frozenset[tuple[Pair, str]], bool], str] = {}
         luns = {}
@@ -88,7 +203,15 @@ class Observation(Struct, frozen=True):
             luns,
             unsteady=[place for place, pair in enumerate(pairs) if pair in unsteady],
             limit=limit,
+            further=self._further({pair: place for place, pair in enumerate(pairs)}, log),
         )
+
+
+def _omission(reason: str, places: Sequence[int | None]) -> Omission:
+    over = Counter(place for place in places if place is not None)
+    # a namespace has a path over each connection of its subsystem
+    count = max(over.values()) if reason == report.NAMESPACES and over else len(places)
+    return Omission(reason, count, () if None in places else tuple(sorted(over)))
 
 
 def observe(
@@ -96,11 +219,12 @@ def observe(
     letters: Mapping[str, Mapping[Pair, str]],
     expected: Mapping[str, int],
     before: Known,
+    ports: Iterable[Initiator] = (),
 ) -> Observation:
     """Return the current and the lost connections of a node.
 
     `letters`: by WWID, those of each path, empty for a LUN whose map is gone. A LUN with fewer paths than `expected`
-    keeps the connections that it had: over these it is gone.
+    keeps the connections that it had: over these it is gone. `ports`: the present state of ports without a session.
     """
     sessions = [*sessions]
     luns: dict[str, Mapping[Pair, str]] = {}
@@ -113,21 +237,34 @@ def observe(
         for pair, letter in paths.items():
             if pair not in states:
                 states[pair] = GONE if letter == "g" else UNTOLD
-    return Observation(_known(sessions, states, luns, before), states, luns)
+    return Observation(_known(sessions, states, luns, before, ports), states, luns)
 
 
 def _known(
-    sessions: Iterable[Session], states: Iterable[Pair], luns: Mapping[str, Mapping[Pair, str]], before: Known
+    sessions: Iterable[Session],
+    states: Iterable[Pair],
+    luns: Mapping[str, Mapping[Pair, str]],
+    before: Known,
+    ports: Iterable[Initiator],
 ) -> Known:
-    initiators = {name: before.initiators.get(name) or Initiator(name, "") for name, _ in states}
+    initiators = {name: _without_link(before.initiators.get(name) or Initiator(name, "")) for name, _ in states}
     targets = {name: before.targets.get(name) or Target(name) for _, name in states}
     for session in sessions:
         near, far = session.pair
         initiators[near] = _completed(session.initiator, initiators[near])
         targets[far] = _completed(session.target, targets[far])
+    for port in ports:
+        if last := initiators.get(port.name):
+            initiators[port.name] = _completed(replace(port, transport=last.transport), last)
+    initiators |= {name: replace(port, fabric=None, switch=None) for name, port in initiators.items() if port.direct}
     shared: dict[frozenset[Pair], frozenset[Pair]] = {}
     pairs = {wwid: frozenset(paths) for wwid, paths in luns.items() if paths}
     return Known(initiators, targets, {wwid: shared.setdefault(each, each) for wwid, each in pairs.items()})
+
+
+def _without_link(port: Initiator) -> Initiator:
+    physical = port.physical and tuple(replace(each, link=None) for each in port.physical)
+    return replace(port, link=None, physical=physical)
 
 
 def _completed(now: AnyPort, before: AnyPort) -> AnyPort:
@@ -140,24 +277,49 @@ def _completed(now: AnyPort, before: AnyPort) -> AnyPort:
     return replace(now, **lacking) if lacking else now
 
 
-def letters(verdicts: Iterable[Verdict], ports: Mapping[str, Port]) -> dict[str, Mapping[Pair, str]]:
-    """Return by WWID the letter of each connection over which a map has a path."""
-    found: dict[str, Mapping[Pair, str]] = {}
+class Paths(Struct, frozen=True):
+    """The paths of all maps by connection.
+
+    `letters`: by WWID. `surplus`: by WWID, the paths that share a connection with another. `devices`: one for each
+    connection. `unnamed`: usable paths without a connection.
+    """
+
+    letters: dict[str, Mapping[Pair, str]]
+    surplus: Counter[str]
+    devices: dict[Pair, str]
+    unnamed: int
+
+
+def paths_of(
+    verdicts: Iterable[Verdict], ports: Mapping[str, Port], portals: Portals, access: Mapping[str, str | None]
+) -> Paths:
+    """Return the paths of these maps. `access`: the ALUA state of failed path devices."""
+    found, unnamed = Paths({}, Counter(), {}, 0), 0
     for verdict in verdicts:
         of_map: dict[Pair, str] = {}
         for path in (path for group in verdict.map.path_groups for path in group.paths):
-            near, far = initiator_of(path, ports), target_of(path, ports)
-            if near and far:
-                letter = _letter(path)
-                of_map[near, far] = min(of_map.get((near, far), letter), letter, key=_BEST_FIRST.index)
+            pair = portals.pair(initiator_of(path, ports), target_of(path, ports))
+            letter = _letter(path, access)
+            if pair is None:
+                unnamed += letter in USABLE
+            elif pair in of_map:
+                of_map[pair] = min(of_map[pair], letter, key=_BEST_FIRST.index)
+                found.surplus[verdict.map.uuid] += 1
+            else:
+                of_map[pair], found.devices[pair] = letter, path.dev
         if verdict.map.uuid:
-            found[verdict.map.uuid] = of_map
-    return found
+            found.letters[verdict.map.uuid] = of_map
+    return replace(found, unnamed=unnamed)
 
 
-def _letter(path: Path) -> str:
+def letters(verdicts: Iterable[Verdict], ports: Mapping[str, Port]) -> dict[str, Mapping[Pair, str]]:
+    """Return by WWID the letter of each connection over which a map has a path."""
+    return paths_of(verdicts, ports, Portals(), {}).letters
+
+
+def _letter(path: Path, access: Mapping[str, str | None]) -> str:
     if not usable(path):
-        return "d"
+        return _LETTER_OF.get(access.get(path.dev) or "", "d")
     if path.marginal_st == "marginal":
         return "m"
     return "s" if path.chk_st == _GHOST else "u"
@@ -172,7 +334,7 @@ def losses(before: Losses, old: Mapping[Pair, str], new: Mapping[Pair, str], now
     return {
         pair: times[: -_LOSSES - 1] + times[-_LOSSES:] if _is_burst(times[-_LOSSES - 1 :]) else times
         for pair, all_times in found.items()
-        if (times := tuple(time for time in all_times if abs(now - time) < _KEPT_SECONDS))
+        if (times := tuple(time for time in all_times if abs(now - time) < KEPT_SECONDS))
     }
 
 
@@ -200,12 +362,12 @@ def returned(
     return {each: at for each, at in times.items() if each in new and abs(now - at) < _RETURN_SECONDS}
 
 
-def _within_bounds(states: Mapping[Pair, str]) -> list[Pair]:
+def _within_bounds(states: Mapping[Pair, str], room: int) -> list[Pair]:
     """Return as many connections as readers take, in the order of their names. Those that are gone go first."""
     order = sorted(states, key=lambda pair: (states[pair] == GONE, pair))
     ends: tuple[set[str], set[str]] = (set(), set())
     kept = []
-    for pair in order[: report.NEXUSES]:
+    for pair in order[:room]:
         if len(ends[0] | {pair[0]}) <= report.INITIATORS and len(ends[1] | {pair[1]}) <= report.TARGETS:
             ends[0].add(pair[0])
             ends[1].add(pair[1])
@@ -222,26 +384,33 @@ def _groups(luns: Mapping[str, frozenset[Pair]]) -> Iterator[tuple[list[Pair], l
 
 
 class Memory(Struct, frozen=True, omit_defaults=True):
-    """The state file: `Known`, with one entry for all LUNs that have the same connections, and `Losses`."""
+    """The state file: `Known`, with one entry for all LUNs that have the same connections, `Losses` and outages."""
 
     initiators: tuple[Initiator, ...] = ()
     targets: tuple[Target, ...] = ()
     luns: tuple[tuple[tuple[Pair, ...], tuple[str, ...]], ...] = ()
     losses: tuple[tuple[Pair, tuple[float, ...]], ...] = ()
+    outages: tuple[Entry, ...] = ()
 
 
-def memory(known: Known, losses: Losses) -> Memory:
+def memory(known: Known, losses: Losses, outages: tuple[Entry, ...] = ()) -> Memory:
     """Return the content of the state file."""
     groups = tuple((tuple(pairs), tuple(wwids)) for pairs, wwids in sorted(_groups(known.luns)))
     return Memory(
-        tuple(known.initiators.values()), tuple(known.targets.values()), groups, tuple(sorted(losses.items()))
+        tuple(known.initiators.values()), tuple(known.targets.values()), groups, tuple(sorted(losses.items())), outages
     )
 
 
 def remembered(kept: Memory) -> Known:
     """Return the ports and connections from the state file."""
+    portals = Portals(sorted(port.name for port in kept.targets))
     return Known(
         {port.name: port for port in kept.initiators},
-        {port.name: port for port in kept.targets},
-        {wwid: pairs for of, wwids in kept.luns for pairs in [frozenset(of)] for wwid in wwids},
+        {port.name: port for port in kept.targets if portals.name(port.name) == port.name},
+        {
+            wwid: pairs
+            for of, wwids in kept.luns
+            for pairs in [frozenset((near, portals.name(far)) for near, far in of)]
+            for wwid in wwids
+        },
     )

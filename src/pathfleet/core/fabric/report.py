@@ -53,6 +53,9 @@ OUTAGES, DISKS = 128, 256
 _CUT = -1
 _ENVELOPE_BYTES = 32
 
+#: A connection: the names of its initiator port and of its target port.
+Pair = tuple[str, str]
+
 _Name = Annotated[str, Meta(max_length=256)]
 _Place = Annotated[int, Meta(ge=0)]
 
@@ -176,10 +179,11 @@ def content(
     *,
     unsteady: Collection[int] = (),
     limit: int,
+    further: Content | None = None,
 ) -> Content:
     """Return the value's content below `limit` bytes; `luns` has the profile of each WWID.
 
-    Where room is short, the most common profiles are kept.
+    Where room is short, the most common profiles are kept. `further`: other fields of the report.
     """
     wwids = sorted(luns)
     by_frequency = sorted(Counter(luns.values()).items(), key=lambda item: (-item[1], item[0]))
@@ -188,14 +192,19 @@ def content(
         places = {profile: place for place, profile in enumerate(kept)}
         runs = [(place, len([*run])) for place, run in groupby(places.get(luns[wwid], _CUT) for wwid in wwids)]
         body: Content = {"initiators": initiators, "targets": targets, "nexuses": nexuses, "profiles": kept}
-        body |= {"luns": runs, "of": digest(wwids)}
+        body |= {"luns": runs, "of": digest(wwids), **(further or {})}
         if cut := sum(count for place, count in runs if place == _CUT):
             body["cut"] = cut
         if unsteady:
             body["unsteady"] = sorted(unsteady)
-        if not kept or len(msgspec.json.encode(body)) + _ENVELOPE_BYTES < limit:
+        if not kept or fits(body, limit):
             return body
         kept = kept[: len(kept) * 3 // 4]
+
+
+def fits(body: Content, limit: int) -> bool:
+    """Return whether the value with this content is below `limit` bytes."""
+    return len(msgspec.json.encode(body)) + _ENVELOPE_BYTES < limit
 
 
 def digest(wwids: Iterable[str]) -> str:

@@ -1,0 +1,84 @@
+"""When the connections of a node failed and returned. Readers compare these times across nodes to find the part."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.fabric.report import OUTAGES, Outage, Pair
+
+KEPT_SECONDS: Final = 7 * 86400
+#: Connections in all finished outages together. It keeps them below a third of the value.
+_PLACES: Final = 1000
+#: A link that is found down so soon after its session failed was lost with it.
+_TOGETHER_SECONDS: Final = 10
+
+
+class Entry(Struct, frozen=True, omit_defaults=True):
+    """An `Outage` with the names of its connections."""
+
+    pairs: tuple[Pair, ...]
+    start: int
+    end: int | None = None
+    unlinked: bool = False
+    found: bool = False
+
+
+class Log(Struct, frozen=True):
+    """Outages, oldest first, which are complete from the time `watched` on.
+
+    `seen`: the connections whose state this process knows.
+    """
+
+    watched: int
+    entries: tuple[Entry, ...] = ()
+    seen: frozenset[Pair] = frozenset()
+
+    def after(self, working: Iterable[Pair], failing: Mapping[Pair, bool], now: int, *, complete: bool) -> Log:
+        """Return the log after a reading. `failing` tells whether the port has lost its link.
+
+        If the reading is `complete`, the node no longer has the connections that it lacks.
+        """
+        works = frozenset(working)
+        groups: dict[Entry, list[Pair]] = defaultdict(list)
+        fresh = dict(failing)
+        for entry in self.entries:
+            times = replace(entry, pairs=())
+            if entry.end is not None:
+                groups[times] += entry.pairs
+                continue
+            for pair in entry.pairs:
+                if pair in failing or not (complete or pair in works):
+                    with_it = fresh.pop(pair, False) and now - entry.start <= _TOGETHER_SECONDS
+                    groups[replace(times, unlinked=entry.unlinked or with_it)].append(pair)
+                elif pair in self.seen:  # otherwise it ended unseen, like the logout at a shutdown
+                    groups[replace(times, end=max(now, entry.start))].append(pair)
+        for pair, unlinked in fresh.items():
+            groups[Entry((), now, None, unlinked, pair not in self.seen)].append(pair)
+        entries = [replace(times, pairs=tuple(sorted({*pairs}))) for times, pairs in groups.items()]
+        seen = works.union(failing, () if complete else self.seen)
+        return _trimmed(Log(min(self.watched, now), tuple(entries), seen), now)
+
+    def outages(self, places: Mapping[Pair, int]) -> Iterator[Outage]:
+        """Yield the outages of the connections that have a place in the report."""
+        for entry in self.entries:
+            if over := tuple(places[pair] for pair in entry.pairs if pair in places):
+                yield Outage(over, entry.start, entry.end, entry.unlinked, entry.found)
+
+
+def _trimmed(log: Log, now: int) -> Log:
+    """Return the log with the present outages, and the newest finished ones that have room."""
+    kept = [entry for entry in log.entries if entry.end is None][-OUTAGES:]
+    finished = [(entry.end, entry) for entry in log.entries if entry.end is not None]
+    watched, room = log.watched, _PLACES
+    for end, entry in sorted(finished, key=lambda each: -each[0]):
+        room -= len(entry.pairs)
+        if room < 0 or len(kept) >= OUTAGES:
+            watched = max(watched, end)
+        elif abs(now - end) < KEPT_SECONDS:
+            kept.append(entry)
+    return Log(watched, tuple(sorted(kept, key=lambda entry: (entry.start, entry.pairs))), log.seen)

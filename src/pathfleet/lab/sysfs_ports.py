@@ -1,0 +1,143 @@
+"""What sysfs has of a simulated host's ports and sessions.
+
+Names and values follow Linux 6.1: scsi_transport_{fc,sas,iscsi}.c, lpfc, iscsi_tcp.c, be2iscsi, iscsi_iser.c, and
+net/core. A file that the kernel answers with an error is empty here.
+"""
+
+from __future__ import annotations
+
+from pathfleet.core.fabric.observation import Session
+from pathfleet.core.fabric.report import UP, Initiator, Target
+from pathfleet.lab.connections import adapter_of, in_full, interface_name
+from pathfleet.lab.fabric import Nexus
+
+#: A tree by path: the content of a file, the target of a link, or None for a directory.
+Entries = dict[str, bytes | str | None]
+
+_PORT_TYPES = {
+    True: "Point-To-Point (direct nport connection)",
+    False: "NPort (fabric via point-to-point)",
+    None: "Unknown",
+}
+
+
+def write_port(tree: Entries, nexus: Nexus, port: Initiator) -> None:
+    """Write an initiator port, which exists without any session."""
+    host = f"host{nexus.instance}"
+    if nexus.transport == "fc":
+        _class(
+            tree,
+            f"{_host(nexus)}/fc_host/{host}",
+            port_name=port.name,
+            port_id=_port_id(port),
+            port_type=_PORT_TYPES[port.direct],
+            port_state="Online" if port.link == UP else "Linkdown",
+            fabric_name=port.fabric or "0x0",
+        )
+    elif nexus.transport == "sas":
+        phy = f"phy-{nexus.instance}:0"
+        _class(tree, f"{_host(nexus)}/{phy}/sas_phy/{phy}", sas_address=port.name)
+    elif nexus.initiator.iscsi == "offload":
+        state = "LINK UP" if port.link == UP else "LINK DOWN"
+        _class(tree, f"{_host(nexus)}/iscsi_host/{host}", hwaddress=port.name, port_state=state)
+    else:
+        _write_interfaces(tree, nexus, port)
+
+
+def _write_interfaces(tree: Entries, nexus: Nexus, port: Initiator) -> None:
+    upper = f"devices/virtual/net/{interface_name(nexus, nexus.initiator.name)}"
+    if nexus.initiator.nics:
+        _class(tree, upper, carrier=str(int(port.link == UP)))
+    for each in port.physical or ():
+        if f"class/net/{each.name}" not in tree:
+            _class(tree, f"{_function(nexus)}/net/{each.name}", carrier=str(int(each.link == UP)))
+            tree[f"{_function(nexus)}/net/{each.name}/device"] = "../.."
+        if nexus.initiator.nics:
+            tree[f"{upper}/lower_{each.name}"] = f"../../{tree[f'class/net/{each.name}']!s}"
+
+
+def write_session(tree: Entries, nexus: Nexus, session: Session) -> None:
+    """Write a connection that the kernel lists, with or without LUNs."""
+    remote = remote_of(nexus)
+    above, _, name = remote.rpartition("/")
+    is_up = session.state == UP
+    if nexus.transport == "fc":
+        _class(
+            tree,
+            f"{remote}/fc_remote_ports/{name}",
+            port_name=nexus.target.address,
+            node_name=nexus.node,
+            roles="FCP Target",
+            port_id=_port_id(session.target),
+            port_state="Online" if is_up else "Blocked",
+        )
+    elif nexus.transport == "sas":
+        _class(tree, f"{remote}/sas_device/{name}", sas_address=nexus.target.address)
+        tree[f"{above}/phy-{nexus.instance}:0"] = f"../phy-{nexus.instance}:0"
+    elif nexus.transport == "iscsi":
+        state = "LOGGED_IN" if is_up else "FAILED"
+        _class(tree, f"{remote}/iscsi_session/{name}", targetname=nexus.node, state=state)
+        _write_addresses(tree, nexus, session)
+    else:
+        address, port = _split(nexus.target.address)
+        told = f"traddr={address},trsvcid={port},host_traddr={nexus.initiator.address}"
+        state = "live" if is_up else "connecting"
+        _class(tree, remote, "nvme", transport="tcp", address=told, subsysnqn=nexus.node, state=state)
+
+
+def _write_addresses(tree: Entries, nexus: Nexus, session: Session) -> None:
+    """Write both ends of an iSCSI session. Without a socket, only the configured address can be read."""
+    is_up, near = session.state == UP, session.initiator.name
+    host = f"{_host(nexus)}/iscsi_host/host{nexus.instance}"
+    if nexus.initiator.iscsi == "tcp":
+        _class(tree, host, ipaddress=near if is_up else "", netdev="(null)", hwaddress="(null)")
+    elif nexus.initiator.iscsi == "iser":
+        _class(tree, host, netdev=near if nexus.initiator.nics else "(null)", hwaddress="(null)")
+    address, port = _split(nexus.target.address)
+    asked, asked_port = _split(nexus.array.group_address or nexus.target.address)
+    connection = f"class/iscsi_connection/connection{nexus.session}:0"
+    write_texts(tree, connection, persistent_address=asked, persistent_port=asked_port)
+    write_texts(tree, connection, address=in_full(address) if is_up else "", port=port if is_up else "")
+
+
+def remote_of(nexus: Nexus) -> str:
+    """Return the directory of a remote port, end device, session or controller, which holds its disks."""
+    host, number = _host(nexus), nexus.instance
+    return {
+        "fc": f"{host}/rport-{number}:0-{nexus.target_id}",
+        "sas": f"{host}/port-{number}:0/end_device-{number}:0",
+        "iscsi": f"{host}/session{nexus.session}",
+        "nvme-tcp": f"devices/virtual/nvme-fabrics/ctl/nvme{number}",
+    }[nexus.transport]
+
+
+def _host(nexus: Nexus) -> str:
+    is_software = nexus.transport == "iscsi" and nexus.initiator.iscsi == "tcp"
+    return f"{'devices/platform' if is_software else _function(nexus)}/host{nexus.instance}"
+
+
+def _function(nexus: Nexus) -> str:
+    return f"devices/pci0000:00/{adapter_of(nexus)}.{nexus.function:x}"
+
+
+def _split(endpoint: str) -> tuple[str, str]:
+    address, _, port = endpoint.rpartition(":")
+    return address.strip("[]"), port
+
+
+def _port_id(port: Initiator | Target) -> str:
+    """Return a Fibre Channel address: the switch in its highest byte."""
+    return f"0x{port.switch or 0:02x}0100"
+
+
+def _class(tree: Entries, device: str, kind: str = "", /, **attributes: str) -> None:
+    """Make a device and its link below `class`."""
+    *_, parent, name = device.split("/")
+    write_texts(tree, device, **attributes)
+    tree[f"class/{kind or parent}/{name}"] = f"../../{device}"
+
+
+def write_texts(tree: Entries, directory: str, /, **attributes: str) -> None:
+    """Write a file for each attribute."""
+    for name, text in attributes.items():
+        tree[f"{directory}/{name}"] = f"{text}\n".encode()

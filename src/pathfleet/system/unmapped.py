@@ -1,0 +1,98 @@
+"""The SAN disks that are in use outside of multipath maps. Needs no privilege."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.observation import Unmapped
+from pathfleet.core.fabric.report import NAMESPACES, UNREADABLE
+from pathfleet.core.paths.ports import Port
+from pathfleet.system.examine_disks import Mounts, mounts_below, read_disk
+from pathfleet.system.ports import port_group
+from pathfleet.system.sysfs import Sysfs
+
+#: No event tells of a mount, so the disks are read again after this time.
+_KEEP_SECONDS: Final = 5.0
+#: Guests and ZFS open a disk without a trace in sysfs. It counts as used for so long after a write.
+_WRITTEN_SECONDS: Final = 86400.0
+_DISK: Final = re.compile(r"sd[a-z]+|nvme[0-9]+(c[0-9]+)?n[0-9]+")
+_FABRICS: Final = ("fc", "iscsi", "srp", "nvme-tcp", "nvme-rdma", "nvme-fc")
+#: The place of the written sectors in `stat` (the kernel's Documentation/block/stat.rst).
+_WRITTEN: Final = 6
+
+
+class _Writes(Struct, frozen=True):
+    """A disk's counter, None while a known user explains it, and the time at which it last grew."""
+
+    sectors: int | None = None
+    grew: float = -math.inf
+
+
+class UnmappedDisks:
+    """Reads them again and again. Not for several threads at once."""
+
+    def __init__(self, sysfs: Sysfs, clock: Callable[[], float]) -> None:
+        self._sysfs = sysfs
+        self._clock = clock
+        self._found: dict[str, Unmapped] = {}
+        self._writes: dict[str, _Writes] = {}
+        self._mapped: frozenset[str] = frozenset()
+        self._read_again = -math.inf
+
+    def read(self, mapped: frozenset[str]) -> tuple[Unmapped, ...]:
+        """Return the disks in use, other than the path devices in `mapped`."""
+        if self._clock() >= self._read_again or mapped != self._mapped:
+            self._found = {disk.device: disk for disk in self._disks(mapped)}
+            self._mapped, self._read_again = mapped, self._clock() + _KEEP_SECONDS
+        return tuple(self._found[name] for name in sorted(self._found))
+
+    def _disks(self, mapped: frozenset[str]) -> Iterator[Unmapped]:
+        names = {*(self._sysfs.names("block") or ())}
+        ports = {name: port for name in names - mapped if (port := self._san_port(name))}
+        removed = [disk for name, disk in self._found.items() if name not in names and disk.users]
+        self._writes = {name: writes for name, writes in self._writes.items() if name in ports}
+        if not ports and not removed:
+            return
+        mounts, trouble = mounts_below(self._sysfs.root.parent)
+        for name, port in ports.items():
+            if name.startswith("nvme") and "c" in name:
+                yield Unmapped(name, port, omitted=NAMESPACES)
+            elif disk := self._in_use(name, port, mounts, is_sure=trouble is None):
+                yield disk
+        if removed:
+            # the kernel removes the disk of a lost port, but not what is mounted from it or built on it
+            dead = (places for number, places in mounts.items() if not self._sysfs.device_numbered(number or ""))
+            left = {*names, *self._sysfs.other_mapped_names(), *(place for places in dead for place in places)}
+            yield from (disk for disk in removed if left.intersection(disk.users))
+
+    def _san_port(self, name: str) -> Port | None:
+        port = self._sysfs.port(name) if _DISK.fullmatch(name) else None
+        if port is None or port.transport in _FABRICS:
+            return port
+        # local disks use SAS too, but only arrays have port groups
+        page = self._sysfs.content(f"block/{name}/device/vpd_pg83") if port.transport == "sas" else None
+        return None if port_group(page) is None else port
+
+    def _in_use(self, name: str, port: Port, mounts: Mounts, *, is_sure: bool) -> Unmapped | None:
+        disk = read_disk(self._sysfs, name, mounts)
+        users = tuple(dict.fromkeys((*disk.mounts, *(holder.name or holder.device for holder in disk.holders))))
+        if users:
+            self._writes[name] = _Writes()
+        if any((holder.uuid or "").startswith("mpath-") for holder in disk.holders):
+            return None
+        if users or self._is_written(name):
+            return Unmapped(name, port, self._sysfs.wwid(name), users)
+        return None if is_sure else Unmapped(name, port, omitted=UNREADABLE)
+
+    def _is_written(self, name: str) -> bool:
+        fields = (self._sysfs.text(f"block/{name}/stat") or "").split()
+        sectors = int(fields[_WRITTEN]) if len(fields) > _WRITTEN and fields[_WRITTEN].isdecimal() else 0
+        before, now = self._writes.get(name, _Writes(None if name in self._mapped else 0)), self._clock()
+        grew = now if before.sectors is not None and sectors > before.sectors else before.grew
+        self._writes[name] = _Writes(sectors, grew)
+        return now - grew < _WRITTEN_SECONDS
