@@ -10,7 +10,7 @@ TWO = '{ name = "a", fabric = "a" }, { name = "b", fabric = "b" }'
 ISCSI = ', transport = "iscsi"'
 
 
-def text(array: str = "", host: str = "", lun: str = "", switches: str = TWO, top: str = "", luns: int = 2) -> str:
+def text(array: str = "", host: str = "", *, lun: str = "", switches: str = TWO, top: str = "", luns: int = 2) -> str:
     """Return a file with the hosts n1 and n2, and the array `box`."""
     return f"""
 name = "site"

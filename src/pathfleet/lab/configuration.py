@@ -106,6 +106,7 @@ class Configuration(Struct):
 def read(directory: Path | None, dialect: Dialect, base: Configuration) -> Configuration:
     """Return the settings that a daemon of this release reads from a host's files."""
     found = Configuration(dict(base.defaults), {wwid: dict(each) for wwid, each in base.multipaths.items()})
+    found.blacklist += base.blacklist
     for file in _files(directory):
         try:
             _take(found, _sections(_text(file)))

@@ -135,7 +135,8 @@ class San:
                     if nexus.logged_in:
                         letters[pair] = self._letter(nexus, live)
         expected = {wwid: len(pairs) for wwid, pairs in before.luns.items()}
-        return observe(sessions, luns, expected, before)
+        idle = [connections.initiator_of(self.fabric, nexus) for nexus in nexuses if not nexus.logged_in]
+        return observe(sessions, luns, expected, before, idle)
 
     def _letter(self, nexus: Nexus, live: LiveLun) -> str:
         access = self.fabric.access(nexus, live)
