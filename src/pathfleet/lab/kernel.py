@@ -102,6 +102,12 @@ class Kernel:
         """Return the connections that the kernel has found and not given up."""
         return [nexus for nexus in self.fabric.nexuses[self.host] if nexus.logged_in and nexus in self._by_nexus]
 
+    def scan(self, adapter: str) -> None:
+        """Find the absent devices behind the SCSI host `hostN`."""
+        for nexus in self.fabric.nexuses[self.host]:
+            if adapter == f"host{nexus.instance}":
+                self._find_again(Change("back", nexus))
+
     def has_devices(self, nexus: Nexus) -> bool:
         """Whether there are devices over a nexus."""
         return bool(self._by_nexus.get(nexus))

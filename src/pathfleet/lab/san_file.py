@@ -179,8 +179,8 @@ class _Expansion:
     """Derives names, ports, addresses and LUN numbers. It distributes ports evenly over the fabrics."""
 
     def __init__(self, written: TopologyFile) -> None:
-        if not written.arrays or not written.hosts:
-            raise SettingsError("not a topology: it needs at least one array and one host")
+        if not written.arrays:
+            raise SettingsError("not a topology: it needs at least one array")
         _check_size(written)
         self._written = written
         self._fabrics = list(dict.fromkeys(switch.fabric for switch in written.switches))
