@@ -19,7 +19,7 @@ from pathfleet.cluster.proxmox_change import Timing, write
 from pathfleet.core.config import configuration
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.tasks import ReadSetup, Task
-from pathfleet.errors import Conflict, Refused, Unreachable
+from pathfleet.errors import BadRequest, Conflict, Refused, Unreachable
 from pathfleet.executor.naming import read_setup
 from pathfleet.executor.proxmox import ProxmoxWork
 from pathfleet.executor.verify import Watch
@@ -230,3 +230,17 @@ async def test_a_change_that_multipathd_does_not_see_is_not_watched(cluster: Clu
     plan = await config.plan(cluster.store, lambda text: configuration.set_wwid(text, lun, {"paths-expected": "4"}))
     await write(cluster.store, cluster, plan, told, timing=Timing(watched=3600))
     assert [step.what for step in told.steps] == ["Proxmox VE wrote the settings for all nodes"]
+
+
+async def test_a_change_that_proxmox_ve_would_write_in_another_form_is_undone(cluster: Cluster) -> None:
+    before = (await planned(cluster)).before
+    entry = configuration.set_wwid(before.text, next(iter(before.configuration.wwids)), {"nodes": "pve2,pve1"})
+    plan = await config.plan_both(cluster.store, before, entry, "# Müller → SAN\ndefaults {\n\tno_path_retry 9\n}\n")
+    assert "+# Muller ? SAN" in plan.diff()
+    told = During("wrote", lambda: work.cancel())  # noqa: PLW0108 - the task is created later
+    work = asyncio.create_task(write(cluster.store, cluster, plan, told, no_canary=True, timing=Timing(watched=3600)))
+    with pytest.raises(asyncio.CancelledError):
+        await work
+    assert (await config.read(cluster.store)).files == before.files
+    with pytest.raises(BadRequest, match=r"line 2.*ASCII"):
+        await config.plan_overrides(cluster.store, 'blacklist {\n\twwid "#ü"\n}\n')

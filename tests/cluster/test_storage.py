@@ -5,6 +5,7 @@ import math
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.cluster import locks, storage
 from pathfleet.cluster.nodes import InUse, Stopped
@@ -211,3 +212,13 @@ async def test_on_proxmox_ve_9_3_its_own_command_changes_the_storages() -> None:
         await storage.change(store, san, lambda text: storagecfg.remove(text, "vms"))
         assert [*(await storage.read(store)).storages.storages] == ["local"]
     assert san.pvesh.calls == ["create /storage", "set /storage/vms", "delete /storage/vms"]
+
+
+@pytest.mark.parametrize("odd", [{"vgname": "a+b"}, {"vgname": "v"}, {"content": "none"}, {"nodes": "a,b-"}])
+async def test_no_group_is_created_for_a_storage_that_proxmox_ve_rejects(odd: dict[str, str]) -> None:
+    san = San()
+    async with opened(san, storages="") as store:
+        store.is_proxmox = True
+        with pytest.raises(BadRequest, match=next(iter(odd))):
+            await storage.make(store, san, replace(Plan("vms", WWID, "vms", "a"), **odd))
+    assert san.steps("CreateGroup") == []

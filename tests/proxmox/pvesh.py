@@ -13,16 +13,39 @@ from tests.proxmox import sections
 
 ENTRIES, OVERRIDES, STORAGES = "multipath.cfg", "multipath-overrides.conf", "storage.cfg"
 _TOP_LEVEL = ("devices", "overrides", "defaults", "blacklist", "blacklist_exceptions")
+_NODE = r"[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?"
+_NODES = rf"{_NODE}([,; ]{_NODE})*"
 _PROPERTIES = {
     "alias": r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}",
-    "nodes": r"[a-zA-Z0-9-]+([,; ][a-zA-Z0-9-]+)*",
+    "nodes": _NODES,
     "no-path-retry": r"queue|fail|[0-9]+",
     "paths-expected": r"[1-9][0-9]*",
 }
+_BOOLEAN = r"(?i:[01]|on|off|yes|no|true|false)"
+_OF_STORAGES = {"content": ".*", "nodes": _NODES, "disable": _BOOLEAN}
 _STORAGE_TYPES = {
-    "lvm": ("vgname", "content", "nodes", "shared", "saferemove", "disable", "base"),
-    "iscsi": ("portal", "target", "content", "nodes", "disable", "managed-multipath"),
-    "nvmeof": ("subsysnqn", "portals", "content", "nodes", "disable"),
+    "lvm": {
+        **_OF_STORAGES,
+        **dict.fromkeys(("shared", "saferemove", "tagged_only", "snapshot-as-volume-chain"), _BOOLEAN),
+        "content": r".*\b(images|rootdir)\b.*",
+        "vgname": r"[a-zA-Z0-9][a-zA-Z0-9_.-]*[a-zA-Z0-9]",
+        "base": ".+:.+",
+    },
+    "iscsi": {**_OF_STORAGES, "portal": ".+", "target": ".+", "managed-multipath": _BOOLEAN},
+    "nvmeof": {**_OF_STORAGES, "subsysnqn": ".+", "portals": ".+"},
+}
+_ANY_STORAGE = {key for schema in _STORAGE_TYPES.values() for key in schema}
+_FIXED = {"vgname", "base", "portal", "target", "subsysnqn"}
+#: The options of each command.
+_OPTIONS = {
+    "set /cluster/multipath/overrides": {"overrides", "digest"},
+    "create /cluster/multipath/wwid": {"wwid", "digest", *_PROPERTIES},
+    "set /cluster/multipath/wwid/[^/]+": {"delete", "digest", *_PROPERTIES},
+    "delete /cluster/multipath/wwid/[^/]+": {"digest"},
+    "create /storage": {"storage", "type", *_ANY_STORAGE},
+    "get /storage/[^/]+": set(),
+    "set /storage/[^/]+": {"delete", "digest", *(_ANY_STORAGE - _FIXED)},
+    "delete /storage/[^/]+": set(),
 }
 _MODIFIED = "detected modified configuration - file changed by other user? Try again."
 
@@ -41,10 +64,15 @@ class Pvesh:
     async def __call__(self, program: str, *arguments: str, **_: object) -> Ended:
         assert program == "pvesh"
         action, path, *options = arguments
+        given = {key.removeprefix("--"): value for key, value in zip(options[::2], options[1::2], strict=True)}
+        known = next((each for form, each in _OPTIONS.items() if re.fullmatch(form, f"{action} {path}")), None)
+        if known is None:
+            return Ended(1, "", f"No '{action}' handler defined for '{path}'\n")
+        if unknown := given.keys() - known - {"output-format"}:
+            return Ended(255, "", f"Unknown option: {min(unknown)}\n400 unable to parse option\n")
         if action == "get":
             return await self._storage(path.removeprefix("/storage/"))
         self.calls.append(f"{action} {path}")
-        given = {key.removeprefix("--"): value for key, value in zip(options[::2], options[1::2], strict=True)}
         try:
             if path == "/cluster/multipath/overrides":
                 await self._change(OVERRIDES, given, lambda _: checked(given.get("overrides", "")))
@@ -72,7 +100,12 @@ class Pvesh:
             content = file.content if file else b""
             if given.pop("digest", None) not in (None, hashlib.sha1(content, usedforsecurity=False).hexdigest()):
                 raise ApiError(_MODIFIED)
-            await self._store.swap(name, edit(content.decode()).encode(), _revision(file))
+            await self._store.swap(name, _as_perl_writes(edit(content.decode("latin-1"))), _revision(file))
+
+
+def _as_perl_writes(text: str) -> bytes:
+    """Return a text as it reaches a file that was opened without an encoding."""
+    return text.encode("latin-1" if max(text, default="") <= "\xff" else "utf-8")
 
 
 def _revision(file: File | None) -> str | None:
@@ -116,14 +149,16 @@ def _set(properties: dict[str, str], values: dict[str, str], schema: Mapping[str
             raise ApiError(f"Parameter verification failed.\n{key}: invalid format")
         properties[key] = ",".join(sections.names(value)) if key == "nodes" else value
     for key in gone:
+        if key not in schema or key in _FIXED:
+            raise ApiError(f"unable to delete option '{key}'")
         properties.pop(key, None)
 
 
 def _refuse_taken(entries: Mapping[str, Mapping[str, str]], name: str) -> None:
     alias = entries[name].get("alias")
     for wwid, properties in entries.items():
-        if alias is not None and wwid != name and alias in (wwid, properties.get("alias")):
-            raise ApiError(f"alias '{alias}' is already in use")
+        if wwid != name and (taken := {name, alias or name} & {wwid, properties.get("alias")}):
+            raise ApiError(f"alias '{taken.pop()}' is already in use")
 
 
 def storage(text: str, action: str, name: str, given: Mapping[str, str]) -> str:
@@ -134,14 +169,20 @@ def storage(text: str, action: str, name: str, given: Mapping[str, str]) -> str:
         name, kind = values.pop("storage"), values.pop("type")
         if name in known:
             raise ApiError(f"storage ID '{name}' already defined")
+        if kind not in _STORAGE_TYPES or (kind == "lvm" and "vgname" not in values):
+            raise ApiError("Parameter verification failed.")
+        if "base" in values and known.get(values["base"].partition(":")[0], ("",))[0] not in ("iscsi", "nvmeof"):
+            raise ApiError("unsupported base type")
         known[name] = kind, {}
     elif name not in known:
         raise ApiError(f"storage '{name}' does not exist")
     if action == "delete":
+        if any(each.get("base", "").startswith(f"{name}:") for _, each in known.values()):
+            raise ApiError("storage is used as base of another storage")
         del known[name]
     else:
         kind, properties = known[name]
-        _set(properties, values, dict.fromkeys(_STORAGE_TYPES[kind], ".*"))
+        _set(properties, values, _STORAGE_TYPES[kind])
     return sections.write(known)
 
 

@@ -6,6 +6,7 @@ import difflib
 from collections.abc import Collection, Iterator
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, proxmox, render
 from pathfleet.core.config.advice import QUEUEING, queues_indefinitely
@@ -17,6 +18,7 @@ from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.syntax import Diagnostic
 from pathfleet.core.paths import arrays
 from pathfleet.core.report.node import NodeInfo
+from pathfleet.core.storage.proxmox_tasks import writable
 from pathfleet.errors import BadRequest
 from pathfleet.store import checked_content
 
@@ -111,6 +113,8 @@ class Plan(Struct, frozen=True):
     after: Current
     warnings: tuple[str, ...] = ()
     creates: bool = False
+    #: The id of the recorded change that it undoes.
+    reverts: int | None = None
 
     @property
     def changes(self) -> bool:
@@ -152,6 +156,10 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
     _refuse_taken_alias(findings, before, known)
     configured = after.configuration
     warnings = [f"overrides, line {found.line}: {found.message}" for found in findings]
+    if after.by_proxmox and after.overrides_content != before.overrides_content:
+        if not after.overrides.isascii():
+            warnings.append("overrides: Proxmox VE can store only ASCII, so other characters in comments are replaced")
+        after = replace(after, overrides_content=writable(after.overrides).encode())
     for problems, outcome in (
         (configured.problems, "nodes do not apply the file until you correct that"),
         (configured.skipped, "nodes apply the rest"),

@@ -16,7 +16,7 @@ from pathfleet.cluster.config_record import recorded
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core.config.migration import Migration, migration
 from pathfleet.core.config.render import DropIns
-from pathfleet.core.storage.proxmox_tasks import HandOver
+from pathfleet.core.storage.proxmox_tasks import HandOver, writable
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.errors import Refused
 from pathfleet.store import Store
@@ -45,9 +45,9 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
     setups, errors = await ask(nodes, sorted((await store.members()).nodes), ReadSetup())
     older = await proxmox.older_nodes(store)
     found = migration(before.text, before.overrides, setups)
-    after = replace(
-        before, content=found.content.encode(errors="surrogateescape"), overrides_content=found.overrides.encode()
-    )
+    after = replace(before, content=found.content.encode(errors="surrogateescape"))
+    if found.overrides != before.overrides:
+        after = replace(after, overrides_content=writable(found.overrides).encode())
     found = replace(found, renames={node: each for node, each in found.renames.items() if node not in older})
     left = [node for node, setup in setups.items() if setup.names.ours != DropIns()]
     staying = {node: str(error) for node, error in errors.items()}

@@ -54,7 +54,7 @@ async def change(store: Store, nodes: Nodes, edit: Callable[[str], str], *, dige
         return await _changed_by_proxmox(store, nodes, edit, digest)
     async with store.lock(storagecfg.FILE):
         before = await _unchanged(store, digest)
-        content = edit(before.text).encode(errors="surrogateescape")
+        content = _edited(store, before, edit).encode(errors="surrogateescape")
         if content == before.content:
             return before
         return Current(content, await store.swap(storagecfg.FILE, content or None, before.revision))
@@ -62,12 +62,25 @@ async def change(store: Store, nodes: Nodes, edit: Callable[[str], str], *, dige
 
 async def _changed_by_proxmox(store: Store, nodes: Nodes, edit: Callable[[str], str], digest: str | None) -> Current:
     before = await _unchanged(store, digest)
-    after = storagecfg.parse(edit(before.text)).storages
-    changes = proxmox_tasks.changes("storage", _properties(before.storages.storages), _properties(after))
+    changes = _changes(before, _edited(store, before, edit))
     node = await proxmox.able_node(store)
     for each in changes:
-        await nodes.do(node, replace(each, digest=(await read(store)).digest))
+        await nodes.do(node, replace(each, digest=before.digest if each.takes_digest else None))
     return await read(store)
+
+
+def _edited(store: Store, before: Current, edit: Callable[[str], str]) -> str:
+    """Return the changed text. Raises BadValue on Proxmox VE for a new value that it rejects."""
+    text = edit(before.text)
+    if store.is_proxmox:
+        for each in _changes(before, text):
+            storagecfg.check_for_proxmox(each.values)
+    return text
+
+
+def _changes(before: Current, text: str) -> list[proxmox_tasks.ChangeProxmox]:
+    old, new = before.storages.storages, storagecfg.parse(text).storages
+    return [*proxmox_tasks.changes("storage", _properties(old), _properties(new))]
 
 
 def _properties(storages: Mapping[str, Storage]) -> dict[str, dict[str, str]]:
@@ -146,7 +159,8 @@ async def make(
 async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     """Check that the storage can be added, and return the WWID of its base."""
     current = await _unchanged(store, digest)
-    storagecfg.add(current.text, "lvm", plan.name, plan.properties(on_proxmox=store.is_proxmox))
+    given = plan.properties(on_proxmox=store.is_proxmox)
+    _edited(store, current, lambda text: storagecfg.add(text, "lvm", plan.name, given))
     known, below = current.storages.storages, plan.base.partition(":")[0]
     if store.is_proxmox and below not in known:
         wwid = properties.check_wwid(plan.base)

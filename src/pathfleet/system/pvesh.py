@@ -58,6 +58,6 @@ def _arguments(task: ChangeProxmox) -> list[str]:
             path = f"{path}/{task.id}"
     if task.delete:
         values["delete"] = ",".join(task.delete)
-    if task.digest:
+    if task.digest and task.takes_digest:
         values["digest"] = task.digest
     return [task.action, path, *(word for key, value in values.items() for word in (f"--{key}", value))]

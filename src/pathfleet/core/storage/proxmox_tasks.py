@@ -6,6 +6,8 @@ lists, because the agent's user can request them.
 
 from __future__ import annotations
 
+import re
+import unicodedata
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Final, Literal
 
@@ -14,6 +16,7 @@ from msgspec import Meta, Struct
 
 from pathfleet.core.storage.tasks import Done, Task
 from pathfleet.core.storage.volumes import Wwid
+from pathfleet.errors import BadRequest
 
 #: The API path of each kind of object, and the parameters that pathfleet sets.
 PATHS: Final[Mapping[str, str]] = {
@@ -28,6 +31,8 @@ SETTABLE: Final[Mapping[str, frozenset[str]]] = {
 }
 #: Longer settings do not fit into a task.
 TEXT_LIMIT: Final = 48 * 1024
+#: A line of multipath.conf up to its comment.
+_SETTING: Final = re.compile(r'(?:[^"#!]|"[^"]*"?)*')
 
 Kind = Literal["wwid", "overrides", "storage"]
 _ID = Annotated[str, Meta(pattern=r"^([a-zA-Z0-9][a-zA-Z0-9._:-]{0,127})?$(?!\n)")]
@@ -45,6 +50,11 @@ class ChangeProxmox(Task[Done], frozen=True, tag="change-proxmox"):
     values: dict[str, Text] = msgspec.field(default_factory=dict)
     delete: tuple[str, ...] = ()
     digest: _Digest | None = None
+
+    @property
+    def takes_digest(self) -> bool:
+        """Whether Proxmox VE has the parameter `digest`. It rejects one for adding or removing a storage."""
+        return self.kind != "storage" or self.action == "set"
 
     def __str__(self) -> str:
         return f"ChangeProxmox({self.action} {self.kind} {self.id})"
@@ -113,3 +123,16 @@ def changes(
         elif old != values:
             new = {key: value for key, value in values.items() if old.get(key) != value}
             yield ChangeProxmox(kind, "set", name, new, tuple(sorted(old.keys() - values.keys())))
+
+
+def writable(overrides: str) -> str:
+    """Return overrides that Proxmox VE stores byte for byte, so that an undo recognizes them.
+
+    `pvesh` damages all characters outside ASCII. Comments get similar ones. Raises BadRequest for one in a setting.
+    """
+    for number, line in enumerate(overrides.split("\n"), 1):
+        if (setting := _SETTING.match(line)) and not setting[0].isascii():
+            raise BadRequest({"content": f"overrides, line {number}: Proxmox VE can store only ASCII characters"})
+    letters = (each for each in unicodedata.normalize("NFKD", overrides) if not unicodedata.combining(each))
+    body = "".join(letters).encode("ascii", errors="replace").decode().rstrip()
+    return f"{body}\n" if body else ""

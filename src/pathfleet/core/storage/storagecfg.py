@@ -8,7 +8,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
-from pathfleet.core import sections
+from pathfleet.core import sections, typed
 from pathfleet.core.config import properties
 from pathfleet.core.sections import Problem, Section
 from pathfleet.core.storage import volumes
@@ -33,6 +33,7 @@ _BASES: Final = {
     "iscsi": re.compile(r"\d+\.\d+\.\d+\.(dm-uuid-(part\d+-)?mpath-|scsi-)(?P<wwid>.+?)(-part\d+)?", re.ASCII),
     "nvmeof": re.compile(r"nvme-(?P<wwid>.+)"),
 }
+_PROXMOX_GROUP = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*[A-Za-z0-9]")
 _BETWEEN = re.compile(r"[;,\s\0]+", re.ASCII)
 
 # what a new value must look like; `(?!\n)`: a plain `$` also matches before a final line end
@@ -181,6 +182,14 @@ def add(text: str, kind: str, name: str, properties: Mapping[str, str]) -> str:
     return sections.parse(text, fold=True).add(kind, name, dict(properties), required=_REQUIRED[kind]).render()
 
 
+def check_for_proxmox(values: Mapping[str, str]) -> None:
+    """Raise BadValue for properties of an lvm storage that are valid elsewhere, but not on Proxmox VE."""
+    if (group := values.get("vgname")) and not _PROXMOX_GROUP.fullmatch(group):
+        raise BadValue("vgname", group, "on Proxmox VE, 2 or more letters and digits, with `-`, `_`, `.` between them")
+    if "none" in _list(values.get("content", "")):
+        raise BadValue("content", values["content"], "on Proxmox VE, `images` and `rootdir`")
+
+
 def change(text: str, name: str, values: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the text with changed properties of a storage. Raises BadValue, Unfit, NotFound."""
     storage = _changeable(parse(text).storages, name)
@@ -216,7 +225,8 @@ def foreign_lines(text: str) -> list[str]:
 def found(known: Mapping[str, Storage], name: str) -> Storage:
     """Return a storage by its name. Raises NotFound."""
     if name not in known:
-        raise NotFound(f"storage {name[:63]!r} does not exist; storages: {', '.join(known) or 'none'}")
+        hint = typed.hint(name, known)
+        raise NotFound(f"storage {name[:63]!r} does not exist{hint}; storages: {', '.join(known) or 'none'}")
     return known[name]
 
 
@@ -265,5 +275,7 @@ def _check_new(kind: str, key: str, value: str) -> None:
     pattern, allowed = _NEW_VALUES[key]
     if not re.search(pattern, value):
         raise BadValue(key, value, allowed)
+    if key == "nodes":  # a line that readers ignore would make the storage available on all nodes
+        _check(key, value)
     if key == "vgname":
         volumes.check_names(value)
