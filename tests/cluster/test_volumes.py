@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pathfleet.cluster import locks
+from pathfleet.cluster import locks, storage
 from pathfleet.cluster.nodes import InUse, Silent, Stopped
 from pathfleet.cluster.volumes import Volumes, Wanted
 from pathfleet.core.storage.storagecfg import Unfit
@@ -256,3 +256,37 @@ async def test_an_unknown_volume_is_refused(volid: str, kind: type[Exception]) -
     async with opened(san, storages=more) as store:
         with pytest.raises(kind):
             await Volumes(store, san, "a").deactivate(volid)
+
+
+IMAGE, SNAPSHOT, ORPHAN = f"{DISK}.qcow2", f"snap_{DISK}_monday.qcow2", "snap_vm-100-disk-1_old.qcow2"
+CHAINS = dict.fromkeys((IMAGE, SNAPSHOT, ORPHAN), GIB)
+
+
+@pytest.mark.parametrize(("name", "command"), [(IMAGE, "pvesm free"), (SNAPSHOT, "qm delsnapshot")])
+async def test_no_volume_of_a_snapshot_chain_is_freed_or_resized(name: str, command: str) -> None:
+    san = San(volumes={**CHAINS})
+    async with opened(san) as store:
+        here = Volumes(store, san, "a")
+        for work in (here.free(f"vms:{name}", Told()), here.resize(f"vms:{name}", 2 * GIB)):
+            with pytest.raises(Refused, match=command):
+                await work
+    assert san.volumes == CHAINS
+
+
+async def test_a_snapshot_chain_is_listed_and_activated_as_one_image() -> None:
+    san = San(volumes={**CHAINS})
+    async with opened(san) as store:
+        here = Volumes(store, san, "a")
+        listed = await here.content(await storage.on_node(store, "vms", "a"), None)
+        assert [(each.name, each.format) for each in listed] == [(ORPHAN, "qcow2"), (IMAGE, "qcow2")]
+        await here.activate(f"vms:{IMAGE}")
+        assert san.hosts["a"].active == {IMAGE, SNAPSHOT}
+        await here.deactivate(f"vms:{IMAGE}")
+        assert san.hosts["a"].active == set()
+
+
+def test_a_new_volume_is_named_and_tagged_as_on_proxmox_ve() -> None:
+    assert Wanted(GIB, vmid=100).named([*CHAINS, "base-100-disk-2", "vm-1100-disk-3"])[0] == "vm-100-disk-3"
+    assert Wanted(GIB, DISK).named([]) == (DISK, ("pve-vm-100",))
+    with pytest.raises(Unfit, match="qcow2"):
+        Wanted(GIB, IMAGE).named([])

@@ -115,7 +115,7 @@ async def test_a_group_with_volumes_is_listed(host: Host) -> None:
     host.tools.ends |= {"pvs": report("pv", disk(WWID)), "lvs": report("lv", lvm_tools.volume("a"))}
     use = await host.executor.do(tasks.Holders(WWID))
     assert isinstance(use, tasks.MapUse)
-    assert use.holders == (Holder("group", "vms (1 volumes)", "dm-3"),)
+    assert use.holders == (Holder("group", "vms (1 volume)", "dm-3"),)
     assert (use.groups, use.users) == (("vms",), ())
 
 

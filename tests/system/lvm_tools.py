@@ -51,6 +51,7 @@ def volume(name: str, size: int = 16 << 20, *, active: bool = False, opened: boo
         "lv_device_open": "open" if opened else "",
         "lv_path": f"/dev/vms/{name}",
         "lv_tags": "",
+        "lv_attr": "-wi-------",
     }
 
 

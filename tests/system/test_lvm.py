@@ -120,7 +120,7 @@ async def test_a_new_group_has_no_autoactivation(tools: Tools) -> None:
     tools.ends["vgs"] = [report("vg"), report("vg", group())]
     await LVM(tools, tools).create_group("vms", WWID)
     assert tools.changes == [
-        f"vgcreate --metadatasize 250k --setautoactivation n vms /dev/disk/by-id/dm-uuid-mpath-{WWID}"
+        f"vgcreate --metadatasize 250k --setautoactivation n --systemid  vms /dev/disk/by-id/dm-uuid-mpath-{WWID}"
     ]
 
 
@@ -232,3 +232,17 @@ async def test_a_rejected_change_has_the_message_of_lvm(tools: Tools) -> None:
         await LVM(tools, tools).remove_volume("vms", "vm-100-disk-0")
     with pytest.raises(NotFound):
         await LVM(tools, tools).remove_volume("vms", "vm-101-disk-0")
+
+
+@pytest.mark.parametrize("attributes", ["twi-a-tz--", "Vwi---tz-k", "owi---s---", "swi---s---", "dwi-------"])
+async def test_a_volume_that_shares_data_with_others_is_not_changed(tools: Tools, attributes: str) -> None:
+    tools.ends["lvs"] = report("lv", {**volume("a"), "lv_attr": attributes})
+    node = LVM(tools, tools)
+    for work in (
+        node.remove_volume("vms", "a"),
+        node.rename_volume("vms", "a", "b"),
+        node.resize_volume("vms", "a", 1 << 30),
+    ):
+        with pytest.raises(Refused, match="not a plain volume"):
+            await work
+    assert tools.changes == []

@@ -12,12 +12,13 @@ from msgspec import Struct
 
 from pathfleet.cluster import config, locks, storage
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
+from pathfleet.core import typed
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.core.storage import tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage, Unfit
 from pathfleet.core.storage.tasks import Zeroed
 from pathfleet.core.storage.volumes import DOOMED, Group, LogicalVolume
-from pathfleet.errors import PathfleetError, Refused
+from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
 _MIB = 1024 * 1024
@@ -35,7 +36,9 @@ class Wanted(Struct, frozen=True):
 
     def named(self, taken: Iterable[str]) -> tuple[str, tuple[str, ...]]:
         """Return its name and tags. Raises Unfit for a name that does not match the guest."""
-        tags = () if self.vmid is None else (f"pve-vm-{self.vmid}",)
+        # with `tagged_only`, Proxmox VE lists no volume without the tag
+        guest = self.vmid or volumes.owner_in(self.name or "")
+        tags = () if guest is None else (f"pve-vm-{guest}",)
         if self.name is None:
             if self.vmid is None:
                 raise Unfit({"name": "give a name or the ID of a guest"})
@@ -46,6 +49,8 @@ class Wanted(Struct, frozen=True):
             raise Unfit(
                 {"name": f"{self.name}: the prefix {DOOMED} is reserved for volumes that are being overwritten"}
             )
+        if volumes.format_of(self.name) != "raw":
+            raise Unfit({"name": f"{self.name} names a qcow2 image, but the volume would be raw; use `pvesm alloc`"})
         return self.name, tags
 
 
@@ -53,19 +58,20 @@ class Volume(Struct, frozen=True, rename="kebab"):
     """A volume on a node: a map, or a logical volume. `size` in bytes, null if unknown.
 
     A map has its `health` and the `storages` on it. A logical volume is `active` on the node or not, and may have the
-    guest `vmid` in its name.
+    guest `vmid` in its name. Only a raw one of the `kind` plain can be resized and freed.
     """
 
     volid: str
     name: str
     size: int | None
     path: str
-    format: Literal["raw"] = "raw"
+    format: Literal["raw", "qcow2"] = "raw"
     content: Literal["images"] = "images"
     health: str | None = None
     storages: list[str] = []
     active: bool | None = None
     vmid: int | None = None
+    kind: str | None = None
 
 
 class StorageStatus(Struct, frozen=True):
@@ -87,8 +93,10 @@ class StorageStatus(Struct, frozen=True):
 
 def logical(storage_name: str, each: LogicalVolume) -> Volume:
     """Return a logical volume as a volume of its storage."""
-    vmid = volumes.owner_in(each.name)
-    return Volume(f"{storage_name}:{each.name}", each.name, each.size, each.path, active=each.active, vmid=vmid)
+    return Volume(
+        f"{storage_name}:{each.name}", each.name, each.size, each.path, volumes.format_of(each.name),
+        active=each.active, vmid=volumes.owner_in(each.name), kind=each.kind,
+    )  # fmt: skip
 
 
 class Volumes:
@@ -103,10 +111,11 @@ class Volumes:
         self._here = here
 
     async def content(self, place: Storage, maps: Maps) -> list[Volume]:
-        """Return the volumes of a storage on this node."""
+        """Return the volumes of a storage on this node, without the snapshots of qcow2 images."""
         if place.kind != "multipath":
-            listed = await self._nodes.do(self._here, tasks.Volumes(storage.group_of(place)))
-            return [logical(place.id, each) for each in listed.volumes]
+            listed = await self._listed(storage.group_of(place))
+            snapshots = {each for name in listed for each in volumes.snapshots_of(name, listed)}
+            return [logical(place.id, each) for name, each in listed.items() if name not in snapshots]
         consumers = await config.consumers(self._store)
         return [
             Volume(
@@ -137,8 +146,7 @@ class Volumes:
         place = await storage.on_node(self._store, name, self._here)
         group = storage.group_of(place)
         async with locks.of_group(self._store, group) as held:
-            taken = await self._nodes.do(self._here, tasks.Volumes(group))
-            chosen, tags = wanted.named(volume.name for volume in taken.volumes)
+            chosen, tags = wanted.named(await self._listed(group))
             volumes.check_names(group, chosen)
             held.begin()
             return await self._nodes.do(self._here, tasks.CreateVolume(group, chosen, wanted.size, tags))
@@ -148,6 +156,7 @@ class Volumes:
         place, name = await self._found(volid)
         group = storage.group_of(place)
         async with locks.of_group(self._store, group) as held:
+            await self._changeable(group, name)
             active = await self._active_on(group, name, without)
             held.begin()
             there = self._here if self._here in active or not active else active[0]
@@ -165,6 +174,7 @@ class Volumes:
         place, name = await self._found(volid)
         group = storage.group_of(place)
         async with locks.of_group(self._store, group) as held:
+            await self._changeable(group, name)
             if active := [node for node in await self._active_on(group, name, without) if node != self._here]:
                 raise InUse(
                     f"volume {volid} is active on node {', '.join(active)}, nothing was changed; deactivate it there"
@@ -212,19 +222,37 @@ class Volumes:
             await self._nodes.do(self._here, tasks.ActivateMap(wwid))
         # locked, because another node that frees the volume checks first where it is active
         async with locks.of_group(self._store, group):
+            for snapshot in await self._snapshots(group, name):
+                await self._nodes.do(self._here, tasks.Activate(group, snapshot))
             return (await self._nodes.do(self._here, tasks.Activate(group, name))).path
 
     async def deactivate(self, volid: str) -> None:
         """Deactivate a volume on this node. The map of a LUN stays. Raises Busy if the volume is in use."""
         place, name = await self._found(volid)
         if place.kind != "multipath":
-            await self._nodes.do(self._here, tasks.Deactivate(storage.group_of(place), name))
+            group = storage.group_of(place)
+            for each in (name, *await self._snapshots(group, name)):
+                await self._nodes.do(self._here, tasks.Deactivate(group, each))
             return
         use = await self._nodes.do(self._here, tasks.Holders(name))
         if use.users:
             raise InUse(
                 f"LUN {name} is in use on node {self._here} by {', '.join(map(str, use.users))}; stop that first"
             )
+
+    async def _listed(self, group: str) -> dict[str, LogicalVolume]:
+        return {each.name: each for each in (await self._nodes.do(self._here, tasks.Volumes(group))).volumes}
+
+    async def _snapshots(self, group: str, name: str) -> list[str]:
+        return volumes.snapshots_of(name, await self._listed(group)) if volumes.format_of(name) == "qcow2" else []
+
+    async def _changeable(self, group: str, name: str) -> LogicalVolume:
+        """Return a volume that pathfleet can resize and free. Raises NotFound, Refused."""
+        listed = await self._listed(group)
+        if name not in listed:
+            raise NotFound(f"group {group} has no volume {name[:100]!r}{typed.hint(name, listed)}")
+        volumes.refuse_unhandled(listed[name])
+        return listed[name]
 
     async def _found(self, volid: str) -> tuple[Storage, str]:
         known = (await storage.read(self._store)).storages.storages

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from pathfleet.core.fabric import naming
 from pathfleet.core.paths.health import Facts, Verdict, judge
 from pathfleet.core.storage import volumes
 from pathfleet.core.storage.tasks import Discovered, Holder, MapUse, Paths, PathSeen, SeenLun, Sizes
@@ -69,7 +70,7 @@ class MapWork:
         holders = await self.holders(found.device)
         for group in await self.groups(wwid):
             count = len(await (await self.lvm()).volumes(group))
-            kind, name = ("group", f"{group} ({count} volumes)") if count else ("empty-group", group)
+            kind, name = ("group", f"{group} ({naming.count(count, 'volume')})") if count else ("empty-group", group)
             holders += (Holder(kind, name, found.device),)
         verdict = await self.verdict(wwid)
         return MapUse(found.device, found.size, found.paths, verdict.active if verdict else None, holders)

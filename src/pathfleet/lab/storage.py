@@ -33,7 +33,7 @@ _SETTINGS: Final = 'multipath_component_detection=1\nfilter=["a|.*|"]\n'
 #: The options of LVM that have a value.
 _WITH_VALUE: Final = frozenset(
     ("--config", "--reportformat", "--units", "-o", "--metadatasize", "--setautoactivation", "--addtag", "--size",
-     "--name", "--type")
+     "--name", "--type", "--systemid")
 )  # fmt: skip
 
 
@@ -178,6 +178,7 @@ class Tools:
                 "lv_name": volume.name, "lv_size": volume.size, "lv_active": "active" if volume in active else "",
                 "lv_device_open": "open" if volume in active and volume.guest else "",
                 "lv_path": volumes.volume_path(group.name, volume.name), "lv_tags": ",".join(volume.tags),
+                "lv_attr": "-wi-a-----" if volume in active else "-wi-------",
             }
             for group in groups
             for active in [self.active(group)]

@@ -118,10 +118,10 @@ class LVM:
         """Create a group on an empty map. Raises Busy if the node has a group of this name."""
         await self._refuse_name_in_use(name)
         path = volumes.map_path(wwid)
+        # with the system ID of this node, other nodes would refuse the group (lvmsystemid(7))
+        options = ("--metadatasize", _METADATA, "--setautoactivation", "n", "--systemid", "")
         # a single command, so an interruption leaves no physical volume without a group
-        await self._change(
-            "vgcreate", "--metadatasize", _METADATA, "--setautoactivation", "n", name, path, over=self._making
-        )
+        await self._change("vgcreate", *options, name, path, over=self._making)
         return await self.group(name)
 
     async def _refuse_name_in_use(self, name: str) -> None:
@@ -159,6 +159,7 @@ class LVM:
     async def resize_volume(self, group: str, name: str, size: int) -> LogicalVolume:
         """Grow a volume to at least `size` bytes. Raises Refused instead of shrinking it."""
         before = await self.volume(group, name)
+        volumes.refuse_unhandled(before)
         if size < before.size:
             raise Refused(f"cannot shrink volume {name} from {before.size} to {size} bytes; volumes only grow")
         extent = (await self.group(group)).extent
@@ -168,12 +169,12 @@ class LVM:
 
     async def rename_volume(self, group: str, name: str, to: str) -> None:
         """Rename a volume. Raises NotFound."""
-        await self.volume(group, name)
+        volumes.refuse_unhandled(await self.volume(group, name))
         await self._change("lvrename", group, name, to)
 
     async def remove_volume(self, group: str, name: str) -> None:
         """Remove a volume. Raises NotFound."""
-        await self.volume(group, name)
+        volumes.refuse_unhandled(await self.volume(group, name))
         await self._change("lvremove", "--yes", f"{group}/{name}")
 
     async def activate(self, group: str, name: str) -> LogicalVolume:

@@ -59,7 +59,7 @@ def test_a_size_is_rounded_up_to_mebibytes(text: str, size: int) -> None:
     assert volumes.size_in(text) == size
 
 
-@pytest.mark.parametrize("text", ["", "0", "-1", "1.5G", "1X", "G", "1G\n", "٣G", "9" * 30])
+@pytest.mark.parametrize("text", ["", "0", "-1", "1.5", "1X", "G", "1G\n", "٣G", "9" * 30])
 def test_an_invalid_size_is_refused(text: str) -> None:
     with pytest.raises(BadValue):
         volumes.size_in(text)
@@ -101,8 +101,8 @@ VOLUMES = """
       "report": [
           {
               "lv": [
-                  {"lv_name":"vm-101-disk-0", "lv_size":"16777216", "lv_active":"", "lv_device_open":"", "lv_path":"/dev/vms/vm-101-disk-0", "lv_tags":""},
-                  {"lv_name":"vm-100-disk-0", "lv_size":"16777216", "lv_active":"active", "lv_device_open":"open", "lv_path":"/dev/vms/vm-100-disk-0", "lv_tags":"a,pve-vm-100"}
+                  {"lv_name":"vm-101-disk-0", "lv_size":"16777216", "lv_active":"", "lv_device_open":"", "lv_path":"/dev/vms/vm-101-disk-0", "lv_tags":"", "lv_attr":"-wi-------"},
+                  {"lv_name":"vm-100-disk-0", "lv_size":"16777216", "lv_active":"active", "lv_device_open":"open", "lv_path":"/dev/vms/vm-100-disk-0", "lv_tags":"a,pve-vm-100", "lv_attr":"-wi-ao----"}
               ]
           }
           ,
@@ -120,8 +120,10 @@ def test_lvm_reports_are_read() -> None:
         Disk(volumes.map_path("3600b"), "3600b", None, 314572800, 314572800),
     )
     assert volumes.volumes(VOLUMES) == (
-        LogicalVolume("vm-100-disk-0", 16777216, True, True, "/dev/vms/vm-100-disk-0", ("a", "pve-vm-100")),
-        LogicalVolume("vm-101-disk-0", 16777216, False, False, "/dev/vms/vm-101-disk-0"),
+        LogicalVolume(
+            "vm-100-disk-0", 16777216, True, True, "/dev/vms/vm-100-disk-0", ("a", "pve-vm-100"), kind="plain"
+        ),
+        LogicalVolume("vm-101-disk-0", 16777216, False, False, "/dev/vms/vm-101-disk-0", kind="plain"),
     )
 
 

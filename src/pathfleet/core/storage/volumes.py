@@ -6,13 +6,15 @@ Volume ids follow Proxmox VE: `STORAGE:WWID` in a multipath storage, `STORAGE:NA
 from __future__ import annotations
 
 import re
-from typing import Annotated, Final
+from collections.abc import Iterable
+from typing import Annotated, Final, Literal
 
 import msgspec
 from msgspec import Meta, Struct
 
+from pathfleet.core import quantities
 from pathfleet.core.paths.dmstatus import mangled, wwid_of
-from pathfleet.errors import BadValue, CannotTell
+from pathfleet.errors import BadValue, CannotTell, Refused
 
 #: udev's link to a map by WWID, the same on every node (10-dm.rules, 13-dm-disk.rules).
 BY_ID: Final = "/dev/disk/by-id/dm-uuid-mpath-"
@@ -25,7 +27,6 @@ _VOLUME: Final = (
     r"(?!.*_(?:cdata|cmeta|corig|cvol|iorig|mimage|mlog|pmspare|rimage|rmeta|tdata|tmeta|vdata|vorigin|wcorig))"
     r"[A-Za-z0-9+_.-]{1,100}$(?!\n)"
 )
-_SIZE: Final = r"^(?:[1-9][0-9]{0,16}|[1-9][0-9]{0,5}[KMGT])$(?!\n)"
 _TAG: Final = r"^[A-Za-z0-9_+.][A-Za-z0-9_+.-]{0,99}$(?!\n)"
 
 Wwid = Annotated[str, Meta(pattern=_WWID, description="A LUN's WWID.")]
@@ -37,10 +38,17 @@ DOOMED: Final = "del-"
 DoomedName = Annotated[str, Meta(pattern=_VOLUME.replace("^", "^(?=del-)", 1))]
 Tag = Annotated[str, Meta(pattern=_TAG)]
 Size = Annotated[int, Meta(ge=512, le=1 << 60, multiple_of=512, description="Bytes, a multiple of 512.")]
-SizeText = Annotated[str, Meta(pattern=_SIZE, description="Bytes, or up to 6 digits with K, M, G or T.")]
+SizeText = Annotated[str, Meta(pattern=quantities.SIZE_PATTERN, description="Bytes, or a size such as 32G or 1.5TiB.")]
 
 _DM_NAME_LIMIT: Final = 127
 _OWNER: Final = re.compile(r"vm-([1-9][0-9]{2,8})-\S+")
+#: Proxmox VE takes the format from the name. Each snapshot is a volume that holds a part of the image's data.
+_QCOW2: Final = re.compile(r"(?:snap_)?vm-[0-9]+-\S+\.qcow2")
+#: By the first letter of `lv_attr` in lvs(8). Mirrors, RAID and cached volumes behave like plain ones.
+_KINDS: Final = {
+    **dict.fromkeys("-mMrRC", "plain"), **dict.fromkeys("oO", "snapshot-origin"), **dict.fromkeys("sS", "snapshot"),
+    "t": "thin-pool", "V": "thin",
+}  # fmt: skip
 
 
 class Disk(Struct, frozen=True, rename="kebab"):
@@ -68,7 +76,10 @@ class Group(Struct, frozen=True, rename="kebab"):
 
 
 class LogicalVolume(Struct, frozen=True, rename="kebab"):
-    """A logical volume as one node sees it. `open` is None if unknown."""
+    """A logical volume as one node sees it. `open` and `kind` are None if unknown.
+
+    `kind` is plain, thin-pool, thin, snapshot, snapshot-origin or other.
+    """
 
     name: str
     size: int
@@ -76,6 +87,7 @@ class LogicalVolume(Struct, frozen=True, rename="kebab"):
     open: bool | None
     path: str
     tags: tuple[str, ...] = ()
+    kind: str | None = None
 
 
 def map_path(wwid: str) -> str:
@@ -110,17 +122,40 @@ def owner_in(name: str) -> int | None:
 
 
 def free_name(vmid: int, taken: frozenset[str]) -> str:
-    """Return the first unused name `vm-ID-disk-N` for a guest's disk."""
-    return next(name for number in range(len(taken) + 1) if (name := f"vm-{vmid}-disk-{number}") not in taken)
+    """Return the first name `vm-ID-disk-N` whose number no image, snapshot or template of the guest has."""
+    used = {int(found[1]) for name in taken if (found := re.search(rf"(?:vm|base)-{vmid}-disk-([0-9]+)", name))}
+    return f"vm-{vmid}-disk-{min({*range(len(used) + 1)} - used)}"
+
+
+def format_of(name: str) -> Literal["raw", "qcow2"]:
+    """Return the format of a volume. One that is being freed is no image anymore."""
+    return "qcow2" if _QCOW2.fullmatch(name) else "raw"
+
+
+def snapshots_of(name: str, names: Iterable[str]) -> list[str]:
+    """Return the volumes that hold the snapshots of a qcow2 image."""
+    if format_of(name) == "raw":
+        return []
+    start = f"snap_{name.removesuffix('.qcow2')}_"
+    return [each for each in names if each.startswith(start) and each.endswith(".qcow2")]
+
+
+def refuse_unhandled(volume: LogicalVolume) -> None:
+    """Raise Refused unless the volume is raw and stands alone, so that resizing or freeing it affects no other."""
+    if volume.kind not in (None, "plain"):
+        why = f"is not a plain volume ({volume.kind}), nothing was changed; use the tool that created it"
+    elif format_of(volume.name) == "raw":
+        return
+    elif volume.name.startswith("snap_"):
+        why = "holds data of a snapshot chain, nothing was changed; use `qm delsnapshot` of Proxmox VE"
+    else:
+        why = "is a qcow2 image, nothing was changed; use `qm disk resize` or `pvesm free` of Proxmox VE"
+    raise Refused(f"volume {volume.name} {why}")
 
 
 def size_in(text: str) -> int:
     """Return the bytes of a size such as `32G`, rounded up to whole MiB. Raises BadValue."""
-    if not re.search(_SIZE, text):
-        raise BadValue("size", text, "a number of bytes, or up to 6 digits with K, M, G or T")
-    power = " KMGT".find(text[-1])
-    size = int(text.rstrip("KMGT")) << 10 * max(power, 0)
-    return -(-size // 1048576) * 1048576
+    return -(-quantities.size(text) // 1048576) * 1048576
 
 
 def volume_of_dm(name: str) -> str:
@@ -138,7 +173,7 @@ _reports = msgspec.json.Decoder(_Report)
 #: The fields that `disks`, `groups` and `volumes` read.
 DISK_FIELDS: Final = "pv_name,vg_name,pv_size,dev_size,pv_missing"
 GROUP_FIELDS: Final = "vg_name,vg_uuid,vg_size,vg_free,vg_extent_size,lv_count,vg_partial"
-VOLUME_FIELDS: Final = "lv_name,lv_size,lv_active,lv_device_open,lv_path,lv_tags"
+VOLUME_FIELDS: Final = "lv_name,lv_size,lv_active,lv_device_open,lv_path,lv_tags,lv_attr"
 
 
 def rows(text: str, kind: str, fields: str) -> tuple[dict[str, str], ...]:
@@ -181,7 +216,7 @@ def volumes(text: str) -> tuple[LogicalVolume, ...]:
         LogicalVolume(
             row["lv_name"], _bytes(row, "lv_size"), row["lv_active"] == "active",
             None if row["lv_device_open"] == "unknown" else row["lv_device_open"] == "open",
-            row["lv_path"], tuple(filter(None, row["lv_tags"].split(","))),
+            row["lv_path"], tuple(filter(None, row["lv_tags"].split(","))), _KINDS.get(row["lv_attr"][:1], "other"),
         )
         for row in rows(text, "lv", VOLUME_FIELDS)
     ]  # fmt: skip
