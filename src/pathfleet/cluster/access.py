@@ -145,7 +145,7 @@ class Access:
     async def tokens(self) -> dict[str, Token]:
         """Return all tokens by name. Raises StoreError."""
         file = await self._store.read(FILE)
-        return _decoded(file.content if file else None)
+        return decode(file.content if file else None)
 
     async def add(self, name: str, role: Role, *, expires: int | None = None, comment: str | None = None) -> str:
         """Add a token and return its secret, which you cannot read again. Raises BadRequest, Busy, StoreError.
@@ -179,7 +179,7 @@ class Access:
 
     async def _change(self, change: Callable[[dict[str, Token]], None]) -> None:
         def changed(content: bytes | None) -> bytes:
-            tokens = _decoded(content)
+            tokens = decode(content)
             change(tokens)
             return msgspec.json.format(msgspec.json.encode(_Tokens(tokens)), indent=1)
 
@@ -208,11 +208,13 @@ class Access:
         self._looked = self._clock()
 
 
-def _decoded(content: bytes | None) -> dict[str, Token]:
+def decode(content: bytes | None) -> dict[str, Token]:
     """Return the tokens in the file. Raises StoreError for an invalid file."""
     if content is None:
         return {}
     try:
         return dict(_decoder.decode(content).tokens)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise StoreError(f"{FILE} in the store is invalid ({error}): remove it, and add the tokens again") from error
+        raise StoreError(
+            f"{FILE} in the store is invalid ({error}); `pathfleet store repair` moves it aside"
+        ) from error

@@ -24,7 +24,7 @@ from pathfleet.core.storage import store_tasks as tasks
 from pathfleet.core.storage.store_tasks import AnyStoreTask, Stored
 from pathfleet.core.storage.tasks import Done
 from pathfleet.errors import Conflict, Refused
-from pathfleet.store import LEASE_SECONDS
+from pathfleet.store import LEASE_SECONDS, aside_name
 from pathfleet.store.pmxcfs import PmxcfsStore
 
 _REPORTS: Final = (report.KEY, report.OWN_KEY, report.EXPECTED_KEY)
@@ -119,10 +119,12 @@ class StoreWork:
     async def _check_file(self, task: tasks.SwapFile) -> None:
         """Raise PathfleetError unless the agent may write this content."""
         content = task.content or b""
-        if _JSON.fullmatch(task.name):
+        original = task.name.rpartition(".")[0]
+        is_copy = _JSON.fullmatch(original) and task.name == aside_name(original, content)
+        if is_copy or _JSON.fullmatch(task.name):
             if len(self._files | {task.name}) > _FILES:
                 raise Refused(f"the agent has written {_FILES} files; it cannot write {task.name!r}")
-            if task.content is not None:
+            if task.content is not None and not is_copy:
                 _check_json(task.name, content)
             self._files.add(task.name)
             return

@@ -8,20 +8,25 @@ every engine passes.
 from __future__ import annotations
 
 import asyncio
+import hashlib
+import logging
 import os
 import re
 from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 
+import msgspec
 from msgspec import Struct
 
 from pathfleet.errors import Busy, Conflict, NotFound, SettingsError, StoreError, ValueTooBig
 
 if TYPE_CHECKING:  # only the agent on Proxmox VE needs it
     from pathfleet.store.pmxcfs_agent import Do
+
+log = logging.getLogger(__name__)
 
 Content = TypeVar("Content", bound=bytes | None)
 
@@ -161,7 +166,7 @@ class Store(Protocol):
 async def change_file(store: Store, name: str, change: Callable[[bytes | None], bytes | None]) -> None:
     """Replace a file's content with the result of `change` (None: no file). Retries after a conflict.
 
-    Raises StoreError, and what `change` raises.
+    A damaged file that `change` replaces is kept aside. Raises StoreError, and what `change` raises.
     """
     for tries_left in reversed(range(_TRIES)):
         file = await store.read(name)
@@ -169,6 +174,8 @@ async def change_file(store: Store, name: str, change: Callable[[bytes | None], 
         after = change(before)
         if after == before:
             return
+        if before and is_broken_json(name, before):
+            log.warning("damaged-file name=%s copy=%s", name, await keep_aside(store, name, before))
         try:
             await store.swap(name, after, file.revision if file else None)
         except Conflict:
@@ -176,6 +183,29 @@ async def change_file(store: Store, name: str, change: Callable[[bytes | None], 
                 raise
         else:
             return
+
+
+def is_broken_json(name: str, content: bytes) -> bool:
+    """Return whether a file is JSON by its name, but not by its content."""
+    try:
+        if name.endswith(".json"):
+            msgspec.json.decode(content)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return True
+    return False
+
+
+def aside_name(name: str, content: bytes) -> str:
+    """Return the name for the copy of a damaged file. It depends on the content, so no copy replaces another."""
+    return f"{name}.damaged-{hashlib.sha256(content).hexdigest()[:12]}"
+
+
+async def keep_aside(store: Store, name: str, content: bytes) -> str:
+    """Copy the content of a damaged file, and return the name of the copy. Raises StoreError."""
+    copy = aside_name(name, content)
+    with suppress(Conflict):  # an earlier attempt or another node made it
+        await store.swap(copy, content, None)
+    return copy
 
 
 def checked_key(key: str) -> str:

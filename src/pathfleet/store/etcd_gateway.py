@@ -18,7 +18,8 @@ import httpx2
 import msgspec
 from msgspec import Struct
 
-from pathfleet.errors import StoreError
+from pathfleet import saved
+from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.store.etcd_errors import (
     CONNECTION_ERRORS,
     FAILED_PRECONDITION,
@@ -69,6 +70,12 @@ class _StreamError(Struct):
 class _Line(Struct):
     result: msgspec.Raw = msgspec.Raw()
     error: _StreamError | None = None
+
+
+def _only_reads(path: str, body: Mapping[str, Any]) -> bool:
+    if path == "kv/txn":
+        return all("request_range" in each for branch in ("success", "failure") for each in body.get(branch, ()))
+    return path in ("kv/range", "cluster/member/list", "maintenance/status")
 
 
 class Gateway:
@@ -145,7 +152,7 @@ class Gateway:
                 if now() + pause >= until or all(trouble.rounds <= turn for trouble in troubles.values()):
                     break
                 await asyncio.sleep(pause)
-        raise unavailable(self._address, troubles, now() - started, certain=certain)
+        raise unavailable(self._address, troubles, now() - started, certain=certain or _only_reads(path, body))
 
     @contextmanager
     def _telling(self, troubles: Mapping[str, Trouble], until: float) -> Iterator[None]:
@@ -231,9 +238,9 @@ class Gateway:
         self._token = None
         file = self._address.password_file
         try:
-            password = "" if file is None else file.read_text(encoding="utf-8").rstrip("\r\n")
-        except (OSError, ValueError) as error:
-            raise unreadable(self._address, "password-file", file, error) from error
+            password = "" if file is None else saved.read_text(file, saved.LINE_LIMIT).rstrip("\r\n")
+        except saved.Unreadable as error:
+            raise StoreUnavailable(f"store {self._address.name}: cannot use password-file: {error}") from error
         body = msgspec.json.encode({"name": self._address.user, "password": password})
         try:
             self._token = (await self._post(endpoint, "auth/authenticate", body, _Token)).token

@@ -248,11 +248,11 @@ class PmxcfsStore:
     async def _ask(self, work: Callable[[float], T]) -> T:
         """Run `work` in the thread of the IPC connection, with one deadline for all its requests."""
         deadline = time.monotonic() + self._deadline_seconds
-        return await self._status_worker.run(lambda: work(deadline))
+        return await self._status_worker.run(lambda: work(deadline), writes=self.node is not None)
 
     async def _in_files(self, call: Callable[[], T]) -> T:
         try:
-            return await self._files_worker.run(call)
+            return await self._files_worker.run(call, writes=self.node is not None)
         except PermissionError as error:
             # pmxcfs also reports this to root if the cluster has no quorum.
             if (await self.members()).quorate:

@@ -214,7 +214,7 @@ class SQLiteStore:
         return self.node
 
     async def _read(self, work: Callable[[Connection], T]) -> T:
-        return await self._worker.run(lambda: self._file.read(work))
+        return await self._worker.run(lambda: self._file.read(work), writes=False)
 
     async def _write(self, work: Callable[[Connection], T], *, kept: bool = True) -> T:
         def noting(connection: Connection) -> tuple[T, bool]:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
+import logging
 import math
 import os
 import sqlite3
@@ -15,6 +17,8 @@ from typing import Any, TypeVar
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import rights
 
+log = logging.getLogger(__name__)
+
 T = TypeVar("T")
 
 #: Identifies pathfleet's databases in their header ("pflt"), so that it never writes to another application's.
@@ -25,8 +29,11 @@ _STEPS = 100_000
 _VALUE_BYTES = 1 << 20
 #: More than any valid database has.
 _READ_BYTES = 1 << 28
+#: RHEL 8 has SQLite 3.26, and RHEL 9 has 3.34. Their tables lack only the check of types.
+_HAS_STRICT = sqlite3.sqlite_version_info >= (3, 37)
 
-_MOVE_AWAY = "restore a backup, or move the file and its -wal and -shm files away to start with an empty store"
+_MOVE_AWAY = "move the file and its -wal and -shm files away, then restore a backup with `pathfleet store restore`"
+_READ_ONLY = "its file system is read-only; see `dmesg` for the cause, then run `mount -o remount,rw` on it"
 _OTHERWISE = f"the operation failed; try again, and if it fails again, {_MOVE_AWAY}"
 _NO_FILE = "no such file; start the agent with `systemctl start pathfleet-agent`, or correct the setting `store`"
 _LOCKED = "locked by another process; try again, and find the process with `fuser -v`"
@@ -108,6 +115,8 @@ class SQLiteFile:
             self.close()
             if self._read_only and isinstance(error, FileNotFoundError):
                 raise self._refusal(_NO_FILE) from error
+            if error.errno == errno.EROFS:
+                raise self._refusal(_READ_ONLY) from error
             if isinstance(error, PermissionError):
                 raise self._refusal(f"{_PERMISSIONS} ({error.strerror})") from error
             raise self._refusal(f"{error}; check that its directory exists and that this user can write it") from error
@@ -117,6 +126,15 @@ class SQLiteFile:
         code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF
         if code not in (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_FULL):
             self.close()  # only a new connection notices some repairs
+        if code in (sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY, sqlite3.SQLITE_IOERR):
+            with suppress(OSError):
+                if os.statvfs(self.path).f_flag & os.ST_RDONLY:
+                    return self._refusal(f"{_READ_ONLY} ({error})")
+        if not _HAS_STRICT and '"STRICT"' in str(error):
+            return self._refusal(
+                f"it needs SQLite 3.37, and this machine has {sqlite3.sqlite_version}; run `pathfleet store backup`"
+                " where it was created, and `pathfleet store restore` here"
+            )
         return self._refusal(f"{_REMEDIES.get(code, _OTHERWISE)} ({error})")
 
     def _in_place(self) -> bool:
@@ -140,6 +158,8 @@ class SQLiteFile:
             self._opened_file = _identity(real)
             self._connection = self._connected(real)
             self._opened_wal = _identity(self._wal)
+            for file in () if self._read_only else (real, self._wal, self._shm):
+                _make_private(file)
         self.openings += 1
         return self._connection
 
@@ -199,7 +219,7 @@ class SQLiteFile:
         application, version = (
             connection.execute(f"PRAGMA {name}").fetchone()[0] for name in ("application_id", "user_version")
         )
-        empty = not (application or version or connection.execute("SELECT 1 FROM sqlite_schema").fetchone())
+        empty = not (application or version or connection.execute("SELECT 1 FROM sqlite_master").fetchone())
         if not empty and application != APPLICATION_ID:
             raise self._refusal("this database belongs to another application; correct the setting `store`")
         if version > self._version:
@@ -215,7 +235,7 @@ class SQLiteFile:
             with connection:
                 connection.execute("BEGIN IMMEDIATE")
                 for statement in self._schema:
-                    connection.execute(statement)
+                    connection.execute(statement if _HAS_STRICT else statement.removesuffix(" STRICT"))
                 connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
                 connection.execute(f"PRAGMA user_version = {self._version}")
 
@@ -248,6 +268,14 @@ class SQLiteFile:
                 time.sleep(0.01)
             else:
                 return
+
+
+def _make_private(file: Path) -> None:
+    """Close a file that all users can access, as `cp` leaves it. Access for a group alone is an admin's choice."""
+    with suppress(OSError):  # `pathfleet store check` reports a file of another owner
+        if file.stat().st_mode & 0o006:
+            file.chmod(0o600)
+            log.warning("mode-corrected file=%s mode=0600", file)
 
 
 def _identity(path: Path) -> tuple[int, int] | None:

@@ -37,7 +37,7 @@ class Worker:
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="store")
         self._owner = os.getpid()
 
-    async def run(self, call: Callable[[], T]) -> T:
+    async def run(self, call: Callable[[], T], *, writes: bool = True) -> T:
         """Return the result of a call. Raises StoreUnavailable at the deadline; the call itself continues."""
         if self._thread is None:
             raise StoreError(f"store {self._store}: not open")
@@ -47,9 +47,10 @@ class Worker:
             async with asyncio.timeout(self._deadline_seconds + _GRACE_SECONDS):
                 return await asyncio.get_running_loop().run_in_executor(self._thread, call)
         except TimeoutError as error:
+            late = " (a write may still complete)" if writes else ""
             raise StoreUnavailable(
-                f"store {self._store}: no response within {self._deadline_seconds:g} s (a write may still complete);"
-                f" {self._remedy}"
+                f"store {self._store}: no response within {self._deadline_seconds:g} s{late};"
+                f" {self._remedy}; an overloaded machine can also cause this"
             ) from error
 
     async def finish(self, call: Callable[[], object]) -> None:

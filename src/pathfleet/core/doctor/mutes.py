@@ -20,6 +20,10 @@ OF_CAUSES = ("part-down", "part-unsteady", "lun-not-served")
 #: Codes that the store has under an earlier name, which nodes with an earlier release need.
 _EARLIER = {"local-config-conflict": "local-config-fights", "duplicate-wwid": "two-luns-one-wwid"}
 _RENAMED = {earlier: code for code, earlier in _EARLIER.items()}
+#: Findings of 0.1 that are now part of a wider one. Their mutes keep their code, and cover what they covered then.
+_MERGED = {"stale-map": "luns-failed", "storage-expects-missing": "luns-missing"}
+#: The current finding for each code of an earlier release.
+FORMER_CODES = _RENAMED | _MERGED
 
 
 class Affected(Struct, frozen=True):
@@ -45,21 +49,40 @@ class Mute(Struct, frozen=True, rename="kebab"):
     affected: tuple[Affected, ...] = ()
     author: str | None = None
 
+    @property
+    def finding(self) -> str:
+        """The code of the findings that it mutes."""
+        return finding_of(self.code)
+
     def covers(self, code: str, subject: str, nodes: tuple[str, ...]) -> bool:
         """Return whether a finding is muted. A node is also the subject of findings that only it has."""
         if code != self.code or is_of_luns(code):
             return False
         return self.subject in (None, subject) or nodes == (self.subject,)
 
-    def covers_lun(self, wwid: str, node: str) -> bool:
-        """Return whether a finding about LUNs is muted for this LUN on this node."""
+    def covers_lun(self, wwid: str, node: str, *, has_paths: bool = True) -> bool:
+        """Return whether a finding about LUNs is muted for this LUN on this node. Failed paths count as paths."""
+        if self.code in _MERGED:
+            return self.subject in (None, wwid, node) and not (self.code == "stale-map" and has_paths)
         return any(node in each.nodes and wwid in each.luns for each in self.affected)
 
-    def covers_cause(self, code: str, subject: str, luns: Iterable[str]) -> bool:
+    def covers_cause(self, code: str, subject: str, luns: Iterable[str], nodes: Iterable[str] = ()) -> bool:
         """Return whether the finding about a cause is muted. If the cause is LUNs, no other LUN may have joined."""
+        if (self.code, code) == ("storage-expects-missing", "lun-not-served"):
+            return self.subject is None or {self.subject} in ({*luns}, {*nodes})
         if (code, subject) != (self.code, self.subject):
             return False
         return code != "lun-not-served" or any(each.luns.issuperset(luns) for each in self.affected)
+
+
+def finding_of(code: str) -> str:
+    """Return the current finding for a code of any release."""
+    return FORMER_CODES.get(code, code)
+
+
+def mute_code(code: str) -> str:
+    """Return the code that a mute has if it is set with a code of any release."""
+    return _RENAMED.get(code, code)
 
 
 def is_of_luns(code: str) -> bool:
@@ -81,8 +104,10 @@ def decode(content: bytes | None) -> tuple[Mute, ...]:
     try:
         found = _decoder.decode(content).mutes
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise Malformed(f"cannot read {FILE}, so nothing is muted: {error}") from error
-    return tuple(replace(mute, code=_RENAMED.get(mute.code, mute.code)) for mute in found)
+        raise Malformed(
+            f"cannot read {FILE}, so nothing is muted: {error}; `pathfleet store repair` moves it aside"
+        ) from error
+    return tuple(replace(mute, code=mute_code(mute.code)) for mute in found)
 
 
 def encode(mutes: Iterable[Mute]) -> bytes | None:

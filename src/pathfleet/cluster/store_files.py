@@ -1,0 +1,64 @@
+"""All files of the store: what they contain, and whether they are damaged."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from pathfleet.cluster import access
+from pathfleet.core.alerts import record as alerts
+from pathfleet.core.alerts import routes
+from pathfleet.core.config import configuration, record, renames, rollout
+from pathfleet.core.doctor import mutes
+from pathfleet.core.storage import storagecfg
+from pathfleet.errors import Malformed, StoreError
+from pathfleet.store import File, Store, is_broken_json, keep_aside
+
+#: What the files that an admin changes are called.
+SUBJECTS: Final = {
+    configuration.FILE: "configuration",
+    configuration.OVERRIDES_FILE: "overrides",
+    storagecfg.FILE: "storages",
+    access.FILE: "tokens",
+    routes.FILE: "alert routes",
+    mutes.FILE: "mutes",
+}
+#: The files of a backup.
+LASTING: Final = (*SUBJECTS, record.FILE)
+#: The others describe work in progress. Restored later, they would skip a canary, rename maps or repeat messages.
+ALL: Final = (*LASTING, rollout.FILE, renames.FILE, alerts.FILE)
+
+_DECODERS: Final[Mapping[str, Callable[[bytes], object]]] = {
+    access.FILE: access.decode,
+    routes.FILE: routes.decode,
+    mutes.FILE: mutes.decode,
+    record.FILE: record.decode,
+}
+
+
+def is_damaged(name: str, content: bytes) -> bool:
+    """Return whether a file cannot be decoded. Files that people edit never count: they have errors by line."""
+    try:
+        _DECODERS.get(name, bytes)(content)
+    except (Malformed, StoreError):
+        return True
+    return is_broken_json(name, content)
+
+
+async def read(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:
+    """Return the files that exist. Raises StoreError."""
+    return {name: file for name in names if (file := await store.read(name))}
+
+
+async def damaged(store: Store) -> dict[str, File]:
+    """Return the damaged files. Raises StoreError."""
+    return {name: file for name, file in (await read(store)).items() if is_damaged(name, file.content)}
+
+
+async def repair(store: Store) -> dict[str, str]:
+    """Move each damaged file aside, and return its new name. Raises Conflict, StoreError."""
+    moved = {}
+    for name, file in (await damaged(store)).items():
+        moved[name] = await keep_aside(store, name, file.content)
+        await store.swap(name, None, file.revision)
+    return moved
