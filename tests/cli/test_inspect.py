@@ -134,9 +134,10 @@ def test_a_part_of_a_file_is_never_taken_for_all_of_it():
         assert run("inspect", "-", stdin=text).code == 3
 
 
-def test_too_many_maps_are_rejected():
-    ran = run("inspect", "-", stdin=b'{"maps":[' + b"{}," * 150_000 + b"{}]}")
-    assert (ran.code, "more than 150000 maps" in ran.out) == (3, True)
+@pytest.mark.parametrize("limit", [20_000, 100_000])
+def test_too_many_maps_are_rejected(limit):
+    ran = run("inspect", "-", stdin=b'{"maps":[' + b"{}," * limit + b"{}]}")
+    assert (ran.code, f"more than {limit} maps" in ran.out) == (3, True)
 
 
 def test_a_dash_reads_standard_input() -> None:

@@ -20,7 +20,8 @@ from pathfleet.errors import CannotTell
 #: The limit of multipathd's own clients.
 SIZE_LIMIT = 32 * 1024 * 1024
 #: Maps, path groups and paths together. A reply of multipathd exceeds the size first.
-OBJECTS_LIMIT = 150_000
+OBJECTS_LIMIT = 100_000
+MAPS_LIMIT = 20_000
 #: multipathd prints the outer braces on lines of their own, which a mail or a wiki may indent.
 _START = re.compile(rb"(?:^|multipathd>) *+(?=\{\s*+\")", re.MULTILINE)
 _END = re.compile(rb"(?s:.*)[\]}]\s*+\}")
@@ -65,6 +66,8 @@ def _snapshot(file: str) -> Snapshot:
         found = maps.decode(_reply(saved.read_bytes(file, SIZE_LIMIT, dash=True)))
     except (CannotTell, saved.Unreadable) as error:
         return Snapshot(Daemon.NOT_RESPONDING, str(error))
+    if len(found) > MAPS_LIMIT:
+        return Snapshot(Daemon.NOT_RESPONDING, f"the file has more than {MAPS_LIMIT} maps, which is the limit")
     return Snapshot(Daemon.RUNNING, None, tuple(judge(map_, Facts()) for map_ in found))
 
 
