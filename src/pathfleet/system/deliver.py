@@ -21,7 +21,12 @@ from pathfleet.system.program import NotDone, ended
 
 #: The longest duration of a delivery.
 DEADLINE_SECONDS: Final = 25.0
-_AUTHORITIES: Final = Path("/etc/ssl/certs/ca-certificates.crt")
+#: Those of Debian, RHEL and SLES.
+_AUTHORITIES: Final = (
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+)
 _PROCESS: Final = "pathfleet.system.delivery_process"
 
 
@@ -68,5 +73,5 @@ def _environment() -> dict[str, str]:
     """Return the variables of the child process: its modules, and how to reach other machines."""
     kept = {name: value for name, value in os.environ.items() if name == "PATH" or name.lower().endswith("_proxy")}
     # Apprise would trust only the authorities of a Python package, not those of the admin
-    authorities = {"REQUESTS_CA_BUNDLE": str(_AUTHORITIES)} if _AUTHORITIES.exists() else {}
+    authorities = next(({"REQUESTS_CA_BUNDLE": each} for each in _AUTHORITIES if Path(each).exists()), {})
     return {**kept, **authorities, "PYTHONPATH": str(Path(__file__).parents[2]), "LC_ALL": "C.UTF-8"}
