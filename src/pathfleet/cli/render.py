@@ -19,6 +19,8 @@ import click
 import msgspec
 from click.shell_completion import CompletionItem
 
+from pathfleet.core import quantities
+
 F = TypeVar("F", bound=Callable[..., object])
 
 _PLAIN_WORD = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+=@-]*")
@@ -258,15 +260,7 @@ def completions(names: Mapping[str, str | None], incomplete: str) -> list[Comple
     ]
 
 
-def size(size_bytes: int | None) -> str:
-    """Return a size in binary units (`32 GiB`, `1.5 TiB`)."""
-    if size_bytes is None:
-        return "?"
-    for power, unit in ((5, "PiB"), (4, "TiB"), (3, "GiB"), (2, "MiB"), (1, "KiB")):
-        if size_bytes >= 1024**power:
-            return f"{size_bytes / 1024**power:.4g} {unit}"
-    return f"{size_bytes} B"
-
+size = quantities.size_text
 
 _PLAIN_SCALAR = re.compile(r"[A-Za-z_/][A-Za-z0-9_./-]*")
 _YAML_WORDS = frozenset(("true", "false", "yes", "no", "on", "off", "null", "y", "n"))

@@ -1,4 +1,4 @@
-"""Read sizes and times as people type them."""
+"""Sizes and times as people write them."""
 
 from __future__ import annotations
 
@@ -38,6 +38,16 @@ def size(text: str) -> int:
         if 0 < number <= SIZE_LIMIT:
             return number
     raise BadValue("size", text, "a size such as 512M, 32G or 1.5TiB, or a number of bytes, up to 1024P")
+
+
+def size_text(size_bytes: int | None) -> str:
+    """Return a size in binary units (`32 GiB`, `1.5 TiB`)."""
+    if size_bytes is None:
+        return "?"
+    for power, unit in ((5, "PiB"), (4, "TiB"), (3, "GiB"), (2, "MiB"), (1, "KiB")):
+        if size_bytes >= 1024**power:
+            return f"{size_bytes / 1024**power:.4g} {unit}"
+    return f"{size_bytes} B"
 
 
 def lacks_unit(text: str) -> bool:
