@@ -17,7 +17,8 @@ from pathfleet.api.envelope import JSONResponse, envelope, takes_gzip
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
-from pathfleet.core.matrix.matrix import Document, is_calm
+from pathfleet.core.matrix.matrix import is_calm
+from pathfleet.core.view import Status
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import Member
 
@@ -52,7 +53,7 @@ class MemberEntry(Struct, frozen=True, tag_field="type", tag="node"):
     ip: str | None
 
 
-class StatusDocument(Document, frozen=True, kw_only=True, rename="kebab"):
+class StatusDocument(Status, frozen=True, kw_only=True, rename="kebab"):
     """The matrix. To follow its changes, pass `event` to /cluster/multipath/events."""
 
     event: str
@@ -100,6 +101,7 @@ async def status(call: Call, query: StatusQuery) -> Response | StatusDocument:
     """
     live = call.service.live
     ready(live)
+    live.review()
     call.version(f'W/"{live.journal.latest}"')
     call.headers["cache-control"] = "no-cache"
     matrix = await _matrices.setdefault(live, _Matrix(live)).current()
@@ -120,8 +122,9 @@ def ready(live: Live) -> None:
 
 def narrowed(document: StatusDocument, query: StatusQuery) -> StatusDocument:
     """Return the part of the matrix that the query selects."""
-    luns, nodes = document.luns, document.nodes
+    luns, nodes, problems = document.luns, document.nodes, document.problems
     if query.node is not None:
+        problems = tuple(each for each in problems if query.node in each.nodes or not each.nodes)
         nodes = [row for row in nodes if row.node == query.node]
         luns = [
             msgspec.structs.replace(lun, nodes={query.node: lun.nodes[query.node]})
@@ -130,7 +133,7 @@ def narrowed(document: StatusDocument, query: StatusQuery) -> StatusDocument:
         ]
     if query.problems:
         luns = [lun for lun in luns if not is_calm(lun)]
-    return msgspec.structs.replace(document, luns=luns, nodes=nodes)
+    return msgspec.structs.replace(document, luns=luns, nodes=nodes, problems=problems)
 
 
 class _Encoded(Struct, frozen=True):

@@ -65,7 +65,7 @@ class EventsQuery(Struct, frozen=True):
     media="text/event-stream",
 )
 async def events(call: Call, query: EventsQuery) -> StreamingResponse:
-    """Return a stream of the events `cell`, `lun`, `node` and `warnings` after the given one, each with the new state.
+    """Return the events `cell`, `lun`, `node`, `warnings`, `causes` and `problems` after the given one.
 
     After the event `reset`, read the status again, and connect again with the event that the status names. A stream
     starts with `reset` if no event is given, or if it is too old. The stream ends with the token.

@@ -5,17 +5,15 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 
 import click
 
 from pathfleet.cli import local, render
-from pathfleet.cli.client import Client
 from pathfleet.cli.render import Line
 from pathfleet.cluster import live
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.errors import PathfleetError, StoreError
+from pathfleet.errors import StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 
@@ -46,18 +44,17 @@ def causes(ctx: click.Context, output: str) -> None:
 
 
 async def look(current: Settings) -> CausesDocument:
-    """Return the causes. The agent on this node has followed them, but the store can have failed just now."""
-    with suppress(PathfleetError):
-        found = await Client(current.api_socket_file).get(("cluster", "multipath", "causes"), CausesDocument)
-        if found.causes or found.unknown:
-            return found
-    return (await fabric(current)).causes(time.time())
+    """Return the causes. Raises StoreError, also if no node has reported yet."""
+    return await local.seen(current, "causes", CausesDocument, lambda found: _fabric(found).causes(time.time()))
 
 
 async def fabric(current: Settings) -> Fabric:
     """Return the SAN as the store has it now. Raises StoreError, also if no node has reported yet."""
     async with open_store(current.store_url) as store:
-        found = await live.look(store)
+        return _fabric(await live.look(store))
+
+
+def _fabric(found: live.Live) -> Fabric:
     if not found.columns:
         raise StoreError("no node has reported yet; start `pathfleet agent` on each node")
     return found.fabric

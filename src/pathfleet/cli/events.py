@@ -14,8 +14,10 @@ from pathfleet.cli import local, render
 from pathfleet.cli.following import following, until_interrupted
 from pathfleet.cli.remarks import ONLINE, short
 from pathfleet.cli.render import STYLES, Line
-from pathfleet.core.matrix.change import CausesChange, CellChange, Change, LunChange, NodeChange, WarningsChange
-from pathfleet.core.matrix.matrix import Cell, Document, LunHead, NodeHead, State
+from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, NodeChange, WarningsChange
+from pathfleet.core.matrix.matrix import Cell, LunHead, NodeHead, State
+from pathfleet.core.view import Change, ProblemsChange, Status
 from pathfleet.store import Store, open_store
 
 _LOOK_SECONDS = 1.0
@@ -43,6 +45,7 @@ async def _follow(store: Store, output: str, *, since_now: bool) -> None:
         if not since_now:
             printer.show_present(followed.document)
         while True:
+            followed.live.review()
             if not await followed.wait(last, _LOOK_SECONDS):
                 continue
             news, last = followed.live.journal.since(last), followed.live.journal.latest
@@ -56,24 +59,28 @@ async def _follow(store: Store, output: str, *, since_now: bool) -> None:
 class Printer:
     """Prints changes. Keeps the last heads of LUNs and nodes to print their differences."""
 
-    def __init__(self, document: Document, output: str, clock: Callable[[], float] = time.time) -> None:
+    def __init__(self, document: Status, output: str, clock: Callable[[], float] = time.time) -> None:
         self._output = output
         self._clock = clock
         self.learn(document)
 
-    def learn(self, document: Document) -> None:
+    def learn(self, document: Status) -> None:
         """Take the last heads from the whole matrix."""
         self._luns: dict[str, LunHead | None] = {lun.wwid: lun for lun in document.luns}
         self._nodes: dict[str, NodeHead | None] = {node.node: node for node in document.nodes}
         self._warnings = document.warnings
+        self._problems = _titles(document.problems)
 
-    def show_present(self, document: Document) -> None:
+    def show_present(self, document: Status) -> None:
         """Print the current problems."""
         for lun in document.luns:
             for node, cell in lun.nodes.items():
                 if cell.state is not State.OPTIMAL:
                     without_age = Cell(cell.state, cell.paths_active, cell.paths_total, cell.reason, cell.flags)
                     self.show(CellChange(lun.wwid, node, without_age, None, lun.cluster_state))
+        if document.problems:
+            self._problems = ()
+            self.show(ProblemsChange(document.problems))
 
     def show(self, change: Change) -> None:
         """Print one change."""
@@ -88,6 +95,8 @@ class Printer:
                 self._nodes[change.node] = change.head
             case WarningsChange():
                 self._warnings = change.warnings
+            case ProblemsChange():
+                self._problems = _titles(change.problems)
         sys.stdout.flush()
 
     def _object(self, change: Change) -> str:
@@ -121,6 +130,8 @@ class Printer:
                 about, said = "cluster", _news(self._warnings, change.warnings)
             case CausesChange():
                 about, said = "cause", iter([*change.began, *(f"resolved: {title}" for title in change.ended)])
+            case ProblemsChange():
+                about, said = "problem", _news(self._problems, _titles(change.problems), "")
         text = "; ".join(said)
         return [(f"{now}  {about}  {text}", "")] if text else None
 
@@ -164,7 +175,11 @@ def _of_node(before: NodeHead | None, after: NodeHead | None) -> Iterator[str]:
     yield from _news(before.warnings, after.warnings)
 
 
-def _news(before: tuple[str, ...], after: tuple[str, ...]) -> Iterator[str]:
+def _titles(problems: tuple[Problem, ...]) -> tuple[str, ...]:
+    return tuple(f"{each.severity}: {each.title}" for each in problems)
+
+
+def _news(before: tuple[str, ...], after: tuple[str, ...], word: str = "warning: ") -> Iterator[str]:
     """Yield the new and the resolved warnings."""
-    yield from (f"warning: {warning}" for warning in after if warning not in before)
+    yield from (word + warning for warning in after if warning not in before)
     yield from (f"resolved: {warning}" for warning in before if warning not in after)

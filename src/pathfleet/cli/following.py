@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 from msgspec.structs import replace
 
 from pathfleet.cluster.live import Live
-from pathfleet.core.matrix.matrix import Document
+from pathfleet.core.view import Status
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 
@@ -28,7 +28,7 @@ class Followed:
         self._running: asyncio.Task[None] | None = None
 
     @property
-    def document(self) -> Document:
+    def document(self) -> Status:
         """The current matrix. Its warnings do not include `trouble`."""
         found = self.live.document()
         return replace(found, warnings=tuple(warning for warning in found.warnings if warning != self.trouble))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
@@ -21,7 +20,7 @@ from pathfleet.cli.render import clean
 from pathfleet.cluster import live
 from pathfleet.cluster.author import name_of_user, written_by
 from pathfleet.cluster.live import Live
-from pathfleet.core.fabric.document import CausesDocument
+from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError, SettingsError
 from pathfleet.settings import Settings, load
 from pathfleet.store import Store, open_store
@@ -50,17 +49,30 @@ def patient_store(current: Settings, *, writing: bool = True) -> Store:
     return open_store(current.store_url, node=current.node if writing else None, waits=waits)
 
 
-async def look(store: Store, current: Settings) -> Live:
-    """Return the cluster as the store has it now. Raises StoreError.
+async def seen(current: Settings, name: str, kind: type[T], of_store: Callable[[Live], T]) -> T:
+    """Return a document about the cluster from the agent on this node, else from the store. Raises StoreError.
 
-    The agent on this node adds since when there is a cause, and whether it can still change.
+    Only an agent knows since when there is a cause, and whether the store accepts reports.
     """
+    async with open_store(current.store_url) as store:
+        members = await store.members()  # the agent may not have noticed yet that the store fails
+        told = await _of_agent(current, name, kind) if members.quorate else None
+        return told or of_store(await live.look(store))
+
+
+async def look(store: Store, current: Settings) -> Live:
+    """Return all reports from the store, with what only the agent on this node knows. Raises StoreError."""
     found = await live.look(store)
-    if found.fabric.causes(time.time()).causes:
-        with suppress(PathfleetError):
-            client = Client(current.api_socket_file, deadline_seconds=_AGENT_SECONDS)
-            found.fabric.recall((await client.get(("cluster", "multipath", "causes"), CausesDocument)).causes)
+    found.view.followed = await _of_agent(current, "status", Status)
     return found
+
+
+async def _of_agent(current: Settings, name: str, kind: type[T]) -> T | None:
+    with suppress(PathfleetError):
+        if os.access(current.api_socket_file, os.W_OK):
+            client = Client(current.api_socket_file, deadline_seconds=_AGENT_SECONDS)
+            return await client.get(("cluster", "multipath", name), kind)
+    return None
 
 
 def in_store(ctx: click.Context, work: Callable[[Store], Awaitable[T]], *, writing: bool = True) -> T:

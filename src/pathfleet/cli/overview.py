@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cli import render
+from pathfleet.cli.causes import STYLES as SEVERITY_STYLES
 from pathfleet.cli.causes import lines as cause_lines
 from pathfleet.cli.grid import grid
-from pathfleet.cli.remarks import ONLINE, daemon_of, needs_attention, number, remarks, short, tally
+from pathfleet.cli.remarks import ONLINE, daemon_of, needs_attention, number, short, tally
 from pathfleet.cli.render import STYLES, Line
-from pathfleet.core.fabric.document import CauseEntry
-from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, is_calm
+from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.matrix.matrix import Lun, NodeRow, is_calm
+from pathfleet.core.view import Status
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
 _ROWS = 30
@@ -28,20 +31,20 @@ class Choice(Struct, frozen=True):
     limit: int | None = None
 
 
-def overview(document: Document, choice: Choice, width: int | None) -> Iterator[Line]:
+def overview(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
     """Yield the lines of the page. Without a `width`, lines can have any length."""
     if not document.nodes:
         yield _plain("no node has reported yet; run `pathfleet agent` on each node")
         return
     yield _headline(document)
-    yield from _causes(document.causes, width)
+    yield from _causes(document, width)
     yield _plain("")
     yield from _matrix(document, choice, width)
-    yield from _nodes(document.nodes, choice)
+    yield from _nodes(document, choice)
     yield from _wrong(document, width)
 
 
-def fitted(document: Document, choice: Choice, width: int, height: int) -> list[Line]:
+def fitted(document: Status, choice: Choice, width: int, height: int) -> list[Line]:
     """Return the page with at most `height` lines. It shows fewer LUNs, and is cut if that is not enough."""
     lines = list(overview(document, choice, width))
     rows = min(len(_chosen(document.luns, choice)), _most(choice) or len(document.luns))
@@ -58,7 +61,7 @@ def _plain(text: str, style: str = "") -> Line:
     return [(text, style)]
 
 
-def _headline(document: Document) -> Line:
+def _headline(document: Status) -> Line:
     nodes, luns = document.nodes, document.luns
     online = sum(node.online is True for node in nodes)
     there = number(online, "node") if online == len(nodes) else f"{online} of {number(len(nodes), 'node')}"
@@ -67,13 +70,19 @@ def _headline(document: Document) -> Line:
     return _plain(f"{text}; {there} online", style if "bold" in style else f"bold {style}".strip())
 
 
-def _causes(causes: Sequence[CauseEntry], width: int | None) -> Iterator[Line]:
+def _causes(document: Status, width: int | None) -> Iterator[Line]:
+    by_id = {cause.id: cause for cause in document.causes}
+    causes = [
+        replace(by_id[each.cause], severity=each.severity, title=each.title + (" (muted)" if each.mute else ""))
+        for each in document.problems
+        if each.cause
+    ]
     yield from cause_lines(causes[:_CAUSES], width)
     if len(causes) > _CAUSES:
         yield _plain(f"{number(len(causes) - _CAUSES, 'more cause')}; see `pathfleet causes`", "dim")
 
 
-def _matrix(document: Document, choice: Choice, width: int | None) -> Iterator[Line]:
+def _matrix(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
     chosen = _chosen(document.luns, choice)
     table = grid(chosen, document, width, _most(choice)) if chosen else None
     hidden = [lun for lun in document.luns if table is None or lun.wwid not in table.luns]
@@ -107,10 +116,11 @@ def _chosen(luns: Sequence[Lun], choice: Choice) -> list[Lun]:
     return [lun for lun in luns if not is_calm(lun)]
 
 
-def _nodes(nodes: Sequence[NodeRow], choice: Choice) -> Iterator[Line]:
-    shown = list(nodes)
+def _nodes(document: Status, choice: Choice) -> Iterator[Line]:
+    shown = nodes = document.nodes
     if choice.problems or (len(nodes) > _ROWS and not choice.everything):
-        shown = [node for node in nodes if needs_attention(node)]
+        named = {each.subject for each in document.problems if each.kind == "node"}
+        shown = [node for node in nodes if node.node in named or needs_attention(node)]
     if shown:
         heads = ("NODE", "ONLINE", "MULTIPATHD", "AGE", "APPLIED", "TOOLS", "PATHFLEET")
         yield from render.columns([[(head, "bold") for head in heads], *map(_node_row, shown)], right=[3])
@@ -131,14 +141,20 @@ def _node_row(node: NodeRow) -> Line:
     return [(render.cut(word, 40), STYLES.get(word, "") if place else "") for place, word in enumerate(words)]
 
 
-def _wrong(document: Document, width: int | None) -> Iterator[Line]:
-    found = remarks(document)
+def _wrong(document: Status, width: int | None) -> Iterator[Line]:
+    """Yield the problems that are not among the causes above."""
+    found = [each for each in document.problems if not each.cause]
     if found:
         yield _plain("")
         yield _plain("what is wrong:", "bold")
-    columns = max((len(remark.word) for remark in found), default=0)
-    for remark in found:
-        word = remark.word.ljust(columns)
-        for line in render.wrapped(remark.text, width, 2 + len(word) + 1):
-            yield [("  ", ""), (word, STYLES.get(remark.word, "")), (" ", ""), (line, "")]
-            word = " " * len(word)
+    for (severity, _), group in groupby(found, key=lambda each: (each.severity, each.code)):
+        texts = [*map(_sentence, group)]
+        more = [f"and {len(texts) - _CAUSES} more; see `pathfleet doctor`"] if texts[_CAUSES:] else []
+        for text in (*texts[:_CAUSES], *more):
+            for place, line in enumerate(render.wrapped(text, width, 10)):
+                yield [(f"  {'' if place else severity:8}", SEVERITY_STYLES[severity]), (line, "")]
+
+
+def _sentence(problem: Problem) -> str:
+    since = f" since {render.moment(problem.since)}" if problem.since else ""
+    return f"{problem.title}{since}{' (muted)' if problem.mute else ''}: {problem.detail}"

@@ -9,7 +9,8 @@ import click
 from pathfleet.cli import local, one_line, render
 from pathfleet.cli.following import until_interrupted
 from pathfleet.cli.overview import Choice, overview
-from pathfleet.core.matrix.matrix import Document
+from pathfleet.cluster.live import Live
+from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -29,7 +30,7 @@ def status(
 ) -> None:
     """Show the health of every LUN on every node. Also lists the nodes and all problems.
 
-    Reads the store, so it needs no agent on this node. With many LUNs or nodes, healthy ones are only counted.
+    Asks the agent on this node, or else reads the store. With many LUNs or nodes, healthy ones are only counted.
 
     Exit code: 0; 69 if the store cannot be read. With --one-line: 0 OK, 1 WARNING (degraded or flagged), 2 CRITICAL
     (failed or missing), 3 UNKNOWN (unknown, a node does not report, or the store cannot be read).
@@ -53,9 +54,8 @@ def status(
     render.show(found, output, lambda: render.print_lines(overview(found, choice, render.terminal_width())))
 
 
-async def _look(current: Settings) -> Document:
-    async with open_store(current.store_url) as store:
-        return (await local.look(store, current)).document()
+async def _look(current: Settings) -> Status:
+    return await local.seen(current, "status", Status, Live.document)
 
 
 def _answer_monitoring(ctx: click.Context) -> None:

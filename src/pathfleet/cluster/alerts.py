@@ -110,7 +110,6 @@ class Alerts:
     async def _follow(self) -> None:
         if self._live.file_changes != self._read_at:
             changes = self._live.file_changes
-            await self.conditions.read()
             await self._read()
             self._read_at = changes
         await self.outage.back(self.record)

@@ -5,14 +5,13 @@ It examines the reports of nodes, the files of the cluster, and the nodes themse
 
 from __future__ import annotations
 
-import itertools
 import logging
-from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, live, proxmox
+from pathfleet.cluster import live
 from pathfleet.cluster.author import author
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
@@ -20,15 +19,11 @@ from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Finding
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
-from pathfleet.core.fabric.document import OF_UNKNOWN
 from pathfleet.core.facts import NodeFacts, Unexamined
-from pathfleet.core.matrix import column
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.expectation import expectations
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError
+from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.store import Store, change_file
 
 log = logging.getLogger(__name__)
@@ -58,53 +53,36 @@ class Diagnosis(Struct, frozen=True, rename="kebab"):
 
 async def of_cluster(store: Store, ask: Ask, now: Callable[[], float], seen: Live) -> Diagnosis:
     """Return the diagnosis of the whole cluster, which was `seen` in the store. Does not raise StoreError."""
-    examined = _seen(seen, now())
-    facts, unexamined = await _ask(ask, examined.columns)
-    time = int(now())
-    # the requests took time, so reports may be stale now
-    columns = {name: column.judge(name, each.online, each.published, time) for name, each in examined.columns.items()}
-    return await _diagnosis(store, replace(examined, now=time, columns=columns, facts=facts), unexamined)
+    facts, unexamined = await _ask(ask, dict(seen.columns))
+    examined, unread = await _stored(store, seen, now)
+    return _diagnosis(replace(examined, facts=facts), [*unexamined, *unread])
 
 
 async def of_node(
     store: Store | None, facts: NodeFacts, now: float, seen: Live | None = None, *, store_trouble: str | None = None
 ) -> Diagnosis:
     """Return the diagnosis of one node in the cluster that was `seen`. Without a store, only facts are examined."""
-    examined = _seen(seen, now) if seen else Examined(int(now), digest="", store_trouble=store_trouble)
+    alone = Examined(int(now), digest="", store_trouble=store_trouble)
+    examined, unread = await _stored(store, seen, lambda: now) if store else (alone, [])
     examined = replace(
         examined,
         facts={facts.node: facts},
         columns={node: each for node, each in examined.columns.items() if node == facts.node},
         causes=tuple(cause for cause in examined.causes if facts.node in cause.nodes),
     )
-    # needs the columns of all nodes
-    return await _diagnosis(store, examined, (), without=("storage-names-unknown-node",))
+    # these need the columns of all nodes
+    return _diagnosis(examined, unread, without=("storage-names-unknown-node", "lun-names-unknown-node"))
 
 
-def _seen(live: Live, now: float) -> Examined:
-    """Return what nodes published. Nodes that are a cause themselves have findings of their own."""
-    causes = tuple(cause for cause in live.fabric.causes(now).causes if cause.kind not in OF_UNKNOWN)
-    return Examined(int(now), columns=live.columns, causes=causes, digest="", store_trouble=live.trouble)
-
-
-async def _stored(store: Store, examined: Examined) -> Examined:
-    """Add the files of the cluster. Raises StoreError."""
-    current = await config.read(store)
-    by_proxmox = proxmox.is_active(store, {node: each.published.values for node, each in examined.columns.items()})
-    file = await store.read(storagecfg.FILE)
-    storages = storagecfg.parse(file.content.decode(errors="replace") if file else "")
-    reported = column.reported_luns(examined.columns.values())
-    return replace(
-        examined,
-        configuration=current.configuration,
-        overrides=current.overrides,
-        digest="" if by_proxmox else current.wanted_digest,
-        quorate=(await store.members()).quorate,
-        on_proxmox=store.is_proxmox,
-        by_proxmox=by_proxmox,
-        storages=storages,
-        expectations=expectations(storages, current.configuration, itertools.chain(*reported)),
-    )
+async def _stored(store: Store, seen: Live | None, now: Callable[[], float]) -> tuple[Examined, list[Unexamined]]:
+    """Return the cluster with its latest files, and the files that are invalid."""
+    current = seen or Live(store, wall_clock=now)
+    try:
+        await (seen.refresh() if seen else current.read())
+    except StoreError as error:
+        return replace(current.view.examined(now()), store_trouble=current.trouble or str(error)), []
+    invalid = current.view.files.mutes_trouble
+    return current.view.examined(now()), [Unexamined("mutes", invalid)] if invalid else []
 
 
 async def _ask(ask: Ask, columns: Mapping[str, Column]) -> tuple[dict[str, NodeFacts], list[Unexamined]]:
@@ -120,24 +98,10 @@ async def _ask(ask: Ask, columns: Mapping[str, Column]) -> tuple[dict[str, NodeF
     return {node: replace(facts, node=node) for node, facts in found.items()}, unexamined
 
 
-async def _diagnosis(
-    store: Store | None, examined: Examined, unexamined: Iterable[Unexamined], *, without: Collection[str] = ()
-) -> Diagnosis:
-    unexamined = [*unexamined]
-    facts, store_trouble = examined.facts, examined.store_trouble
-    active: tuple[Mute, ...] = ()
-    try:
-        if store is not None:
-            examined = await _stored(store, examined)
-            active = tuple(sorted(await muted(store), key=lambda each: -each.until))
-    except Malformed as error:
-        unexamined.append(Unexamined("mutes", str(error)))
-    except StoreError as error:
-        store_trouble = store_trouble or str(error)
-    if store_trouble:
-        unexamined.append(Unexamined("the cluster configuration", store_trouble))
-    active = tuple(each for each in active if examined.now < each.until)
-    examined = replace(examined, store_trouble=store_trouble, mutes=active)
+def _diagnosis(examined: Examined, unexamined: list[Unexamined], *, without: Collection[str] = ()) -> Diagnosis:
+    facts = examined.facts
+    if examined.store_trouble:
+        unexamined.append(Unexamined("the cluster configuration", examined.store_trouble))
     found, failed = look(examined, without=without)
     unexamined += failed
     for node, of_node in sorted(facts.items()):
@@ -193,7 +157,7 @@ async def mute(store: Store, new: Mute, now: int) -> None:
     new = replace(new, author=author().name)
     if mutes.is_of_luns(new.code):
         seen = await live.look(store, wall_clock=lambda: now)
-        new = replace(new, affected=(await _stored(store, _seen(seen, now))).affected(new.code, new.subject))
+        new = replace(new, affected=seen.view.examined(now).affected(new.code, new.subject))
         if not new.affected:
             raise Unfit({"subject": _nothing_to_mute(new.code)})
 

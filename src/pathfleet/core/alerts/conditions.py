@@ -1,4 +1,4 @@
-"""The problems that alerts report: settled causes, and what no cause explains."""
+"""Problems as alerts see them: with a delay, and LUN by LUN, so that a further LUN is a further alert."""
 
 from __future__ import annotations
 
@@ -8,46 +8,30 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.broken import Broken
-from pathfleet.core.doctor.findings import Examined, Finding, Match, Rule, Severity, code_of, listed, subject_of
-from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.findings import Examined, Match, Severity
+from pathfleet.core.doctor.problems import HANDLING, Problem, title
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.causes import UNSTEADY
-from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.document import OF_UNKNOWN
 from pathfleet.core.matrix.reason import shortened
 
 #: How long a cause must last before it is reported. Errors have settled, which takes 10 to 25 s.
 DELAYS: Final[Mapping[Severity, int]] = {"error": 0, "warning": 120, "info": 120}
-UNSTEADY_SECONDS: Final = 600
+UNSTEADY_SECONDS: Final = HANDLING["part-unsteady"].delay or 0
 #: The same for a part that is down, and is known to come and go.
 AGAIN_SECONDS: Final = 3600
 #: Other findings do not settle.
 _FINDING_SECONDS: Final = 60
 #: While nodes apply a new configuration, they can lose paths until they verified it or rolled back.
 _ROLLOUT_SECONDS: Final = 180
-_PENDING_SECONDS: Final = 600
 
-#: The findings about nodes that are causes of their own, by the kind of the cause.
-_OF_NODES: Final = {
-    "daemon": ("daemon-not-running", "daemon-cannot-tell"),
-    "report": ("node-not-reporting", "report-stale"),
-}
-#: The titles of findings that no cause explains.
-_TITLES: Final = {
-    "luns-failed": "LUN {name} has no working path on {nodes}",
-    "luns-missing": "LUN {name} is missing on {nodes}",
-    "luns-degraded": "LUN {name} has lost paths on {nodes}",
-    "config-not-applied": "{name} has not applied the cluster configuration",
-    "certificate-expires": "A certificate of {name} is about to expire",
-}
+#: `cluster/alert_outage.py` reports these, because it needs no store.
+_OF_STORE: Final = ("store-unavailable", "no-quorum")
+#: One loss of paths can turn from one of these into another, or into a cause.
+_OF_PATHS: Final = ("luns-failed", "luns-missing", "luns-degraded", "luns-below-expected")
 #: Proxmox VE 9.3 reports these itself, LUN by LUN.
 _OF_PROXMOX: Final = ("lun", "path", "luns-failed", "luns-degraded")
-#: The titles of findings about more LUNs than `_LUNS_ALONE`.
-_OF_MANY: Final = {
-    "luns-failed": "Many LUNs have no working path on {nodes}",
-    "luns-missing": "Many LUNs are missing on {nodes}",
-    "luns-degraded": "Many LUNs have lost paths on {nodes}",
-}
+#: More LUNs with one problem are one alert, because the record has a size limit.
 _LUNS_ALONE: Final = 50
 
 
@@ -71,6 +55,7 @@ class Condition(Struct, frozen=True):
     muted: bool = False
     by_proxmox: bool = False
     luns: tuple[str, ...] = ()
+    cause: str | None = None
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
@@ -82,9 +67,7 @@ def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, .
 def while_rolling(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
     """Return the conditions with the delays that they have while nodes apply a new configuration."""
     return tuple(
-        replace(
-            each, delay=max(each.delay, _PENDING_SECONDS if each.kind == "config-not-applied" else _ROLLOUT_SECONDS)
-        )
+        each if each.kind == "duplicate-wwid" else replace(each, delay=max(each.delay, _ROLLOUT_SECONDS))
         for each in conditions
     )
 
@@ -95,111 +78,74 @@ def heir(former: str, conditions: Iterable[Condition], successor: Callable[[str]
     `successor` does this for causes.
     """
     kind, _, wwid = former.partition(":")
-    if not kind.startswith("luns-"):
+    if kind not in BY_CODE:
         return successor(former)
-    as_bad = (each for each in conditions if each.severity == "error" or kind == "luns-degraded")
-    return next((each.id for each in as_bad if wwid in each.luns and each.id != former), None)
+    as_bad = (each for each in conditions if each.severity == "error" or BY_CODE[kind].severity != "error")
+    heirs = (each for each in as_bad if each.kind == kind or (kind in _OF_PATHS and _is_of_paths(each)))
+    return next((each.id for each in heirs if each.id != former and _includes(each, kind, wwid)), None)
 
 
-def of_causes(
-    causes: Collection[CauseEntry], mutes: Collection[Mute] = (), *, by_proxmox: bool = False
-) -> Iterator[Condition]:
-    """Yield the conditions of all causes that concern a LUN, except a failure of the store.
-
-    `by_proxmox`: Proxmox VE monitors the LUNs as well.
-    """
-    names = {cause.id for cause in causes}
-    for cause in causes:
-        if cause.severity != "info" and cause.kind != "store":
-            yield Condition(
-                cause.id,
-                cause.kind,
-                cause.severity,
-                cause.title,
-                cause.effect,
-                cause.remedy,
-                cause.since,
-                cause.nodes,
-                _delay(cause, comes_back=UNSTEADY + cause.id in names),
-                cause.settled,
-                any(_mutes(mute, cause) for mute in mutes),
-                by_proxmox and cause.kind in _OF_PROXMOX,
-                cause.luns,
-            )
+def _is_of_paths(condition: Condition) -> bool:
+    return condition.kind in _OF_PATHS or (condition.cause is not None and condition.kind not in OF_UNKNOWN)
 
 
-def _delay(cause: CauseEntry, *, comes_back: bool) -> int:
-    if cause.state == "unsteady":
-        return UNSTEADY_SECONDS
-    return AGAIN_SECONDS if comes_back and cause.severity != "error" else DELAYS[cause.severity]
+def _includes(condition: Condition, kind: str, wwid: str) -> bool:
+    return wwid in condition.luns or (wwid == "cluster" and condition.kind == kind)
 
 
-def _mutes(mute: Mute, cause: CauseEntry) -> bool:
-    if cause.kind in _OF_NODES:
-        node = cause.nodes[0]
-        return any(mute.covers(code, node, (node,)) for code in _OF_NODES[cause.kind])
-    return mute.covers_cause(code_of(cause), subject_of(cause), cause.luns)
+def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Condition, ...]:
+    """Return the conditions of all errors and warnings that were found in `examined`."""
+    causes, aliases = {cause.id: cause for cause in examined.causes}, examined.aliases()
+    found: dict[str, Condition] = {}
+    # of two problems of one LUN, the worse one that is not muted counts
+    for problem in sorted(problems, key=lambda each: each.mute is not None):
+        if problem.severity == "info" or problem.code in _OF_STORE:
+            continue
+        cause = causes.get(problem.cause or "")
+        kind = cause.kind if cause else problem.code
+        whole = Condition(
+            problem.id,
+            kind,
+            problem.severity,
+            problem.title,
+            problem.detail if cause else f"{problem.meaning} Reason: {problem.detail}.",
+            problem.remedy,
+            cause.since if cause else None,
+            problem.nodes,
+            _delay(problem, comes_back=UNSTEADY + problem.id in causes),
+            problem.settled,
+            problem.mute is not None,
+            examined.by_proxmox and kind in _OF_PROXMOX,
+            (cause or problem).luns,
+            problem.cause,
+        )
+        for each in _lun_by_lun(whole, problem, aliases) if problem.cells and not cause else [whole]:
+            found.setdefault(each.id, each)
+    is_rolling = any(each.code == "rollout" for each in problems)
+    return while_rolling(found.values()) if is_rolling else tuple(found.values())
 
 
-def of_findings(examined: Examined) -> Iterator[Condition]:
-    """Yield the conditions that no cause explains."""
-    names = examined.aliases()
-    for rule in _RULES:
-        for finding, mute in rule.findings(examined, names):
-            by_proxmox = examined.by_proxmox and rule.code in _OF_PROXMOX
-            yield _of_finding(finding, muted=mute is not None, by_proxmox=by_proxmox)
+def _delay(problem: Problem, *, comes_back: bool) -> int:
+    if (delay := HANDLING[problem.code].delay) is not None:
+        return delay
+    if comes_back and problem.severity != "error":
+        return AGAIN_SECONDS
+    return max(DELAYS[problem.severity], 0 if problem.cause else _FINDING_SECONDS)
 
 
-def _of_finding(finding: Finding, *, muted: bool, by_proxmox: bool) -> Condition:
-    titles = _OF_MANY if finding.kind == "cluster" else _TITLES
-    title = titles[finding.code].format(name=finding.alias or finding.subject, nodes=listed(finding.nodes))
-    return Condition(
-        f"{finding.code}:{finding.subject}",
-        finding.code,
-        finding.severity,
-        title,
-        f"{finding.meaning} Reason: {finding.seen}.",
-        finding.remedy,
-        None,
-        finding.nodes,
-        max(_FINDING_SECONDS, DELAYS[finding.severity]),
-        muted=muted,
-        by_proxmox=by_proxmox,
-        luns=(finding.subject,) if finding.kind == "lun" else (),
-    )
-
-
-def _lun_by_lun(code: str) -> Rule:
-    """Return the rule for a finding about LUNs with one match for each LUN, so that its id stays.
-
-    Very many LUNs are one match, because the record has a size limit.
-    """
-    rule = BY_CODE[code]
-
-    def find(examined: Examined) -> Iterator[Match]:
-        found: dict[str, list[Broken]] = {}
-        mutes = [mute for mute in examined.mutes if mute.code == code]
-        for each in examined.broken:
-            if each.code == code:
-                found.setdefault(each.wwid, []).append(each)
-        matches = [_of_lun(wwid, of, mutes) for wwid, of in found.items()]
-        heard = [each for each in matches if each.mute is None]
-        if len(heard) > _LUNS_ALONE:
-            nodes = tuple(sorted({node for each in heard for node in each.nodes}))
-            yield Match("cluster", "cluster", f"{len(heard)} LUNs: {heard[0].seen}", nodes)
-        else:
-            yield from matches
-
-    return replace(rule, find=find)
-
-
-def _of_lun(wwid: str, broken: list[Broken], mutes: list[Mute]) -> Match:
-    heard = [each for each in broken if not any(mute.covers_lun(wwid, each.node) for mute in mutes)]
-    nodes = tuple(sorted({each.node for each in heard or broken}))
-    reason = shortened((heard or broken)[0].common_reason)
-    return Match("lun", wwid, reason, nodes, mute=None if heard else mutes[0])
-
-
-_RULES: Final[tuple[Rule, ...]] = tuple(
-    _lun_by_lun(code) if code.startswith("luns-") else BY_CODE[code] for code in _TITLES
-)
+def _lun_by_lun(whole: Condition, problem: Problem, aliases: Mapping[str, str]) -> Iterator[Condition]:
+    if len(whole.luns) > _LUNS_ALONE:
+        yield replace(whole, id=f"{problem.code}:cluster")
+        return
+    for wwid in whole.luns:
+        cells = [each for each in problem.cells if wwid in each.luns]
+        nodes = tuple(sorted({node for each in cells for node in each.nodes}))
+        yield replace(
+            whole,
+            id=f"{problem.code}:{wwid}",
+            title=title(problem.code, [aliases.get(wwid, wwid)], nodes),
+            effect=f"{problem.meaning} Reason: {shortened(cells[0].reason)}.",
+            remedy=BY_CODE[problem.code].finding(Match("lun", wwid, "", nodes), {}).remedy,
+            nodes=nodes,
+            luns=(wwid,),
+        )

@@ -12,14 +12,16 @@ from functools import cached_property
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.config.configuration import Configuration
-from pathfleet.core.doctor.broken import Broken, broken
+from pathfleet.core.doctor.broken import Broken, Effects, broken, effects
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
-from pathfleet.core.fabric.document import CauseEntry, Explained
+from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import proxmox
 from pathfleet.core.storage.storagecfg import Storages
@@ -40,7 +42,8 @@ class Match(Struct, frozen=True):
     """One match of a rule. `subject`: a node, WWID, storage, cause or `cluster`. `seen`: the evidence.
 
     `names` has values for placeholders of the remedy, such as `DEV`. `mute` is set by rules about several LUNs and
-    about causes. A cause has its own `severity` and `remedy`.
+    about causes. A cause has its own `severity` and `remedy`. `broken`: the cells of a rule about several LUNs.
+    `detail`: its evidence without their number and nodes.
     """
 
     kind: Kind
@@ -51,6 +54,8 @@ class Match(Struct, frozen=True):
     mute: Mute | None = None
     severity: Severity | None = None
     remedy: str | None = None
+    broken: tuple[Broken, ...] = ()
+    detail: str = ""
 
 
 class Finding(Struct, frozen=True, rename="kebab"):
@@ -87,13 +92,26 @@ class NodeMap(Struct, frozen=True):
     flags: tuple[str, ...]
 
 
+class Noticed(Struct, frozen=True):
+    """What stands out in a matrix, so that rules can skip all healthy maps.
+
+    `cells`, by node and WWID, are not optimal or have flags. Nodes disagree on `disputed` LUNs.
+    """
+
+    cells: dict[str, dict[str, Cell]] = {}
+    disputed: set[str] = set()
+    aliases: dict[str, str] = {}
+
+
 class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     """Everything that the rules examine, at `now` (epoch seconds).
 
     `columns`: what nodes published. `causes`: what broke in the SAN. `facts`: what nodes examined for the doctor,
     newer and with more detail. `digest`: of the configuration that nodes must apply, None without one, "" if unknown.
     `on_proxmox`: the store is that of Proxmox VE. `by_proxmox`: Proxmox VE configures multipath instead of pathfleet.
-    `store_trouble`: why the store is not readable. `mutes`: active ones, those that end last come first.
+    `store_trouble`: why the store does not work. `mutes`: active ones, those that end last come first.
+    `is_rolling`: the configuration is new. `captured`: nodes that are judged at a time of their own. `defects`: checks
+    that failed.
     """
 
     now: int
@@ -110,11 +128,16 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     expectations: Expectations = {}
     store_trouble: str | None = None
     mutes: tuple[Mute, ...] = ()
+    is_rolling: bool = False
+    captured: Mapping[str, int] = {}
+    defects: tuple[str, ...] = ()
+    noticed: Noticed | None = None
 
     @cached_property
     def broken(self) -> tuple[Broken, ...]:
         """Every LUN that a node cannot fully use, unless a cause explains it."""
-        return tuple(broken(self.columns, self.facts, self.expectations, self.causes))
+        known = self.noticed.cells if self.noticed else None
+        return tuple(broken(self.columns, self.facts, self.expectations, self.causes, known))
 
     @cached_property
     def provided(self) -> frozenset[str]:
@@ -129,12 +152,12 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
     def causes_of(self, code: str) -> Iterator[CauseEntry]:
         """Yield the causes with this finding."""
-        return (cause for cause in self.causes if code_of(cause) == code)
+        return (cause for cause in self.causes if cause.kind not in OF_UNKNOWN and code_of(cause) == code)
 
     @cached_property
-    def explained(self) -> Explained:
-        """The LUNs on nodes that have fewer paths because of a cause."""
-        return Explained(self.causes)
+    def explained(self) -> Effects:
+        """The LUNs on each node that have fewer paths because of a cause."""
+        return effects(self.causes, "fewer-paths", "no-path")
 
     def affected(self, code: str, subject: str | None) -> tuple[Affected, ...]:
         """Return the LUNs and nodes of a finding. `subject` None: all of them, but a cause must be named."""
@@ -165,10 +188,21 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
                         node, each.wwid, each.name, each.size, each.paths_active, each.paths_total, each.flags
                     )
             elif column is not None and column.doubt is None:
-                yield from _reported(column)
+                yield from _reported(column, sorted(self.noticed.disputed) if self.noticed else column.maps)
+
+    def flagged(self, flag: str, but: Effects = {}) -> Iterator[NodeMap]:
+        """Yield every map with a flag, `but` not those of these LUNs by node."""
+        if self.noticed is None:
+            yield from (each for each in self.maps() if flag in each.flags and each.wwid not in but.get(each.node, ()))
+            return
+        for node, column in sorted(self.columns.items()):
+            luns = {wwid for wwid, cell in self.noticed.cells.get(node, {}).items() if flag in cell.flags}
+            yield from _reported(column, sorted(luns.difference(but.get(node, ()))))
 
     def aliases(self) -> dict[str, str]:
         """Return the names of LUNs by WWID, if all nodes use the same name."""
+        if self.noticed:
+            return self.noticed.aliases
         names: dict[str, set[str]] = {}
         for map_ in self.maps():
             if map_.name:
@@ -188,9 +222,9 @@ def subject_of(cause: CauseEntry) -> str:
     return shortened(cause.id, SUBJECT_LIMIT)
 
 
-def _reported(column: Column) -> Iterator[NodeMap]:
-    for wwid, map_ in column.maps.items():
-        detail = column.details.get(wwid)
+def _reported(column: Column, luns: Iterable[str]) -> Iterator[NodeMap]:
+    for wwid in filter(column.maps.__contains__, luns):
+        map_, detail = column.maps[wwid], column.details.get(wwid)
         name = column.name_of(wwid) or (wwid if column.published.has_names else None)
         flags = detail.flags if detail else ()
         yield NodeMap(column.node, wwid, name, map_.size, map_.paths_active, map_.paths_total, flags)
@@ -207,21 +241,29 @@ class Rule(Struct, frozen=True):
 
     def findings(self, examined: Examined, aliases: Mapping[str, str]) -> Iterator[tuple[Finding, Mute | None]]:
         """Yield each finding with its mute. `aliases` are those of `examined`."""
+        return ((self.finding(match, aliases), match.mute) for match in self.matches(examined))
+
+    def matches(self, examined: Examined) -> Iterator[Match]:
+        """Yield each match with its mute."""
         for match in self.find(examined):
-            alias = aliases.get(match.subject) if match.kind == "lun" else None
-            finding = Finding(
-                self.code,
-                match.severity or self.severity,
-                match.kind,
-                shortened(match.subject, SUBJECT_LIMIT),
-                match.nodes,
-                shortened(match.seen, _SEEN_LIMIT),
-                self.meaning,
-                match.remedy or _filled(self.remedy, match),
-                alias and shortened(alias, 128),
-            )
-            covering = (each for each in examined.mutes if each.covers(self.code, finding.subject, finding.nodes))
-            yield finding, match.mute or next(covering, None)
+            subject = shortened(match.subject, SUBJECT_LIMIT)
+            covering = (each for each in examined.mutes if each.covers(self.code, subject, match.nodes))
+            yield replace(match, subject=subject, mute=match.mute or next(covering, None))
+
+    def finding(self, match: Match, aliases: Mapping[str, str]) -> Finding:
+        """Return the finding of a match."""
+        alias = aliases.get(match.subject) if match.kind == "lun" else None
+        return Finding(
+            self.code,
+            match.severity or self.severity,
+            match.kind,
+            match.subject,
+            match.nodes,
+            shortened(match.seen, _SEEN_LIMIT),
+            self.meaning,
+            match.remedy or _filled(self.remedy, match),
+            alias and shortened(alias, 128),
+        )
 
 
 def rule(

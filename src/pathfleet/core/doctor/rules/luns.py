@@ -21,12 +21,8 @@ _FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
     "Log in to the other portals or zone the other ports. Then check `pathfleet node NODE --paths`.",
 )
 def single_path(examined: Examined) -> Iterator[Match]:
-    return per_lun((map_ for map_ in _unexplained(examined) if map_.total == 1), "one path")
-
-
-def _unexplained(examined: Examined) -> Iterator[NodeMap]:
-    """Yield the maps that do not have fewer paths because of a failure now."""
-    return (map_ for map_ in examined.maps() if (map_.wwid, map_.node) not in examined.explained)
+    alone = (map_ for map_ in examined.maps() if map_.total == 1)
+    return per_lun((map_ for map_ in alone if map_.wwid not in examined.explained.get(map_.node, ())), "one path")
 
 
 @rule(
@@ -36,7 +32,7 @@ def _unexplained(examined: Examined) -> Iterator[NodeMap]:
     "Run `pathfleet node NODE --paths`, and compare the ports with your cables, zones and portals.",
 )
 def single_domain(examined: Examined) -> Iterator[Match]:
-    flagged = (map_ for map_ in _unexplained(examined) if map_.total > 1 and Flag.SINGLE_DOMAIN in map_.flags)
+    flagged = (map_ for map_ in examined.flagged(Flag.SINGLE_DOMAIN, examined.explained) if map_.total > 1)
     return per_lun(flagged, "all paths share one port")
 
 
@@ -100,7 +96,7 @@ def duplicate_wwid(examined: Examined) -> Iterator[Match]:
             nodes = {node for values in differing.values() for of in values.values() for node in of}
             found.add(wwid)
             yield Match("lun", wwid, seen, tuple(sorted(nodes)))
-    flagged = (map_ for map_ in examined.maps() if Flag.DUPLICATE_WWID in map_.flags and map_.wwid not in found)
+    flagged = (map_ for map_ in examined.flagged(Flag.DUPLICATE_WWID) if map_.wwid not in found)
     yield from per_lun(flagged, "two LUN numbers at one port")
 
 
@@ -142,6 +138,18 @@ def lun_not_configured(examined: Examined) -> Iterator[Match]:
 
 
 @rule(
+    "lun-names-unknown-node",
+    "warning",
+    "The node list of a LUN has an unknown name. The node was removed, or the name is misspelled.",
+    "Correct the list with `pathfleet config lun set WWID nodes=NAMES`.",
+)
+def lun_names_unknown_node(examined: Examined) -> Iterator[Match]:
+    for wwid, expected in examined.expectations.items() if examined.columns else ():
+        if strangers := sorted(expected.named.difference(examined.columns)):
+            yield Match("lun", wwid, f"unknown nodes: {listed(strangers)}")
+
+
+@rule(
     "unmanaged-map",
     "error",
     "The kernel uses a map that multipathd does not manage. Its paths are not checked, and failed paths stay failed.",
@@ -149,7 +157,7 @@ def lun_not_configured(examined: Examined) -> Iterator[Match]:
     "/etc/multipath/wwids. Then run `multipathd add map WWID`.",
 )
 def unmanaged_map(examined: Examined) -> Iterator[Match]:
-    return per_lun((map_ for map_ in examined.maps() if Flag.UNMANAGED in map_.flags), "only the kernel has the map")
+    return per_lun(examined.flagged(Flag.UNMANAGED), "only the kernel has the map")
 
 
 @rule(

@@ -8,11 +8,14 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import drift, render
 from pathfleet.core.config.releases import release, releases
+from pathfleet.core.config.rollout import proves
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.matrix import node_head
 from pathfleet.core.matrix.published import CUT
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.wire import STALE
 
 #: The age of a report and the duration of a request explain smaller differences.
 _SKEW_SECONDS = 30
@@ -83,13 +86,39 @@ def report_unreadable(examined: Examined) -> Iterator[Match]:
 
 
 @rule(
+    "node-warning",
+    "warning",
+    "The node has a problem of its own, so what it reports may be incomplete.",
+    "Repair what the finding names. On NODE, `journalctl -u pathfleet-agent` has the details.",
+)
+def node_warning(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        # the others are `report-unreadable`
+        found = [text for text in node_head(column).warnings if text == CUT or text not in column.published.warnings]
+        if found:
+            yield replace(on_node(node, "; ".join(found)), severity="info" if found == [CUT] else None)
+
+
+@rule(
+    "node-without-agent",
+    "info",
+    "No agent of pathfleet reports the node, and Proxmox VE leaves out the LUNs that it does not manage.",
+    "Install pathfleet on NODE.",
+)
+def node_without_agent(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        if column.gap and column.doubt is None:
+            yield on_node(node, column.gap)
+
+
+@rule(
     "clock-skew",
     "warning",
     "The clock of the node differs from the others, so the ages of reports are wrong.",
     "On NODE, run `timedatectl` and `chronyc tracking`, and repair the time synchronization.",
 )
 def clock_skew(examined: Examined) -> Iterator[Match]:
-    for node in examined.nodes:
+    for node in (node for node in examined.nodes if node not in examined.captured):
         facts, column = examined.facts.get(node), examined.columns.get(node)
         spoke = column.spoke_at if column else None
         ahead = facts.time - examined.now if facts else spoke - examined.now if spoke is not None else 0
@@ -121,9 +150,53 @@ def certificate_expires(examined: Examined) -> Iterator[Match]:
     "pathfleet-executor`.",
 )
 def config_not_applied(examined: Examined) -> Iterator[Match]:
+    return (on_node(node, why) for node, why in _behind(examined).items() if not _awaits_turn(node, examined))
+
+
+@rule(
+    "rollout",
+    "info",
+    "Nodes are applying a new configuration, one after the other.",
+    "Wait. `pathfleet config status` shows each node.",
+)
+def rollout(examined: Examined) -> Iterator[Match]:
+    behind = _behind(examined)
+    if waiting := tuple(sorted(node for node in behind if _awaits_turn(node, examined))):
+        reports = [column.published.applied for column in examined.columns.values()]
+        done = sum(proves(each, examined.digest) for each in reports if each)
+        yield Match("cluster", "cluster", f"{done} of {done + len(behind)} nodes", waiting)
+
+
+@rule(
+    "executor-not-running",
+    "warning",
+    "The executor of the node has stopped or hangs. The node applies no configuration and runs no storage task.",
+    "On NODE, check `journalctl -u pathfleet-executor`, and run `systemctl restart pathfleet-executor`.",
+)
+def executor_not_running(examined: Examined) -> Iterator[Match]:
+    behind = _behind(examined)
     for node, column in examined.columns.items():
-        if examined.quorate and examined.digest != "" and (why := _not_applied(column, examined.digest)):
-            yield on_node(node, why)
+        if node not in behind and _reports_config(column) and _has_stopped(column):
+            found = on_node(node, f"its agent reports, but its executor has not for more than {STALE} s")
+            yield replace(found, severity=None if examined.digest else "info")
+
+
+def _behind(examined: Examined) -> dict[str, str]:
+    """Return the nodes that have not applied the configuration, with the reason."""
+    columns = examined.columns if examined.quorate and examined.digest != "" else {}
+    return {node: why for node, column in columns.items() if (why := _not_applied(column, examined.digest))}
+
+
+def _awaits_turn(node: str, examined: Examined) -> bool:
+    column = examined.columns[node]
+    applied = column.published.applied
+    return examined.is_rolling and applied is not None and not applied.error and not _has_stopped(column)
+
+
+def _has_stopped(column: Column) -> bool:
+    """Return whether the executor is silent, by the clock of its own node."""
+    applied, info = column.published.applied, column.published.info
+    return applied is not None and info is not None and info.time - applied.time > STALE
 
 
 def _reports_config(column: Column) -> bool:
@@ -139,11 +212,12 @@ def _not_applied(column: Column, digest: str | None) -> str | None:
         if digest is None or info is None or info.multipathd == Daemon.NOT_INSTALLED:
             return None
         return "it has never applied a configuration, because no executor runs there"
+    stopped = "; its executor has stopped" if _has_stopped(column) else ""
     if applied.error:
-        return shortened(applied.error, 500)
+        return shortened(applied.error, 500) + stopped
     if applied.digest == digest:
         return None
-    return f"it has applied {_short(applied.digest)}, and {_short(digest)} is pending"
+    return f"it has applied {_short(applied.digest)}, and {_short(digest)} is pending{stopped}"
 
 
 def _short(digest: str | None) -> str:

@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
 from pathfleet.core.doctor.broken import Broken
 from pathfleet.core.doctor.findings import Examined, Match, Rule, Severity, listed, on_node, rule, subject_of
 from pathfleet.core.doctor.mutes import Mute
@@ -32,41 +34,46 @@ def _of_causes(code: str, severity: Severity, meaning: str, remedy: str) -> Rule
     return Rule(code, severity, meaning, remedy, find)
 
 
-def _luns(code: str, severity: Severity, meaning: str, remedy: str, *, but: tuple[Rule, ...] = ()) -> Rule:
+def _luns(code: str, severity: Severity, meaning: str, remedy: str) -> Rule:
     """Return the rule about all LUNs with one problem. Those that are muted are a finding of their own.
 
-    `but`: nodes that one of these rules finds are left out.
+    LUNs that are unknown because their whole node is, are left to the finding about the node or the store.
     """
 
     def find(examined: Examined) -> Iterator[Match]:
-        named = {match.subject for rule in but for match in rule.find(examined)}
+        named = {node for node, column in examined.columns.items() if column.doubt and code == "luns-unknown"}
         found = [each for each in examined.broken if each.code == code and each.node not in named]
         for mute in (each for each in examined.mutes if each.code == code):
             muted = [each for each in found if mute.covers_lun(each.wwid, each.node)]
             found = [each for each in found if not mute.covers_lun(each.wwid, each.node)]
-            yield from _together(muted, examined, mute)
-        yield from _together(found, examined, None)
+            yield from together(muted, examined, mute)
+        yield from together(found, examined, None)
 
     return Rule(code, severity, meaning, remedy, find)
 
 
-def _together(found: list[Broken], examined: Examined, mute: Mute | None) -> Iterator[Match]:
+def together(broken: list[Broken], examined: Examined, mute: Mute | None) -> Iterator[Match]:
+    """Yield one match for all these LUNs. Those that have failed because of a flag are an error of their own."""
+    for is_failed in sorted({each.is_failed for each in broken}):
+        found = [each for each in broken if each.is_failed == is_failed]
+        yield replace(_match(found, examined), mute=mute, severity="error" if is_failed else None, broken=tuple(found))
+
+
+def _match(found: list[Broken], examined: Examined) -> Match:
     luns, nodes = sorted({each.wwid for each in found}), tuple(sorted({each.node for each in found}))
     if len(luns) == 1:
-        yield Match("lun", luns[0], f"on {listed(nodes)}: {_causes(found, one=True)}", nodes, mute=mute)
-    elif luns:
-        names = examined.aliases()
-        seen = f"{len(luns)} LUNs on {listed(nodes)}: {_causes(found)}. LUNs: {listed(names.get(w, w) for w in luns)}"
-        if len(nodes) == 1:
-            yield Match("node", nodes[0], seen, nodes, mute=mute)
-        else:
-            yield Match("cluster", "cluster", seen, nodes, mute=mute)
+        detail = _causes(found, one=True)
+        return Match("lun", luns[0], f"on {listed(nodes)}: {detail}", nodes, detail=detail)
+    names = examined.aliases()
+    detail = f"{_causes(found)}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+    match = Match("cluster", "cluster", f"{len(luns)} LUNs on {listed(nodes)}: {detail}", nodes, detail=detail)
+    return replace(match, kind="node", subject=nodes[0]) if len(nodes) == 1 else match
 
 
 def _causes(found: list[Broken], *, one: bool = False) -> str:
     """Return the causes that these LUNs share, the most frequent first."""
     texts = {(each.wwid, each.reason if one else each.common_reason) for each in found}
-    causes = Counter(text for _, text in texts).most_common()
+    causes = Counter(text for _, text in sorted(texts)).most_common()
     shown = [
         shortened(text) if one or len(causes) == 1 else f"{shortened(text)} ({count} LUN{'s' if count > 1 else ''})"
         for text, count in causes[:_CAUSES_SHOWN]
@@ -78,7 +85,7 @@ def _causes(found: list[Broken], *, one: bool = False) -> str:
 @rule(
     "store-unavailable",
     "error",
-    "The cluster store is not readable. Other nodes are shown as last read, and nothing can be changed.",
+    "The cluster store cannot be read or written. Other nodes are shown as last read, and nothing can be changed.",
     "Run `pathfleet store check`. It names the problem.",
 )
 def store_unavailable(examined: Examined) -> Iterator[Match]:
@@ -146,6 +153,8 @@ def daemon_not_running(examined: Examined) -> Iterator[Match]:
         daemon, _ = _daemon(examined, node)
         if daemon == Daemon.NOT_RUNNING and (why := _needed(examined, node)):
             yield on_node(node, f"multipathd is not running, and {why}")
+        elif daemon == Daemon.NOT_RUNNING:
+            yield replace(on_node(node, "multipathd is not running, but no LUN is known to need it"), severity="info")
 
 
 def _daemon(examined: Examined, node: str) -> tuple[str, str]:
@@ -240,8 +249,24 @@ def node_not_reporting(examined: Examined) -> Iterator[Match]:
 )
 def report_stale(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        if column.online and column.spoke_at is not None and examined.now - column.spoke_at > STALE:
-            yield on_node(node, f"the last report is {examined.now - column.spoke_at} s old")
+        now = examined.captured.get(node, examined.now)
+        if column.online and not column.is_unheard and column.spoke_at is not None and now - column.spoke_at > STALE:
+            yield on_node(node, f"the last report is {now - column.spoke_at} s old")
+
+
+@rule(
+    "node-unknown",
+    "warning",
+    "The report of the node cannot be used. The state of its LUNs is unknown.",
+    "Run `pathfleet node NODE`. It shows the reason and the last report.",
+)
+def node_unknown(examined: Examined) -> Iterator[Match]:
+    others = (daemon_not_running, daemon_cannot_tell, node_not_reporting, report_stale)
+    named = {match.subject for other in others for match in other.find(examined)}
+    is_store_lost = examined.store_trouble or not examined.quorate
+    for node, column in examined.columns.items():
+        if column.doubt and node not in named and not (column.is_unheard and is_store_lost):
+            yield on_node(node, column.doubt)
 
 
 luns_unknown = _luns(
@@ -249,5 +274,15 @@ luns_unknown = _luns(
     "warning",
     "The state of the LUN is unknown, because its node or multipathd does not report it.",
     "Run `pathfleet node NODE`. It shows the reason and the last report.",
-    but=(daemon_not_running, daemon_cannot_tell, node_not_reporting, report_stale),
 )
+
+
+@rule(
+    "check-failed",
+    "warning",
+    "A check failed because of a defect of pathfleet, so problems may be missing.",
+    "Report the defect with the text of this finding.",
+)
+def check_failed(examined: Examined) -> Iterator[Match]:
+    if examined.defects:
+        yield Match("cluster", "cluster", "; ".join(examined.defects))

@@ -1,0 +1,70 @@
+"""What the files of a cluster say: where LUNs are expected, which configuration nodes must apply, what is muted."""
+
+from __future__ import annotations
+
+import itertools
+import operator
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from pathfleet.core.config import configuration
+from pathfleet.core.doctor import mutes
+from pathfleet.core.matrix.column import Column, reported_luns
+from pathfleet.core.matrix.expectation import Expectations, expectations
+from pathfleet.core.report import proxmox
+from pathfleet.core.storage import storagecfg
+from pathfleet.errors import Malformed
+
+FILES: Final = (storagecfg.FILE, configuration.FILE, configuration.OVERRIDES_FILE, mutes.FILE)
+_PROBLEMS_SHOWN = 10
+
+
+class ClusterFiles:
+    """The last files, and the LUNs that Proxmox VE reports. `problems` are those of storage.cfg.
+
+    `digest`: what nodes must apply, None without a configuration, "" before the first files.
+    """
+
+    def __init__(self) -> None:
+        self.problems: tuple[str, ...] = ()
+        self.storages = storagecfg.Storages({})
+        self.configuration = configuration.Configuration()
+        self.overrides = ""
+        self.digest: str | None = ""
+        self.mutes: tuple[mutes.Mute, ...] = ()
+        self.mutes_trouble: str | None = None
+        self.defect: str | None = None
+        self._reported: tuple[tuple[proxmox.Lun, ...], ...] = ()
+
+    def take(self, files: Mapping[str, bytes]) -> Expectations:
+        """Take all of FILES that exist. Return where LUNs are expected."""
+        try:
+            self.mutes, self.mutes_trouble = mutes.decode(files.get(mutes.FILE)), None
+        except Malformed as error:
+            self.mutes, self.mutes_trouble = (), str(error)
+        content, overrides = files.get(configuration.FILE, b""), files.get(configuration.OVERRIDES_FILE, b"")
+        try:
+            self.storages = storagecfg.parse(files.get(storagecfg.FILE, b"").decode(errors="replace"))
+            self.configuration = configuration.parse(content.decode(errors="replace"))
+            found = self._expected()
+        except Exception as error:  # noqa: BLE001 - a defect here must affect only the expectations
+            self.storages, self.configuration = storagecfg.Storages({}), configuration.Configuration()
+            self.defect = f"cannot read {' or '.join(FILES[:2])}, so missing LUNs may not be shown: {error!r}"
+            self.problems = (self.defect,)
+            return {}
+        self.overrides, self.defect = overrides.decode(errors="replace"), None
+        is_empty = self.configuration.empty and not self.overrides.strip()
+        self.digest = None if is_empty else configuration.combined_digest(content, overrides)
+        shown = self.storages.problems[:_PROBLEMS_SHOWN]
+        self.problems = tuple(f"{storagecfg.FILE}, line {each.line}: {each.message}" for each in shown)
+        return found
+
+    def follow(self, columns: Iterable[Column]) -> Expectations | None:
+        """Return where LUNs are expected if Proxmox VE reports other LUNs than before, else None."""
+        before, self._reported = self._reported, reported_luns(columns)
+        # a report with the same LUNs has the same object
+        is_same = len(before) == len(self._reported) and all(map(operator.is_, before, self._reported))
+        return None if is_same else self._expected()
+
+    def _expected(self) -> Expectations:
+        return expectations(self.storages, self.configuration, itertools.chain(*self._reported))

@@ -1,0 +1,216 @@
+"""The state of a cluster from its members, node values and files: the matrix, the causes and the problems.
+
+It needs no store and no clock. `cluster/live.py` feeds it from a store, and `view_of` from values at hand.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import ClassVar, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.cluster_files import ClusterFiles
+from pathfleet.core.doctor.findings import Examined, Noticed
+from pathfleet.core.doctor.problems import Problem, problems
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Matrix, WarningsChange
+from pathfleet.core.matrix.change import Change as MatrixChange
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.matrix.matrix import Document, State
+from pathfleet.core.report import proxmox
+
+Values = Mapping[str, Mapping[str, bytes]]
+
+#: Nodes apply a new configuration within this time.
+ROLLOUT_SECONDS: Final = 600
+#: Without a change, the rules run again after this time, because some depend on the time.
+_EXAMINED_SECONDS: Final = 10
+
+
+class Status(Document, frozen=True, kw_only=True, rename="kebab"):
+    """The matrix with all `problems`, the worst first."""
+
+    problems: tuple[Problem, ...]
+
+
+class ProblemsChange(Struct, frozen=True):
+    """All problems, after one of them changed."""
+
+    kind: ClassVar = "problems"
+    problems: tuple[Problem, ...]
+
+
+Change = MatrixChange | ProblemsChange
+
+
+class Source(Struct, frozen=True):
+    """The state of the store that has the values. `troubles`: why they may be out of date.
+
+    `unaccepted`: a node whose values it is known to reject. `is_complete`: everything has been read once, so what
+    changes from now on has a start time. `by_proxmox`: Proxmox VE configures multipath, whatever nodes report.
+    """
+
+    troubles: tuple[str, ...] = ()
+    quorate: bool = True
+    unaccepted: str | None = None
+    is_complete: bool = True
+    on_proxmox: bool = False
+    by_proxmox: bool = False
+
+
+class View:
+    """A cluster. Give it what changed with `take`, `take_files`, `online` and `source`, then call `update`.
+
+    `online` has all members, each with None if its state is unknown. A node in `captured` is judged at that time
+    (epoch seconds), so its values never become stale. `followed` is the status of a view that has watched the same
+    cluster for longer: its causes count, and what it knows about the store and a rollout.
+    """
+
+    def __init__(self) -> None:
+        self.online: Mapping[str, bool | None] = {}
+        self.source = Source()
+        self.captured: Mapping[str, int] = {}
+        self.followed: Status | None = None
+        self.matrix = Matrix()
+        self.fabric = Fabric()
+        self.files = ClusterFiles()
+        self.noticed = Noticed()
+        self._published: dict[str, Published] = {}
+        self._changes: list[MatrixChange] = []
+        self._warnings: tuple[str, ...] = ()
+        self._rolls_until = 0.0
+        self._problems: tuple[Problem, ...] = ()
+        self._problems_for: object = None
+        self._told: list[Problem] = []
+
+    def take(self, values: Values, *, whole: bool = True) -> list[str]:
+        """Take all values of these nodes. Unless `whole`, skip and return the nodes that are writing their reports."""
+        torn = []
+        for node, of_node in values.items():
+            published = _read(of_node, self._published.get(node))
+            if published.torn and not whole:
+                torn.append(node)
+            elif of_node:
+                self._published[node] = published
+            else:
+                self._published.pop(node, None)
+        return torn
+
+    def take_files(self, files: Mapping[str, bytes], now: float) -> None:
+        """Take all of `cluster_files.FILES` that exist."""
+        digest, self._problems_for = self.files.digest, None
+        self._changes += self.matrix.expect(self.files.take(files))
+        if digest not in ("", self.files.digest):
+            self._rolls_until = now + ROLLOUT_SECONDS
+
+    def update(self, now: float, nodes: Iterable[str] | None = None) -> list[Change]:
+        """Judge all nodes at `now`, or only these `nodes`. Return the changes of matrix and causes."""
+        known, columns = {*self.online, *self._published}, self.matrix.columns
+        judged = [self._column(node, int(now)) for node in sorted(known if nodes is None else known & {*nodes})]
+        changes, self._changes = self._changes, []
+        changes += self.matrix.place(*(each for each in judged if each is not columns.get(each.node)))
+        changes += self.matrix.drop(*sorted(columns.keys() - known))
+        if (expected := self.files.follow(columns.values())) is not None:
+            changes += self.matrix.expect(expected)
+        is_lost = bool(self.source.troubles) or not self.source.quorate
+        began, ended = self.fabric.follow(columns, now, is_first=not self.source.is_complete, is_store_lost=is_lost)
+        changes += [CausesChange(began, ended)] if began or ended else []
+        before, self._warnings = self._warnings, (*self.source.troubles, *self.files.problems)
+        changes += [WarningsChange(self._warnings)] if self._warnings != before else []
+        for change in changes:
+            self._notice(change)
+        return [*changes]
+
+    def _column(self, node: str, now: int) -> Column:
+        online, published = self.online.get(node, False), self._published.get(node, _NOTHING)
+        if node == self.source.unaccepted:
+            published = replace(published, trouble=column.UNACCEPTED)
+        before, now = self.matrix.columns.get(node), self.captured.get(node, now)
+        if before and before.online == online and before.published is published:
+            return column.again(before, now)
+        return column.judge(node, online, published, now)
+
+    def _notice(self, change: MatrixChange) -> None:
+        self._problems_for = None
+        if isinstance(change, CellChange):
+            cells = self.noticed.cells.setdefault(change.node, {})
+            cells.pop(change.wwid, None)
+            if change.cell and (change.cell.state is not State.OPTIMAL or change.cell.flags):
+                cells[change.wwid] = change.cell
+        elif isinstance(change, LunChange):
+            self.noticed.aliases.pop(change.wwid, None)
+            self.noticed.disputed.discard(change.wwid)
+            if change.lun and change.lun.alias:
+                self.noticed.aliases[change.wwid] = change.lun.alias
+            if change.lun and change.lun.warnings:
+                self.noticed.disputed.add(change.wwid)
+
+    def examined(self, now: float) -> Examined:
+        """Return everything that rules can examine without the facts that only nodes have."""
+        columns, files, source = dict(self.matrix.columns), self.files, self.source
+        values = {node: each.published.values for node, each in columns.items()}
+        by_proxmox = source.by_proxmox or bool(proxmox.active_on(values))
+        told = {each.code: each.seen for each in self.followed.problems} if self.followed else {}
+        return Examined(
+            int(now),
+            columns,
+            (self.followed or self.fabric.causes(now)).causes,
+            configuration=files.configuration,
+            overrides=files.overrides,
+            digest="" if by_proxmox else files.digest,
+            quorate=source.quorate,
+            on_proxmox=source.on_proxmox,
+            by_proxmox=by_proxmox,
+            storages=files.storages,
+            expectations=self.matrix.expectations,
+            store_trouble="; ".join(source.troubles) or told.get("store-unavailable"),
+            mutes=tuple(sorted((each for each in files.mutes if now < each.until), key=lambda each: -each.until)),
+            is_rolling=now < self._rolls_until or "rollout" in told,
+            captured=self.captured,
+            defects=(files.defect,) if files.defect else (),
+        )
+
+    def problems(self, now: float) -> tuple[Problem, ...]:
+        """Return all problems as of the last `update`, the worst first."""
+        return self._problems_of(self.examined(now))
+
+    def _problems_of(self, examined: Examined) -> tuple[Problem, ...]:
+        key = (examined.now // _EXAMINED_SECONDS, examined.causes, examined.mutes, self.source, self.followed)
+        if key != self._problems_for:
+            self._problems, self._problems_for = problems(replace(examined, noticed=self.noticed)), key
+        return self._problems
+
+    def news(self, now: float) -> list[Change]:
+        """Return the problems if they changed since the last call. A new age in their evidence is no change."""
+        found = self.problems(now)
+        before, self._told = self._told, [replace(each, seen="", detail="") for each in found]
+        return [ProblemsChange(found)] if self._told != before else []
+
+    def status(self, now: float) -> Status:
+        """Return matrix, causes and problems as of the last `update`."""
+        found, examined = self.matrix.document(int(now)), self.examined(now)
+        return Status(found.luns, found.nodes, self._warnings, examined.causes, problems=self._problems_of(examined))
+
+
+def view_of(values: Values, now: float, files: Mapping[str, bytes] = {}, captured: Mapping[str, int] = {}) -> View:
+    """Return the view of online nodes with these values."""
+    view = View()
+    view.online, view.captured, view.source = dict.fromkeys(values, True), captured, Source(is_complete=False)
+    view.take_files(files, now)
+    view.take(values)
+    view.update(now)
+    view.source = Source()
+    return view
+
+
+_NOTHING: Final = Published()
+
+
+def _read(values: Mapping[str, bytes], before: Published | None) -> Published:
+    try:
+        return column.read(values, before)
+    except Exception as error:  # noqa: BLE001 - a defect here must not affect the columns of other nodes
+        return Published(trouble=f"cannot read its values because of a defect in pathfleet: {error!r}", values=values)
