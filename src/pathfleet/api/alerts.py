@@ -48,7 +48,7 @@ class NewRoute(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
 )
 async def alerts(call: Call) -> Overview:
     """Return all alerts, the worst first, and for each route its last result."""
-    return call.service.alerts.overview()
+    return await call.service.alerts.current()
 
 
 @operation(

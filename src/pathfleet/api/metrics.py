@@ -30,6 +30,7 @@ from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, State
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.listing import Answer, MapRow, PathRow
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.view import Status
 
 T = TypeVar("T")
 
@@ -72,7 +73,7 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
     scrape = Scrape(
         call.service.maps(),
         _cluster(call) if query.cluster and live.ready else None,
-        store_up=live.ready and live.trouble is None,
+        store_up=live.ready and live.outage is None,
         paths=query.paths,
     )
     generate, media = _format(call.request.headers.get("accept", ""))
@@ -132,7 +133,9 @@ class Scrape(Collector):
 
     def _of_this_node(self) -> Iterator[Metric]:
         yield info("pathfleet_build", "The version of pathfleet.", (), [((), {"version": __version__})])
-        yield gauge("pathfleet_store_up", "Whether this node can read the store.", (), [((), self._store_up)])
+        yield gauge(
+            "pathfleet_store_up", "Whether this node can read and write the store.", (), [((), self._store_up)]
+        )
         word = Daemon.RUNNING.value if self._answer.answer == "maps" else self._answer.answer
         states = one_of(_DAEMON_WORDS, [((), word)])
         yield gauge("pathfleet_multipathd_state", "1 for the state of multipathd on this node.", ("state",), states)
@@ -186,6 +189,9 @@ class Scrape(Collector):
         causes = self._kept("cause", cluster.document.causes, lambda cause: cause.id)
         samples = [((each.id, each.kind, each.state), 1) for each in causes]
         yield gauge("pathfleet_cause", "1 for each cause of failures.", ("id", "kind", "state"), samples)
+        problems = cluster.document.problems if isinstance(cluster.document, Status) else ()
+        counts = Counter((each.code, each.severity, str(int(each.mute is not None))) for each in problems)
+        yield gauge("pathfleet_problems", "Current problems.", ("code", "severity", "muted"), counts.items())
         ports = [(port.name, port.node, port.fabric, port.state) for port in cluster.fabric.host_ports]
         ports += [(port.name, "", port.fabric, port.state) for port in cluster.fabric.array_ports]
         yield gauge(

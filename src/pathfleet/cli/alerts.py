@@ -16,9 +16,9 @@ from pathfleet.cli.client import Client
 from pathfleet.cli.render import Line
 from pathfleet.cluster import alert_routes
 from pathfleet.cluster.alert_routes import Sent
-from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
+from pathfleet.core.alerts.overview import UNREAD, AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.routes import LOCAL_ROOT, REMIND_LIMIT, Route
-from pathfleet.errors import PathfleetError
+from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.system.deliver import DEADLINE_SECONDS, deliver
 
 _PATH: Final = ("cluster", "multipath", "alerts")
@@ -84,7 +84,10 @@ def test_(ctx: click.Context, name: str | None) -> None:
 def routes_(ctx: click.Context, output: str) -> None:
     """Show all routes with their last result, or change them."""
     if ctx.invoked_subcommand is None:
-        found = _overview(ctx).routes
+        overview = _overview(ctx)
+        found = overview.routes
+        if not found and (overview.trouble or "").startswith(UNREAD):
+            raise StoreError(overview.trouble or "")
         columns = ("NAME", "TARGET", "SENDS", "STATE")
         render.show(found, output, lambda: render.print_table(None, columns, map(_row, found)))
 

@@ -57,12 +57,12 @@ async def seen(current: Settings, name: str, kind: type[T], of_store: Callable[[
     async with open_store(current.store_url) as store:
         members = await store.members()  # the agent may not have noticed yet that the store fails
         told = await _of_agent(current, name, kind) if members.quorate else None
-        return told or of_store(await live.look(store))
+        return told or of_store(await live.look(store, node=current.node))
 
 
 async def look(store: Store, current: Settings) -> Live:
     """Return all reports from the store, with what only the agent on this node knows. Raises StoreError."""
-    found = await live.look(store)
+    found = await live.look(store, node=current.node)
     found.view.followed = await _of_agent(current, "status", Status)
     return found
 

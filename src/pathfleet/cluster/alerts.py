@@ -13,6 +13,8 @@ from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.cluster.alert_outage import Ask, Elsewhere, Outage
 from pathfleet.cluster.alert_routes import Deliver
@@ -20,7 +22,7 @@ from pathfleet.cluster.live import Live
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.follow import Now, follow
-from pathfleet.core.alerts.overview import Overview, overview
+from pathfleet.core.alerts.overview import UNREAD, Overview, overview
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import LockBusy, Malformed, PathfleetError, StoreError
@@ -85,6 +87,8 @@ class Alerts:
         trouble = None
         try:
             if why := self._live.outage:
+                if self._read_at < 0 and not self._live.trouble:  # it has rejected writes from the start
+                    await self._read()
                 nodes = sorted({*self._live.columns, self._store.node or ""})
                 await self.outage.step(why, self._now(()), nodes, self.record)
             elif self._live.ready:
@@ -98,14 +102,30 @@ class Alerts:
             log.warning("alerts-fail error=%s", trouble) if trouble else log.info("alerts-recovered")
 
     def overview(self) -> Overview:
-        """Return the current alerts and the state of the routes."""
+        """Return the current alerts and the state of the routes, as of the last step."""
+        return self._overview(self.record, self.routes)
+
+    def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
         unread = None if self._live.ready else "the agent has not read the store yet"
-        trouble, conditions, known = self._trouble or unread, self.conditions.current(), self.record
+        trouble, conditions = self._trouble or unread, self.conditions.current()
         if why := self._live.outage:
             trouble = "the cluster store does not work"
             conditions = (self.outage.condition(why), *conditions)
             known = self.outage.into(known) if self.outage.accepted else known
-        return overview(conditions, known, self.routes, trouble)
+        rollout = (each.seen for each in self._live.view.problems(self._wall_clock()) if each.code == "rollout")
+        return replace(overview(conditions, known, chosen, trouble), rollout=next(rollout, None))
+
+    async def current(self) -> Overview:
+        """Return the overview with the routes that the store has now. `step` can be 5 s behind."""
+        if self._read_at < 0 or not self._live.outage:
+            try:
+                chosen = await self._store.read(routes.FILE)
+                kept = await self._store.read(record.FILE)
+                known = record.decode(kept.content if kept else None)
+                return self._overview(known, routes.decode(chosen.content if chosen else None))
+            except (StoreError, Malformed) as error:
+                return replace(self.overview(), trouble=f"{UNREAD}: {error}")
+        return self.overview()
 
     async def _follow(self) -> None:
         if self._live.file_changes != self._read_at:
@@ -150,6 +170,7 @@ class Alerts:
             lambda former: heir(former, conditions, self._live.fabric.successor),
             self._page(),
             datetime.now().astimezone().tzinfo or UTC,
+            self._live.name or f"cluster of {min(self._live.columns, default=self._store.node)}",
         )
 
     def _page(self) -> str | None:

@@ -36,7 +36,7 @@ class Live:
 
     `ready`: everything has been read once. `trouble`: why the matrix may be out of date, None if it is not.
     `on_own` is called with this node's own values when they may have changed. `file_changes` grows with each change of
-    the store's files. `name` is that of the cluster, if it has one.
+    the store's files. `name` is that of the cluster, if it has one. `node` is where a reader runs.
     """
 
     def __init__(
@@ -46,9 +46,10 @@ class Live:
         on_own: Callable[[Mapping[str, bytes]], None] = lambda _: None,
         clock: Callable[[], float] = time.monotonic,
         wall_clock: Callable[[], float] = time.time,
+        node: str | None = None,
     ) -> None:
         self.journal = Journal()
-        self.view = View()
+        self.view = View(node or store.node)
         self.fabric = self.view.fabric
         self.name: str | None = None
         self.ready = False
@@ -191,7 +192,7 @@ class Live:
     def _take(self, values: Values, *, whole: bool = False) -> list[str]:
         """Take the values of nodes. Return the nodes that are writing their reports, as `View.take` does."""
         torn, own = self.view.take(values, whole=whole), self._store.node
-        if own in values and own not in torn:
+        if own and own in values and own not in torn:
             self._on_own(values[own])
         self._judge(values)
         return torn
@@ -236,8 +237,8 @@ class Live:
         return int(self._wall_clock())
 
 
-async def look(store: Store, *, wall_clock: Callable[[], float] = time.time) -> Live:
+async def look(store: Store, *, wall_clock: Callable[[], float] = time.time, node: str | None = None) -> Live:
     """Return the matrix after reading it once, for a command. Raises StoreError."""
-    live = Live(store, wall_clock=wall_clock)
+    live = Live(store, wall_clock=wall_clock, node=node)
     await live.read()
     return live

@@ -34,6 +34,7 @@ class ClusterFiles:
         self.mutes: tuple[mutes.Mute, ...] = ()
         self.mutes_trouble: str | None = None
         self.defect: str | None = None
+        self._by_proxmox = False
         self._reported: tuple[tuple[proxmox.Lun, ...], ...] = ()
 
     def take(self, files: Mapping[str, bytes]) -> Expectations:
@@ -61,10 +62,14 @@ class ClusterFiles:
 
     def follow(self, columns: Iterable[Column]) -> Expectations | None:
         """Return where LUNs are expected if Proxmox VE reports other LUNs than before, else None."""
+        columns = [*columns]
+        was_by_proxmox, self._by_proxmox = self._by_proxmox, any(each.published.proxmox for each in columns)
         before, self._reported = self._reported, reported_luns(columns)
         # a report with the same LUNs has the same object
         is_same = len(before) == len(self._reported) and all(map(operator.is_, before, self._reported))
-        return None if is_same else self._expected()
+        return None if is_same and was_by_proxmox == self._by_proxmox else self._expected()
 
     def _expected(self) -> Expectations:
-        return expectations(self.storages, self.configuration, itertools.chain(*self._reported))
+        return expectations(
+            self.storages, self.configuration, itertools.chain(*self._reported), by_proxmox=self._by_proxmox
+        )

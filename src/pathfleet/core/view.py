@@ -18,6 +18,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Matrix, WarningsChange
 from pathfleet.core.matrix.change import Change as MatrixChange
+from pathfleet.core.matrix.clock import WrongClock, wrong_clock
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.matrix import Document, State
 from pathfleet.core.report import proxmox
@@ -66,10 +67,13 @@ class View:
 
     `online` has all members, each with None if its state is unknown. A node in `captured` is judged at that time
     (epoch seconds), so its values never become stale. `followed` is the status of a view that has watched the same
-    cluster for longer: its causes count, and what it knows about the store and a rollout.
+    cluster for longer: its causes count, and what it knows about the store and a rollout. `own` is the node whose
+    clock gives the time.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, own: str | None = None) -> None:
+        self._own = own
+        self._clock: WrongClock | None = None
         self.online: Mapping[str, bool | None] = {}
         self.source = Source()
         self.captured: Mapping[str, int] = {}
@@ -110,6 +114,10 @@ class View:
         """Judge all nodes at `now`, or only these `nodes`. Return the changes of matrix and causes."""
         known, columns = {*self.online, *self._published}, self.matrix.columns
         judged = [self._column(node, int(now)) for node in sorted(known if nodes is None else known & {*nodes})]
+        clock = wrong_clock(self._own, {**columns, **{each.node: each for each in judged}}.values(), int(now))
+        if clock != self._clock:
+            self._clock = clock
+            judged = [self._column(node, int(now)) for node in sorted(known)]
         changes, self._changes = self._changes, []
         changes += self.matrix.place(*(each for each in judged if each is not columns.get(each.node)))
         changes += self.matrix.drop(*sorted(columns.keys() - known))
@@ -130,8 +138,8 @@ class View:
             published = replace(published, trouble=column.UNACCEPTED)
         before, now = self.matrix.columns.get(node), self.captured.get(node, now)
         if before and before.online == online and before.published is published:
-            return column.again(before, now)
-        return column.judge(node, online, published, now)
+            return column.again(before, now, self._clock)
+        return column.judge(node, online, published, now, self._clock)
 
     def _notice(self, change: MatrixChange) -> None:
         self._problems_for = None

@@ -3,30 +3,36 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from datetime import UTC, datetime, tzinfo
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.record import Alert, Event, Message, Record
+from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition
+from pathfleet.core.alerts.record import Alert, Event, Item, Message, Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor.findings import SEVERITIES
+from pathfleet.core.fabric.causes import UNSTEADY
+from pathfleet.core.typed import natural
 
 #: A problem is over after it was absent for this time, so that one that returns is not reported again.
 OVER_SECONDS: Final = 60
 #: Problems of these kinds often begin on many nodes at the same time. They share a message.
 _TOGETHER: Final = ("report", "daemon", "luns-failed", "luns-missing", "luns-degraded", "config-not-applied")
+#: So do all alerts that are due within this time.
+_SOON_SECONDS: Final = 20
 _SHOWN: Final = 20
-_PREFIXES: Final[Mapping[Event, str]] = {"begin": "", "end": "Resolved: ", "reminder": "Still open: "}
+_LUNS_SHOWN: Final = 50
+_PREFIXES: Final[Mapping[Event, str]] = {"begin": "{}", "end": "Resolved", "reminder": "Still open, {}"}
 
 
 class Now(Struct, frozen=True):
     """What a decision depends on. `time`: epoch seconds. `unknown`: nodes whose state is unknown.
 
     `heir` returns the id of the condition that includes a former one, the former id if its end is unknown, or None if
-    it ended. `page`: the address of the web UI.
+    it ended. `page`: the address of the web UI. `cluster`: its name.
     """
 
     time: int
@@ -36,6 +42,7 @@ class Now(Struct, frozen=True):
     heir: Callable[[str], str | None] = lambda _: None
     page: str | None = None
     zone: tzinfo = UTC
+    cluster: str = ""
 
 
 def follow(record: Record, now: Now) -> Record:
@@ -67,10 +74,14 @@ def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: 
 
 
 def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
-    """Return the announced alerts without a condition. They are over, unless it is unknown or a wider one has them."""
+    """Return the alerts without a condition. They are over, unless it is unknown or a wider one has them.
+
+    A part that comes and goes keeps its start time even before it is announced, because another failure can hide it.
+    """
     named, found = {each.id for each in now.conditions}, {}
     for name, alert in known.items():
-        if alert.message and name not in named:
+        waits = name.startswith(UNSTEADY) and now.time - (alert.over or now.time) < UNSTEADY_SECONDS
+        if (alert.message or waits) and name not in named:
             is_unknown = bool(alert.nodes) and now.unknown.issuperset(alert.nodes)
             goes_on = is_unknown or now.heir(name) is not None
             found[name] = alert if goes_on or alert.over else replace(alert, over=now.time)
@@ -80,45 +91,67 @@ def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
 def _announced(
     alerts: Mapping[str, Alert], present: Mapping[str, Condition], now: Now
 ) -> tuple[dict[str, Alert], list[Message]]:
-    """Announce the problems that have lasted long enough. They replace the alerts that they include."""
-    new = {name: each for name, each in alerts.items() if not each.message and present[name].settled}
-    due = {name for name, each in new.items() if now.time - each.since >= present[name].delay}
-    heirs = {name: now.heir(name) for name in alerts if name not in present}
+    """Announce the problems that have lasted long enough or became errors. They replace the alerts they include."""
+    new = {name: each for name, each in present.items() if each.settled and _is_news(each, alerts[name])}
+    due = _due({name: alerts[name].since + each.delay for name, each in new.items()}, alerts, now.time)
+    heirs = {name: now.heir(name) for name, each in alerts.items() if each.message and name not in present}
     after, messages = dict(alerts), list[Message]()
-    for names in _groups(new, due):
-        conditions = [present[name] for name in sorted(names)]
-        included = [alerts[name].title for name, heir in heirs.items() if heir in names]
-        parts = [_paragraph(each, alerts[each.id].since, now.zone) for each in conditions[:_SHOWN]]
-        parts += ["This includes what was reported before:\n" + "\n".join(included)] if included else []
-        to = _wanting(conditions, now.routes)
-        message = _message("begin", {each.id: alerts[each.id] for each in conditions}, parts, to, now)
-        messages += [message] if to else []
-        after |= {name: replace(alerts[name], message=message.id, to=to) for name in names}
-    replaced = {
-        name for name, heir in heirs.items() if heir and heir != name and heir in after and after[heir].message
-    }
-    return {name: each for name, each in after.items() if name not in replaced}, messages
+    for name in due:
+        each, (before, *included) = new[name], _items(name, alerts[name], now)
+        item = Item(
+            before.key, name, each.kind, each.severity, each.title, each.nodes, each.luns[:_LUNS_SHOWN], each.cause
+        )
+        after[name] = replace(
+            alerts[name], title=each.title, severity=each.severity, nodes=each.nodes, items=(item, *included)
+        )
+    wanted = {name: _wanting(new[name], now.routes) for name in due}
+    for told, to in _shared(wanted, after, now):
+        earlier = [alerts[name].title for name, heir in heirs.items() if heir in told]
+        parts = [_paragraph(new[name], each.since, now.zone) for name, each in told.items()][:_SHOWN]
+        parts += ["This includes what was reported before:\n" + "\n".join(earlier[:_SHOWN])] if earlier else []
+        messages.append(_message("begin", told, parts, to, now))
+    for name in due:
+        sent = (each.id for each in messages if after[name].items[0] in each.alerts)
+        to = tuple(dict.fromkeys((*after[name].to, *wanted[name])))
+        after[name] = replace(after[name], message=after[name].message or next(sent, message_id("begin", name)), to=to)
+    for name, heir in heirs.items():
+        if heir and heir in present and heir in after and after[heir].message:
+            after[heir] = _with(heir, after[heir], name, after.pop(name), now)
+    return after, messages
+
+
+def _is_news(condition: Condition, alert: Alert) -> bool:
+    return not alert.message or (condition.severity == "error" and alert.severity != "error")
+
+
+def _with(name: str, alert: Alert, former: str, replaced: Alert, now: Now) -> Alert:
+    """Return an alert whose end is also the end of one that it replaced."""
+    items = {each.key: each for each in (*_items(name, alert, now), *_items(former, replaced, now))}
+    return replace(alert, items=tuple(items.values()), to=tuple(dict.fromkeys((*alert.to, *replaced.to))))
+
+
+def _items(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
+    key = hashlib.sha256(f"{now.cluster}\n{name}".encode()).hexdigest()[:32]
+    return alert.items or (Item(key, name, alert.kind, alert.severity, alert.title, alert.nodes),)
 
 
 def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], list[Message]]:
     """Return the alerts that are not over, and the messages about those that are."""
-    over = {name: each for name, each in alerts.items() if each.over is not None}
-    due = {name for name, each in over.items() if now.time - (each.over or 0) >= OVER_SECONDS}
-    messages, gone = list[Message](), set[str]()
-    for names in _groups(over, due):
-        gone |= names
-        ended = {name: over[name] for name in sorted(names)}
-        to = tuple(route for route in now.routes if any(route in each.to for each in ended.values()))
-        parts = [_end(each, now.zone) for each in list(ended.values())[:_SHOWN]]
-        if to:
-            messages.append(_message("end", ended, parts, to, now))
-    return {name: each for name, each in alerts.items() if name not in gone}, messages
+    over = {name: each.over + OVER_SECONDS for name, each in alerts.items() if each.over and each.message}
+    due, messages = _due(over, alerts, now.time), []
+    left = {name: each for name, each in alerts.items() if name not in due}
+    for told, to in _shared({name: alerts[name].to for name in due}, alerts, now):
+        message = _message("end", told, [_end(each, now.zone) for each in told.values()][:_SHOWN], to, now)
+        # a replaced alert ends too, unless it is open again
+        replaced = (item for each in told.values() for item in each.items[1:] if item.id not in alerts)
+        messages.append(replace(message, alerts=(*message.alerts, *replaced)))
+    return left, messages
 
 
 def _reminders(alerts: Mapping[str, Alert], reminded: Mapping[str, int], now: Now) -> Iterator[tuple[str, Message]]:
     """Yield the routes that get their open alerts again, each with the message."""
     for name, route in now.routes.items():
-        known = {key: each for key, each in alerts.items() if name in each.to and each.over is None}
+        known = {key: each for key, each in _worst_first(alerts).items() if name in each.to and each.over is None}
         if known and route.remind_hours:
             last = max(reminded.get(name, 0), min(each.since for each in known.values()))
             if now.time - last >= route.remind_hours * 3600:
@@ -126,22 +159,36 @@ def _reminders(alerts: Mapping[str, Alert], reminded: Mapping[str, int], now: No
                 yield name, _message("reminder", known, parts, (name,), now)
 
 
-def _groups(alerts: Mapping[str, Alert], due: Collection[str]) -> Iterable[set[str]]:
-    """Return the sets of alerts that share a message, if one of them is due."""
-    groups: dict[str, set[str]] = {}
-    for name, each in alerts.items():
-        groups.setdefault(each.kind if each.kind in _TOGETHER else name, set()).add(name)
-    return [names for names in groups.values() if not names.isdisjoint(due)]
+def _due(times: Mapping[str, int], alerts: Mapping[str, Alert], now: int) -> set[str]:
+    """Return the alerts whose time has come, and those that share their message."""
+    kinds = {alerts[name].kind for name, time in times.items() if time <= now}
+    alike = kinds.intersection(_TOGETHER)
+    return {
+        name for name, time in times.items() if kinds and (time <= now + _SOON_SECONDS or alerts[name].kind in alike)
+    }
 
 
-def _wanting(conditions: Collection[Condition], routes: Mapping[str, Route]) -> tuple[str, ...]:
-    """Return the routes that get a message. Proxmox VE does not get what it reports itself."""
-    is_told = all(each.by_proxmox for each in conditions)
-    is_error = any(each.severity == "error" for each in conditions)
+def _shared(
+    wanted: Mapping[str, Collection[str]], alerts: Mapping[str, Alert], now: Now
+) -> Iterator[tuple[dict[str, Alert], tuple[str, ...]]]:
+    """Yield the alerts of each message with its routes, so that a route gets one. `wanted`: the routes by alert."""
+    worst_first, routes = _worst_first({name: alerts[name] for name in wanted}), dict[tuple[str, ...], list[str]]()
+    for route in now.routes:
+        routes.setdefault(tuple(name for name in worst_first if route in wanted[name]), []).append(route)
+    for names in sorted(filter(None, routes), key=len, reverse=True):
+        yield {name: alerts[name] for name in names}, tuple(routes[names])
+
+
+def _worst_first(alerts: Mapping[str, Alert]) -> dict[str, Alert]:
+    return dict(sorted(alerts.items(), key=lambda each: (SEVERITIES.index(each[1].severity), natural(each[0]))))
+
+
+def _wanting(condition: Condition, routes: Mapping[str, Route]) -> tuple[str, ...]:
+    """Return the routes that get an alert. Proxmox VE does not get what it reports itself."""
     return tuple(
         name
         for name, route in routes.items()
-        if not (is_told and route.is_proxmox) and (is_error or not route.only_errors)
+        if not (condition.by_proxmox and route.is_proxmox) and (condition.severity == "error" or not route.only_errors)
     )
 
 
@@ -156,19 +203,34 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
     more = len(alerts) - _SHOWN
     parts += [f"And {more} more."] if more > 0 else []
     parts += [now.page] if now.page else []
-    title = first.title + (f", and {len(others)} more" if others else "")
+    items = tuple(_items(name, each, now)[0] for name, each in alerts.items())
+    cluster = f"[{now.cluster}] " if now.cluster else ""
+    title = (_headline(items[0], now) if event == "begin" else first.title) + (
+        f", and {len(others)} more" if others else ""
+    )
     about = [f"{name} {each.since}" for name, each in sorted(alerts.items())]
     about += [f"{now.time} {to}"] if event == "reminder" else []
+    about += ["worse"] if event == "begin" and any(each.message for each in alerts.values()) else []
     return Message(
         message_id(event, *about),
         event,
-        min((each.severity for each in alerts.values()), key=("error", "warning", "info").index),
+        first.severity,
         now.time,
-        _clean(_PREFIXES[event] + title),
+        _clean(f"{cluster}{_PREFIXES[event].format(first.severity)}: {title}"),
         "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
         to,
         first.message,
+        items[0].key,
+        now.cluster,
+        items,
     )
+
+
+def _headline(item: Item, now: Now) -> str:
+    """Return the title of an alert. If LUNs have no path, that comes before the part."""
+    effect = next(each.effect for each in now.conditions if each.id == item.id)
+    lost, found, _ = effect.partition(" no path")
+    return f"{lost}{found}. {item.title}" if found and item.cause and item.severity == "error" else item.title
 
 
 def _clean(line: str) -> str:
@@ -182,7 +244,9 @@ def _paragraph(condition: Condition, since: int, zone: tzinfo) -> str:
 
 def _end(alert: Alert, zone: tzinfo) -> str:
     end = alert.over or alert.since
-    return f"{alert.title}.\nResolved at {_moment(end, zone)}, after {_duration(end - alert.since)}."
+    part = alert.title.removesuffix(" is down")
+    text = f"{part} works again" if part != alert.title else f"This is over: {alert.title}"
+    return f"{text}.\nResolved at {_moment(end, zone)}, after {_duration(end - alert.since)}."
 
 
 def _moment(time: int, zone: tzinfo) -> str:

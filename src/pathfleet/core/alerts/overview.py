@@ -13,6 +13,8 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SEVERITIES, Severity
 
 AlertState = Literal["waiting", "reported", "ending", "muted"]
+#: The start of the `trouble` of an overview whose routes are unknown or old.
+UNREAD = "cannot read the routes"
 
 
 class AlertEntry(Struct, frozen=True, rename="kebab"):
@@ -51,11 +53,15 @@ class RouteEntry(Struct, frozen=True, rename="kebab"):
 
 
 class Overview(Struct, frozen=True):
-    """All alerts, the worst first, and all routes. `trouble`: why no alerts are sent now."""
+    """All alerts, the worst first, and all routes. `trouble`: why no alerts are sent now.
+
+    `rollout`: how many nodes have applied a new configuration, while others wait for their turn.
+    """
 
     alerts: tuple[AlertEntry, ...]
     routes: tuple[RouteEntry, ...]
     trouble: str | None = None
+    rollout: str | None = None
 
 
 def overview(

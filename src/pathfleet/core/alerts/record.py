@@ -25,14 +25,28 @@ _LAST_RETRY_SECONDS: Final = 1800
 
 #: Below the limit of the store.
 _SIZE_LIMIT: Final = 400 * 1024
+_ITEMS_KEPT: Final = 100
 
 Event = Literal["begin", "end", "reminder", "test"]
+
+
+class Item(Struct, frozen=True):
+    """An alert in a message. Its `key` is the same in all messages about it. Long lists of LUNs are cut."""
+
+    key: str
+    id: str
+    kind: str
+    severity: Severity
+    title: str
+    nodes: tuple[str, ...] = ()
+    luns: tuple[str, ...] = ()
+    cause: str | None = None
 
 
 class Alert(Struct, frozen=True, omit_defaults=True):
     """A problem. `since`: epoch seconds. `message`: the id of the message that announced it, to the routes `to`.
 
-    `over`: when it was first absent.
+    `over`: when it was first absent. `items`: how it was announced, then the alerts that it replaced.
     """
 
     title: str
@@ -43,10 +57,14 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     message: str | None = None
     to: tuple[str, ...] = ()
     over: Time | None = None
+    items: tuple[Item, ...] = ()
 
 
 class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
-    """A message that the routes `to` have not accepted yet. `about`: the message that it continues."""
+    """A message that the routes `to` have not accepted yet. `about`: the message that it continues.
+
+    `alerts` has the worst first, and `key` is that of the first.
+    """
 
     id: str
     event: Event
@@ -56,6 +74,9 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     text: str
     to: tuple[str, ...]
     about: str | None = None
+    key: str = ""
+    cluster: str = ""
+    alerts: tuple[Item, ...] = ()
 
 
 class RouteState(Struct, frozen=True, omit_defaults=True, rename="kebab"):
@@ -151,7 +172,15 @@ def decode(content: bytes | None) -> Record:
 
 
 def encode(record: Record) -> bytes:
-    """Return the file. If it is too large, it lacks the oldest messages."""
+    """Return the file. If it is too large, it lacks the LUNs and nodes of items, and then the oldest messages."""
+    if len(msgspec.json.encode(record)) > _SIZE_LIMIT:
+        alerts = {name: replace(each, items=_bare(each.items)) for name, each in record.alerts.items()}
+        messages = tuple(replace(each, alerts=_bare(each.alerts[:_ITEMS_KEPT])) for each in record.messages)
+        record = replace(record, alerts=alerts, messages=messages)
     while len(content := msgspec.json.encode(record, order="sorted")) > _SIZE_LIMIT and record.messages:
         record = replace(record, messages=record.messages[len(record.messages) // 10 + 1 :])
     return content
+
+
+def _bare(items: Iterable[Item]) -> tuple[Item, ...]:
+    return tuple(replace(each, nodes=(), luns=()) for each in items)

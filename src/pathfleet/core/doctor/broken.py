@@ -14,8 +14,9 @@ from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Cell, State
-from pathfleet.core.paths.health import Flag, health_of
+from pathfleet.core.paths.health import Flag, Health, corrected, health_of
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.typed import in_order
 
 #: The findings about flags that are a problem even if all paths work.
 _CODES = {
@@ -23,10 +24,10 @@ _CODES = {
     Flag.BELOW_EXPECTED: "luns-below-expected",
     Flag.MARGINAL: "luns-marginal",
     Flag.NON_PREFERRED_GROUP: "luns-non-optimal",
+    Flag.STANDBY_ONLY: "luns-standby-only",
+    Flag.MIXED_PRIORITIES: "luns-mixed-priorities",
+    Flag.READ_ONLY: "luns-read-only",
 }
-#: The flags that give a cell its state although its paths work. Each has a finding of its own.
-_DECISIVE = frozenset((Flag.SUSPENDED, Flag.DUPLICATE_WWID))
-_STOPPING = frozenset(code for flag, code in _CODES.items() if flag in _DECISIVE)
 #: The findings that a cause replaces, with the effects that it must have on the cell. Only errors leave no path.
 _EFFECTS = {
     "luns-failed": ("no-path",),
@@ -41,10 +42,7 @@ Effects = Mapping[str, Collection[str]]
 
 
 class Broken(Struct, frozen=True):
-    """A LUN on a node, with the code of its finding. LUNs with one problem have the same `common_reason`.
-
-    `is_failed`: this finding about a flag is why the LUN has failed.
-    """
+    """A LUN on a node, with the code of its finding. LUNs with one problem have the same `common_reason`."""
 
     code: str
     wwid: str
@@ -52,7 +50,6 @@ class Broken(Struct, frozen=True):
     common_reason: str
     reason: str
     since: int | None = None
-    is_failed: bool = False
 
 
 def effects(causes: Sequence[CauseEntry], *kinds: str) -> Effects:
@@ -73,7 +70,7 @@ def broken(
 ) -> Iterator[Broken]:
     """Yield each LUN with a problem, from the reports of nodes or their `known` cells, and from what was examined."""
     explained = {code: effects(causes, *kinds) for code, kinds in _EFFECTS.items()}
-    for node in sorted({*columns, *facts}):
+    for node in in_order({*columns, *facts}):
         column = columns.get(node)
         found = known.get(node, {}) if known is not None else cells(column, expectations) if column else {}
         newer = {wwid: cell for wwid, cell in _examined(facts.get(node)).items() if _is_news(cell, wwid, column)}
@@ -81,12 +78,11 @@ def broken(
             for code in _codes(cell):
                 if code not in explained or wwid not in explained[code].get(node, ()):
                     common = reason.common_reason(cell.reason)
-                    is_failed = cell.state is State.FAILED and code in _STOPPING
-                    yield Broken(code, wwid, node, common, cell.reason, cell.since, is_failed)
+                    yield Broken(code, wwid, node, common, cell.reason, cell.since)
 
 
 def _is_news(cell: Cell, wwid: str, column: Column | None) -> bool:
-    """Return whether an examined map differs from the report. If not, the report counts, because it has more detail."""
+    """Return whether an examined map differs from the report. If not, the report has more detail."""
     told = column.maps.get(wwid) if column and column.doubt is None else None
     return told is None or told.state != cell.state
 
@@ -96,13 +92,13 @@ def _codes(cell: Cell) -> tuple[str, ...]:
     """Return the findings of a cell. Its state is one only if no flag says it better."""
     if cell.state is not State.OPTIMAL and (cell.state is State.UNKNOWN or not cell.paths_active):
         return (f"luns-{cell.state.value}",)
-    is_decided = not _DECISIVE.isdisjoint(cell.flags)
-    if cell.state is State.FAILED:
-        is_said = is_decided
-    else:
-        is_said = Flag.BELOW_EXPECTED in cell.flags or (is_decided and cell.paths_active == cell.paths_total)
-    own = () if cell.state is State.OPTIMAL or is_said else (f"luns-{cell.state.value}",)
-    return (*own, *(code for flag, code in _CODES.items() if flag in cell.flags))
+    # standby paths are normal during a failover, in which the cell stays optimal
+    flags = {*cell.flags} - ({Flag.STANDBY_ONLY} if cell.state is State.OPTIMAL else set())
+    is_whole = cell.paths_active == cell.paths_total
+    is_flagged = Flag.BELOW_EXPECTED in flags or (is_whole and corrected(Health.OPTIMAL, flags) is Health.DEGRADED)
+    is_said = cell.state is State.OPTIMAL or (cell.state is State.DEGRADED and is_flagged)
+    own = () if is_said else (f"luns-{cell.state.value}",)
+    return (*own, *(code for flag, code in _CODES.items() if flag in flags))
 
 
 def _examined(facts: NodeFacts | None) -> dict[str, Cell]:

@@ -7,7 +7,7 @@ part of a command only if it is a plain name.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import Literal
 
@@ -25,6 +25,7 @@ from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import proxmox
 from pathfleet.core.storage.storagecfg import Storages
+from pathfleet.core.typed import in_order
 
 Severity = Literal["error", "warning", "info"]
 Kind = Literal["cluster", "node", "lun", "storage", "cause"]
@@ -176,7 +177,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     @property
     def nodes(self) -> list[str]:
         """The names of all nodes with any data."""
-        return sorted({*self.columns, *self.facts})
+        return in_order({*self.columns, *self.facts})
 
     def maps(self) -> Iterator[NodeMap]:
         """Yield every map on every node, as examined there or else as reported. Skips doubtful reports."""
@@ -190,7 +191,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
             elif column is not None and column.doubt is None:
                 yield from _reported(column, sorted(self.noticed.disputed) if self.noticed else column.maps)
 
-    def flagged(self, flag: str, but: Effects = {}) -> Iterator[NodeMap]:
+    def flagged(self, flag: str, but: Mapping[str, Collection[str]] = {}) -> Iterator[NodeMap]:
         """Yield every map with a flag, `but` not those of these LUNs by node."""
         if self.noticed is None:
             yield from (each for each in self.maps() if flag in each.flags and each.wwid not in but.get(each.node, ()))
@@ -303,7 +304,7 @@ def by_lun(maps: Iterable[NodeMap]) -> dict[str, list[NodeMap]]:
 
 def of_lun(wwid: str, maps: Iterable[NodeMap], seen: str) -> Match:
     """Return the match of a LUN on the nodes of these maps."""
-    return Match("lun", wwid, seen, tuple(sorted({map_.node for map_ in maps})))
+    return Match("lun", wwid, seen, tuple(in_order({map_.node for map_ in maps})))
 
 
 def per_lun(maps: Iterable[NodeMap], seen: str) -> Iterator[Match]:

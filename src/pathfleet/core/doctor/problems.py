@@ -51,14 +51,19 @@ HANDLING: Final[Mapping[str, Handling]] = {
     "daemon-not-running": Handling("multipathd does not run on {nodes}", "warning", "WARNING", cause="daemon:{}"),
     "daemon-cannot-tell": Handling("multipathd does not respond on {nodes}", "warning", "UNKNOWN", cause="daemon:{}"),
     "luns-suspended": Handling("{luns} {are} suspended on {nodes}"),
+    "luns-standby-only": Handling("{luns} {have} only standby paths on {nodes}"),
     "luns-degraded": Handling("{luns} {have} lost paths on {nodes}"),
     "luns-below-expected": Handling("{luns} {have} fewer paths than expected on {nodes}"),
     "luns-marginal": Handling("{luns} {have} marginal paths on {nodes}", delay=600),
     "luns-non-optimal": Handling("{luns} {are} not on the best paths on {nodes}", delay=3600),
+    "luns-mixed-priorities": Handling("{luns} {have} mixed priorities in a path group on {nodes}", delay=3600),
+    "luns-read-only": Handling("{luns} {are} read-only on {nodes}"),
     "unmanaged-map": Handling("{luns} {are} not managed by multipathd on {nodes}", plugin="WARNING"),
     "node-not-reporting": _SILENT,
     "report-stale": _SILENT,
     "node-unknown": replace(_SILENT, title="The state of {nodes} is unknown"),
+    "own-clock-wrong": replace(_SILENT, title="The clock of {nodes} differs"),
+    "state-unreadable": Handling("{nodes} cannot read its state files"),
     "report-unreadable": Handling("The report of {nodes} is invalid", plugin="UNKNOWN"),
     "luns-unknown": Handling("{luns} {are} in an unknown state on {nodes}", plugin="UNKNOWN"),
     "node-warning": Handling("{nodes} needs attention"),
@@ -154,10 +159,10 @@ def _problem(rule: Rule, match: Match, causes: dict[str, CauseEntry], aliases: M
     handling, finding = HANDLING[rule.code], rule.finding(match, aliases)
     severity = max(finding.severity, handling.severity, key=SEVERITIES.index)
     names = [aliases.get(wwid, wwid) for wwid in {each.wwid for each in match.broken}]
-    of_luns = f"muted:{match.mute.subject or ''}:{severity}" if match.mute else severity
+    of_luns = f":muted:{match.mute.subject or ''}" if match.mute else ""
     found = Problem(
         **asdict(replace(finding, severity=severity)),
-        id=f"{rule.code}:{of_luns if match.broken else finding.subject}",
+        id=rule.code + (of_luns if match.broken else f":{finding.subject}"),
         title=title(rule.code, names, finding.nodes, finding.subject, finding.seen),
         detail=finding.meaning if "{seen}" in handling.title else shortened(match.detail or match.seen, 600),
         plugin=handling.plugin or _PLUGIN[severity],

@@ -6,16 +6,15 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
 
 from msgspec import Struct
-from msgspec.structs import asdict, replace
+from msgspec.structs import asdict
 
 from pathfleet.core.config.applied import Applied
-from pathfleet.core.fabric.document import CauseEntry, Explained
+from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import Aliases, LunFacts, taken, warnings
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.paths import health
-from pathfleet.core.paths.health import Flag
 from pathfleet.core.report.node import Versions
 from pathfleet.core.typed import in_order
 
@@ -32,10 +31,6 @@ class State(StrEnum):
 
 #: A row has the worst state of its cells.
 WORST_FIRST = tuple(map(State, health.WORST_FIRST))
-
-#: Flags that a map has because it lost paths.
-_EXPLAINED_FLAGS = frozenset((Flag.SINGLE_DOMAIN, Flag.BELOW_EXPECTED, Flag.MARGINAL, Flag.QUEUEING))
-
 
 _BY_PROXMOX = "Proxmox VE reports this node, because no agent of pathfleet does"
 
@@ -115,20 +110,6 @@ class Document(Struct, frozen=True, rename="kebab"):
     nodes: list[NodeRow]
     warnings: tuple[str, ...] = ()
     causes: tuple[CauseEntry, ...] = ()
-
-
-def without_explained_flags(document: Document) -> Document:
-    """Return the matrix without flags that follow from a cause, as `single-domain` does while a switch is down."""
-    explained = Explained(document.causes)
-    luns = []
-    for lun in document.luns:
-        flagged = {node: cell for node, cell in lun.nodes.items() if cell.flags and (lun.wwid, node) in explained}
-        plain = {
-            node: replace(cell, flags=tuple(flag for flag in cell.flags if flag not in _EXPLAINED_FLAGS))
-            for node, cell in flagged.items()
-        }
-        luns.append(replace(lun, nodes={**lun.nodes, **plain}) if plain else lun)
-    return replace(document, luns=luns)
 
 
 def is_calm(lun: Lun) -> bool:

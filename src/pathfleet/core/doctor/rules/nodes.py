@@ -86,6 +86,19 @@ def report_unreadable(examined: Examined) -> Iterator[Match]:
 
 
 @rule(
+    "state-unreadable",
+    "warning",
+    "The node cannot read which LUNs and paths it had, so it does not notice those that are gone.",
+    "On NODE, restore the file and restart pathfleet-agent. Or check that it has all its LUNs and paths, and run "
+    "`pathfleet baseline accept --all` there.",
+)
+def state_unreadable(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        if column.unread_state:
+            yield on_node(node, "; ".join(column.unread_state))
+
+
+@rule(
     "node-warning",
     "warning",
     "The node has a problem of its own, so what it reports may be incomplete.",
@@ -93,8 +106,9 @@ def report_unreadable(examined: Examined) -> Iterator[Match]:
 )
 def node_warning(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        # the others are `report-unreadable`
-        found = [text for text in node_head(column).warnings if text == CUT or text not in column.published.warnings]
+        # these have findings of their own
+        named = {*column.published.warnings, *column.unread_state, column.clock and column.clock.says} - {CUT}
+        found = [text for text in node_head(column).warnings if text not in named]
         if found:
             yield replace(on_node(node, "; ".join(found)), severity="info" if found == [CUT] else None)
 
@@ -120,6 +134,8 @@ def node_without_agent(examined: Examined) -> Iterator[Match]:
 def clock_skew(examined: Examined) -> Iterator[Match]:
     for node in (node for node in examined.nodes if node not in examined.captured):
         facts, column = examined.facts.get(node), examined.columns.get(node)
+        if column and column.is_misjudged:
+            continue
         spoke = column.spoke_at if column else None
         ahead = facts.time - examined.now if facts else spoke - examined.now if spoke is not None else 0
         if ahead > _SKEW_SECONDS or (facts and -ahead > _SKEW_SECONDS):

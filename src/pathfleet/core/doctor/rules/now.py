@@ -16,6 +16,7 @@ from pathfleet.core.doctor.findings import Examined, Match, Rule, Severity, list
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
 
 _CAUSES_SHOWN = 3
@@ -52,15 +53,14 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str) -> Rule:
     return Rule(code, severity, meaning, remedy, find)
 
 
-def together(broken: list[Broken], examined: Examined, mute: Mute | None) -> Iterator[Match]:
-    """Yield one match for all these LUNs. Those that have failed because of a flag are an error of their own."""
-    for is_failed in sorted({each.is_failed for each in broken}):
-        found = [each for each in broken if each.is_failed == is_failed]
-        yield replace(_match(found, examined), mute=mute, severity="error" if is_failed else None, broken=tuple(found))
+def together(found: list[Broken], examined: Examined, mute: Mute | None) -> Iterator[Match]:
+    """Yield one match for all these LUNs."""
+    if found:
+        yield replace(_match(found, examined), mute=mute, broken=tuple(found))
 
 
 def _match(found: list[Broken], examined: Examined) -> Match:
-    luns, nodes = sorted({each.wwid for each in found}), tuple(sorted({each.node for each in found}))
+    luns, nodes = sorted({each.wwid for each in found}), tuple(in_order({each.node for each in found}))
     if len(luns) == 1:
         detail = _causes(found, one=True)
         return Match("lun", luns[0], f"on {listed(nodes)}: {detail}", nodes, detail=detail)
@@ -198,6 +198,13 @@ luns_suspended = _luns(
     "Find out what suspended the map. Unless it is a running reload, run `dmsetup resume NAME` on NODE.",
 )
 
+luns_standby_only = _luns(
+    "luns-standby-only",
+    "warning",
+    "All usable paths to the LUN are standby paths. Its I/O stops until the array fails over.",
+    "Repair a path to the active controller, or make a controller active for this LUN on the array.",
+)
+
 luns_degraded = _luns(
     "luns-degraded",
     "warning",
@@ -226,6 +233,21 @@ luns_non_optimal = _luns(
     "On NODE, run `multipathd switch map WWID group N` with the best path group, or set `failback immediate`.",
 )
 
+luns_mixed_priorities = _luns(
+    "luns-mixed-priorities",
+    "warning",
+    "A path group has paths of different priorities, so I/O also uses the slow paths.",
+    "Set `path_grouping_policy group_by_prio` for this array, and run `multipathd reconfigure` on NODE.",
+)
+
+luns_read_only = _luns(
+    "luns-read-only",
+    "info",
+    "The map is read-only, so writes fail.",
+    "If that is not intended, remove the write protection on the array. Then rescan the paths, and run `multipathd "
+    "reload map WWID` on NODE.",
+)
+
 
 @rule(
     "node-not-reporting",
@@ -250,7 +272,8 @@ def node_not_reporting(examined: Examined) -> Iterator[Match]:
 def report_stale(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         now = examined.captured.get(node, examined.now)
-        if column.online and not column.is_unheard and column.spoke_at is not None and now - column.spoke_at > STALE:
+        is_judged = column.online and not (column.is_unheard or column.is_misjudged)
+        if is_judged and column.spoke_at is not None and now - column.spoke_at > STALE:
             yield on_node(node, f"the last report is {now - column.spoke_at} s old")
 
 
@@ -265,8 +288,21 @@ def node_unknown(examined: Examined) -> Iterator[Match]:
     named = {match.subject for other in others for match in other.find(examined)}
     is_store_lost = examined.store_trouble or not examined.quorate
     for node, column in examined.columns.items():
-        if column.doubt and node not in named and not (column.is_unheard and is_store_lost):
+        is_named = node in named or column.is_misjudged or (column.is_unheard and is_store_lost)
+        if column.doubt and not is_named:
             yield on_node(node, column.doubt)
+
+
+@rule(
+    "own-clock-wrong",
+    "warning",
+    "The clock of this node differs from most others, so it cannot tell whether their reports are current.",
+    "On NODE, run `timedatectl` and `chronyc tracking`, and repair the time synchronization.",
+)
+def own_clock_wrong(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        if column.clock and column.is_clock_wrong:
+            yield on_node(node, column.clock.says)
 
 
 luns_unknown = _luns(
