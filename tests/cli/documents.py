@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.effects import Cells
 from pathfleet.core.matrix.matrix import WORST_FIRST, AgedCell, Document, Lun, NodeRow, State
 from pathfleet.core.report.node import Versions
 
@@ -38,7 +39,7 @@ def broken_switch(*luns: str, node: str = "a") -> CauseEntry:
     """A cause that leaves these LUNs half their paths on a node."""
     return CauseEntry(
         "switch:A/1", "switch", "down", True, "warning", "Switch 1 of fabric A is down", "They have half their paths.",
-        "Check its power.", nodes=(node,), luns=luns,
+        "Check its power.", nodes=(node,), luns=luns, cells=(Cells("fewer-paths", (node,), luns),),
     )  # fmt: skip
 
 

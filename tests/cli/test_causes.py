@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from pathfleet.core.fabric.document import CauseEntry, CausesDocument
+from pathfleet.core.fabric.document import CausesDocument
 from pathfleet.store.sqlite import SQLiteStore
 from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside
@@ -70,11 +70,10 @@ async def test_only_an_agent_knows_whether_a_cause_can_still_change(
 
     await cluster.has(SWITCH)
     assert await shown() == [("switch:A/1", None, False)]
-    followed = CauseEntry("switch:A/1", "switch", "down", True, "warning", "", "", "", 5)
-    async with answering(tmp_path / "none", msgspec.json.encode({"data": CausesDocument((followed,))})):
+    followed = json.loads((await cluster.ask("status", "-o", "json")).out)
+    followed["causes"][0] |= {"since": 5, "settled": True}
+    async with answering(tmp_path / "none", msgspec.json.encode({"data": followed})):
         assert await shown() == [("switch:A/1", 5, True)]
-        await cluster.has(SWITCH, OTHER_PORT)
-        assert {settled for _, _, settled in await shown()} == {False}
 
 
 async def test_an_agent_that_has_not_noticed_a_lost_store_does_not_make_the_san_healthy(

@@ -23,36 +23,37 @@ LINE = re.compile(r"PATHFLEET (OK|WARNING|CRITICAL|UNKNOWN) - [^|\n]+( \| [a-z]+
     ("found", "code", "says"),
     [
         (document(GOOD), 0, "OK - 1 LUN optimal on 1 node"),
-        (document(GOOD, HALF), 1, "WARNING - 1 of 2 LUNs degraded: half"),
-        (document(GOOD, HALF, DEAD), 2, "CRITICAL - 1 of 3 LUNs failed: dead; 1 of 3 LUNs degraded: half"),
-        (document(GOOD, GONE), 2, "CRITICAL - 1 of 2 LUNs missing: gone"),
+        (document(GOOD, HALF), 1, "WARNING - LUN half has lost paths on a"),
+        (document(GOOD, HALF, DEAD), 2, "CRITICAL - LUN dead has no working path on a; LUN half has lost paths"),
+        (document(GOOD, GONE), 2, "CRITICAL - LUN gone is missing on a"),
         (document(lun("6", "lost", a=cell("missing", None, None, since=86400 * 2))), 2,
-         "CRITICAL - 1 of 1 LUN missing since 1970-01-0"),
-        (document(GOOD, DARK), 3, "UNKNOWN - 1 of 2 LUNs unknown: dark"),
-        (document(HALF, DARK), 1, "WARNING - 1 of 2 LUNs degraded: half; 1 of 2 LUNs unknown: dark"),
+         "CRITICAL - LUN lost is missing on a since 1970-01-0"),
+        (document(GOOD, DARK), 3, "UNKNOWN - LUN dark is in an unknown state on a"),
+        (document(HALF, DARK), 1, "WARNING - LUN half has lost paths on a; LUN dark is in an unknown state on a"),
         (document(), 3, "UNKNOWN - no node has reported yet"),
         (document(nodes=[node("a", daemon="no-maps")]), 0, "OK - no LUNs on 1 node"),
         (document(nodes=[node("a", daemon="not-installed", reason="none")]), 0, "OK - no LUNs on 1 node"),
-        (document(GOOD, nodes=[node("a", online=False)]), 3, "UNKNOWN - 1 of 1 node without a current report: a"),
+        (document(GOOD, nodes=[node("a", online=False)]), 3, "UNKNOWN - a does not report"),
         (document(nodes=[node("a", daemon="not-responding", reason="hangs")]), 3,
-         "UNKNOWN - multipathd not responding on a"),
+         "UNKNOWN - multipathd does not respond on a"),
         (document(nodes=[node("a", online=None), node("b", online=None)]), 3,
-         "UNKNOWN - the cluster store does not work, so the state of a, b is unknown"),
+         "UNKNOWN - The state of a is unknown; The state of b is unknown"),
         (document(nodes=[node("a", reason="the report is stale")]), 3,
-         "UNKNOWN - 1 of 1 node without a current report: a"),
+         "UNKNOWN - The state of a is unknown"),
         (document(nodes=[node("a", daemon="unknown", age=None)]), 3,
-         "UNKNOWN - 1 of 1 node without a current report: a"),
+         "UNKNOWN - The state of a is unknown"),
         (document(nodes=[node("a", reason="its clock is ahead", age=-500)]), 3,
-         "UNKNOWN - 1 of 1 node without a current report: a"),
+         "UNKNOWN - The state of a is unknown"),
         (document(nodes=[node("a", daemon="unknown", reason="garbage")]), 3,
-         "UNKNOWN - 1 of 1 node without a current report"),
+         "UNKNOWN - The state of a is unknown"),
         (document(GOOD, nodes=[node("a", daemon="unknown")]), 0, "OK - 1 LUN optimal"),
-        (document(nodes=[node("a", daemon="not-running", reason="x")]), 1, "WARNING - multipathd not running on a"),
-        (document(nodes=[node("a", apply=applied(None, "no"))]), 1, "WARNING - configuration not applied on a"),
+        (document(nodes=[node("a", daemon="not-running", reason="x")]), 1, "WARNING - multipathd does not run on a"),
+        (document(nodes=[node("a", apply=applied(None, "no"))]), 1,
+         "WARNING - a has not applied the cluster configuration"),
         (
             document(lun("1", "x", a=cell("optimal", 2, 2, "", "below-expected"))),
             1,
-            "WARNING - 1 below-expected: x",
+            "WARNING - LUN x has fewer paths than expected on a",
         ),
         (document(lun("1", "x", a=cell("optimal", 2, 2, "", "single-domain"))), 0, "OK - 1 LUN optimal"),
     ],
@@ -67,7 +68,7 @@ def test_the_worst_state_decides(found: Document, code: int, says: str) -> None:
 def test_a_node_that_does_not_report_is_named_beside_a_failed_lun() -> None:
     found = verdict(document(DEAD, nodes=[node("a"), node("b", online=False)]))
     assert found.code == 2
-    assert "1 of 2 nodes without a current report: b" in found.line
+    assert "b does not report" in found.line
 
 
 def test_performance_data_has_each_state_with_thresholds_and_bounds() -> None:
@@ -80,7 +81,7 @@ def test_performance_data_has_each_state_with_thresholds_and_bounds() -> None:
 
 def test_many_names_are_shortened() -> None:
     line = verdict(document(*[lun(f"{place:02}", a=cell("failed", 0)) for place in range(40)])).line
-    assert "40 of 40 LUNs failed: 00, 01, 02 and 37 more |" in line
+    assert "40 LUNs have no working path on a: 00, 01, 02, 03, 04, 05 and 34 more |" in line
 
 
 @given(st.text(min_size=1), st.text(min_size=1))
@@ -101,4 +102,6 @@ def test_a_cause_replaces_the_flags_that_follow_from_it_but_no_others() -> None:
     )
     found = verdict(replace(document(*luns), causes=(broken_switch("1", "2"),)))
     text = found.line.partition(" | ")[0]
-    assert text == ("PATHFLEET WARNING - Switch 1 of fabric A is down: They have half their paths; 1 suspended: y")
+    assert text == (
+        "PATHFLEET WARNING - Switch 1 of fabric A is down: They have half their paths; LUN y is suspended on a"
+    )

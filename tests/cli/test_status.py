@@ -64,7 +64,7 @@ async def test_json_and_yaml_are_the_matrix(cluster: Path) -> None:
     as_json = await run_beside("status", "-o", "json", state_directory=str(cluster))
     as_yaml = await run_beside("status", "-o", "yaml", state_directory=str(cluster))
     found = json.loads(as_json.out)
-    assert list(found) == ["luns", "nodes", "warnings", "causes"]
+    assert list(found) == ["luns", "nodes", "warnings", "causes", "problems"]
     assert [lun["wwid"] for lun in found["luns"]] == [lun["wwid"] for lun in yaml.safe_load(as_yaml.out)["luns"]]
     cell = found["luns"][0]["nodes"]["good"]
     assert (cell["state"], cell["paths-active"], cell["paths-total"]) == ("failed", 0, 2)
@@ -115,7 +115,7 @@ class TestOneLine:
     async def test_is_a_line_with_the_exit_code_of_a_plug_in(self, cluster: Path) -> None:
         ran = await run_beside("status", "--one-line", state_directory=str(cluster))
         assert (ran.code, ran.err) == (2, "")
-        assert ran.out.startswith("PATHFLEET CRITICAL - 1 of 2 LUNs failed: y; ")
+        assert ran.out.startswith("PATHFLEET CRITICAL - LUN y has no working path on good; ")
         assert ran.out.count("\n") == 1
 
     def test_is_unknown_when_the_store_cannot_be_read(self, tmp_path: Path) -> None:

@@ -44,8 +44,8 @@ def test_a_broken_switch_is_one_message_and_its_repair_another(seed: int, tmp_pa
     for messages in (found.mails, found.hooks):
         copies = Counter(message for message in messages if "Switch" in message[1])
         assert sorted(title for _, title in copies) == [
-            "Resolved: Switch 1 of fabric A is down",
-            "Switch 1 of fabric A is down",
+            "[cluster of node1] Resolved: Switch 1 of fabric A is down",
+            "[cluster of node1] warning: Switch 1 of fabric A is down",
         ]
         # only a node that died before it could write the server's OK causes a repetition
         assert copies.total() <= 3

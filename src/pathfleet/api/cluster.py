@@ -17,6 +17,7 @@ from pathfleet.api.envelope import JSONResponse, envelope, takes_gzip
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
+from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.matrix.matrix import is_calm
 from pathfleet.core.view import Status
 from pathfleet.errors import StoreUnavailable
@@ -57,6 +58,7 @@ class StatusDocument(Status, frozen=True, kw_only=True, rename="kebab"):
     """The matrix. To follow its changes, pass `event` to /cluster/multipath/events."""
 
     event: str
+    problems: tuple[Problem, ...] = ()
 
 
 class StatusQuery(Struct, frozen=True):

@@ -10,6 +10,7 @@ from typing import Final
 
 import click
 
+from pathfleet import saved
 from pathfleet.cli import local, render
 from pathfleet.cli.causes import STYLES
 from pathfleet.cli.client import Client
@@ -108,7 +109,7 @@ def add_(ctx: click.Context, name: str, url: str | None, *, only_errors: bool, r
     cannot be shown again.
     """
     if url is None:
-        url = click.prompt("URL", hide_input=True) if sys.stdin.isatty() else sys.stdin.readline().strip()
+        url = click.prompt("URL", hide_input=True) if sys.stdin.isatty() else saved.read_line()
     route = Route(url, int(time.time()), only_errors, remind or 0)
     local.in_store(ctx, lambda store: alert_routes.add(store, name, route, deliver))
     click.echo(f"alerts go to {route.target}; send a test message with `pathfleet alerts test {name}`", err=True)
@@ -131,6 +132,8 @@ def _lines(found: Overview, width: int | None) -> Iterator[Line]:
         yield from _alert(each, width)
     if not found.alerts:
         yield [("no alerts" + (" as far as is known" if found.trouble else ""), "")]
+    if found.rollout:
+        yield [(f"rollout: {found.rollout}", "")]
     if not found.routes:
         yield [("not sent  ", "magenta"), ("there are no routes; add one with `pathfleet alerts routes add NAME`", "")]
     for route in found.routes:

@@ -10,8 +10,8 @@ from pathfleet.cli.remarks import name_of, number
 from pathfleet.cli.render import clean, moment
 from pathfleet.core.doctor.findings import listed
 from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.matrix.matrix import WORST_FIRST, State
-from pathfleet.core.view import Status
+from pathfleet.core.matrix.matrix import WORST_FIRST, Document, State
+from pathfleet.core.view import status_of
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
 _WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
@@ -28,9 +28,9 @@ class Verdict(Struct, frozen=True):
     line: str
 
 
-def verdict(document: Status) -> Verdict:
+def verdict(document: Document) -> Verdict:
     """Return the state of the cluster. Muted problems count, because monitoring has acknowledgments of its own."""
-    found = sorted(document.problems, key=lambda each: _WORST_FIRST.index(each.plugin))
+    found = sorted(status_of(document).problems, key=lambda each: _WORST_FIRST.index(each.plugin))
     found = [each for each in found if each.plugin != "OK" or each.cause]
     texts = [_text(each, document) for each in found[:_SHOWN]]
     texts += [f"and {len(found) - _SHOWN} more"] if found[_SHOWN:] else []
@@ -47,7 +47,7 @@ def unreadable(reason: str) -> Verdict:
     return Verdict(UNKNOWN, f"PATHFLEET UNKNOWN - {_safe(reason, 500)}")
 
 
-def _text(problem: Problem, document: Status) -> str:
+def _text(problem: Problem, document: Document) -> str:
     text = problem.title + (f" since {moment(problem.since)}" if problem.since else "")
     if problem.kind == "cause":
         text += "".join(f": {each.effect.rstrip('.')}" for each in document.causes if each.id == problem.cause)
@@ -56,7 +56,7 @@ def _text(problem: Problem, document: Status) -> str:
     return _safe(text, 250) + (" (muted)" if problem.mute else "")
 
 
-def _performance(document: Status) -> str:
+def _performance(document: Document) -> str:
     """Return performance data: `label=value;warning;critical;minimum;maximum`."""
     luns, nodes = len(document.luns), len(document.nodes)
     states = Counter(lun.cluster_state for lun in document.luns)

@@ -15,8 +15,8 @@ from pathfleet.cli.grid import grid
 from pathfleet.cli.remarks import ONLINE, daemon_of, needs_attention, number, short, tally
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.matrix.matrix import Lun, NodeRow, is_calm
-from pathfleet.core.view import Status
+from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, is_calm
+from pathfleet.core.view import Status, status_of
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
 _ROWS = 30
@@ -31,11 +31,12 @@ class Choice(Struct, frozen=True):
     limit: int | None = None
 
 
-def overview(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
+def overview(document: Document, choice: Choice, width: int | None) -> Iterator[Line]:
     """Yield the lines of the page. Without a `width`, lines can have any length."""
     if not document.nodes:
         yield _plain("no node has reported yet; run `pathfleet agent` on each node")
         return
+    document = status_of(document)
     yield _headline(document)
     yield from _causes(document, width)
     yield _plain("")
@@ -44,7 +45,7 @@ def overview(document: Status, choice: Choice, width: int | None) -> Iterator[Li
     yield from _wrong(document, width)
 
 
-def fitted(document: Status, choice: Choice, width: int, height: int) -> list[Line]:
+def fitted(document: Document, choice: Choice, width: int, height: int) -> list[Line]:
     """Return the page with at most `height` lines. It shows fewer LUNs, and is cut if that is not enough."""
     lines = list(overview(document, choice, width))
     rows = min(len(_chosen(document.luns, choice)), _most(choice) or len(document.luns))

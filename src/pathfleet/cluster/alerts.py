@@ -162,15 +162,18 @@ class Alerts:
         return follow(known, now)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
+        columns = self._live.columns
         return Now(
             int(self._wall_clock()),
             conditions,
             self.routes,
-            frozenset(self._live.fabric.unknown),
+            frozenset(
+                node for node in self._live.fabric.unknown if columns[node].doubt or columns[node].published.fabric
+            ),
             lambda former: heir(former, conditions, self._live.fabric.successor),
             self._page(),
             datetime.now().astimezone().tzinfo or UTC,
-            self._live.name or f"cluster of {min(self._live.columns, default=self._store.node)}",
+            self._live.name or f"cluster of {min(columns, default=self._store.node)}",
         )
 
     def _page(self) -> str | None:

@@ -6,10 +6,11 @@ It needs no store and no clock. `cluster/live.py` feeds it from a store, and `vi
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from statistics import mode
 from typing import ClassVar, Final
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.doctor.findings import Examined, Noticed
@@ -20,8 +21,10 @@ from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Ma
 from pathfleet.core.matrix.change import Change as MatrixChange
 from pathfleet.core.matrix.clock import WrongClock, wrong_clock
 from pathfleet.core.matrix.column import Column, Published
-from pathfleet.core.matrix.matrix import Document, State
+from pathfleet.core.matrix.matrix import Cell, Document, NodeRow, State
 from pathfleet.core.report import proxmox
+from pathfleet.core.report.node import PublishedNodeInfo
+from pathfleet.core.report.report import MapReport, Report
 
 Values = Mapping[str, Mapping[str, bytes]]
 
@@ -212,6 +215,30 @@ def view_of(values: Values, now: float, files: Mapping[str, bytes] = {}, capture
     view.update(now)
     view.source = Source()
     return view
+
+
+def status_of(document: Document) -> Status:
+    """Return a matrix with its problems. One without them, as release 0.2 has it, gets those that it shows."""
+    if isinstance(document, Status):
+        return document
+    noticed = Noticed(aliases={lun.wwid: lun.alias for lun in document.luns if lun.alias})
+    for row in document.nodes:
+        noticed.cells[row.node] = {lun.wwid: lun.nodes[row.node] for lun in document.luns if row.node in lun.nodes}
+    columns = {row.node: _shown(row, noticed.cells[row.node]) for row in document.nodes}
+    digest = mode([row.apply.digest for row in document.nodes if row.apply] or [None])
+    warnings = [f"{row.node}: {text}" for row in document.nodes for text in row.warnings]
+    warnings += [f"LUN {lun.alias or lun.wwid}: {text}" for lun in document.luns for text in lun.warnings]
+    examined = Examined(
+        0, columns, document.causes, digest=digest, noticed=noticed, warnings=(*warnings, *document.warnings)
+    )
+    return Status(**asdict(document), problems=problems(examined))
+
+
+def _shown(row: NodeRow, cells: Mapping[str, Cell]) -> Column:
+    maps = {wwid: MapReport(cell.state, cell.paths_active or 0, cell.paths_total or 0) for wwid, cell in cells.items()}
+    info = PublishedNodeInfo(row.daemon, 0, row.versions, row.reason, time=0)
+    doubt = None if row.maps_known or row.by_proxmox else row.reason or "no current report"
+    return Column(row.node, row.online, Published(Report(maps, 0), info=info, applied=row.apply), row.daemon, doubt)
 
 
 _NOTHING: Final = Published()

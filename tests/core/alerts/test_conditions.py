@@ -11,12 +11,11 @@ from pathfleet.core.alerts.conditions import (
     Condition,
     for_rules,
     heir,
-    of_causes,
-    of_findings,
-    while_rolling,
+    of_problems,
 )
 from pathfleet.core.doctor.findings import Examined, Severity
 from pathfleet.core.doctor.mutes import Affected, Mute
+from pathfleet.core.doctor.problems import problems
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.matrix.expectation import Expected
 from tests.core.examined import NOW, WWID, applied, column, healthy, info
@@ -26,7 +25,16 @@ SILENT = replace(SWITCH, id="report:a", kind="report")
 
 
 def found(examined: Examined) -> dict[str, Condition]:
-    return {each.id: each for each in of_findings(examined)}
+    return {each.id: each for each in of_problems(problems(examined), examined)}
+
+
+def of_causes(causes, mutes=(), **more) -> list[Condition]:
+    states = {
+        "report": column(online=False, doubt="offline"),
+        "daemon": column(info=info("not-running"), doubt="stopped"),
+    }
+    columns = {"a": states.get(causes[0].kind, column())}
+    return [*found(healthy(facts={}, columns=columns, causes=tuple(causes), mutes=tuple(mutes), **more)).values()]
 
 
 def test_causes_are_conditions_unless_they_concern_no_lun() -> None:
@@ -82,8 +90,9 @@ def test_a_configuration_that_is_pending_waits_while_nodes_apply_it() -> None:
     columns = {"a": column("a", applied=applied("d")), "b": column("b", applied=applied("old"))}
     conditions = found(healthy(facts={}, digest="d", columns=columns))
     assert [each.title for each in conditions.values()] == ["b has not applied the cluster configuration"]
-    (later,) = while_rolling(conditions.values())
-    assert (conditions[later.id].delay, later.delay) == (60, 600)
+    assert conditions["config-not-applied:b"].delay == 60
+    rolling = healthy(facts={}, digest="d", columns=columns, is_rolling=True, causes=(SWITCH,))
+    assert {name: each.delay for name, each in found(rolling).items()} == {SWITCH.id: 180}
 
 
 def test_a_certificate_is_reported_three_weeks_before_it_expires() -> None:
@@ -99,8 +108,8 @@ def test_a_certificate_is_reported_three_weeks_before_it_expires() -> None:
 def test_very_many_luns_are_one_condition() -> None:
     expected = {f"3600b{number}": Expected(None, ("vms",)) for number in range(60)}
     (one,) = found(healthy(expectations=expected, facts={})).values()
-    assert (one.id, one.title) == ("luns-missing:cluster", "Many LUNs are missing on a, b")
-    assert "60 LUNs: " in one.effect
+    assert (one.id, one.title) == ("luns-missing:cluster", "60 LUNs are missing on a, b")
+    assert "expected by storage vms" in one.effect
 
 
 @pytest.mark.parametrize(
@@ -114,5 +123,5 @@ def test_very_many_luns_are_one_condition() -> None:
 )
 def test_a_condition_can_become_a_worse_one(former: str, now: str, became: str | None) -> None:
     severity: Severity = "warning" if "degraded" in now else "error"
-    condition = Condition(now, "", severity, "", "", "", luns=(now.partition(":")[2],))
+    condition = Condition(now, now.partition(":")[0], severity, "", "", "", luns=(now.partition(":")[2],))
     assert heir(former, [condition], lambda cause: cause) == became

@@ -156,7 +156,8 @@ def test_routes_get_only_what_they_want() -> None:
     assert story.messages[-1].to == ("root", "mail")
     story.at(0)
     story.at(OVER_SECONDS)
-    assert [each.to for each in story.messages[2:]] == [("root", "mail"), ("pager", "mail")]
+    ends = {each.to: [item.id for item in each.alerts] for each in story.messages[2:]}
+    assert ends == {("mail",): [SWITCH.id, PORT.id], ("root",): [PORT.id], ("pager",): [SWITCH.id]}
 
 
 def test_two_nodes_give_the_same_message_the_same_id() -> None:
@@ -185,3 +186,46 @@ def test_a_route_gets_open_alerts_again_if_it_wants_reminders() -> None:
     assert len({each.id for each in story.messages}) == 3
     story.at(5)
     assert story.at(86_400) == ["Resolved: Switch 1 is down"]
+
+
+def test_alerts_that_are_due_together_are_one_message() -> None:
+    story, ports = Story(), [replace(PORT, id=f"host-port:n{number}/1") for number in range(15)]
+    for count in range(1, 16):
+        story.at(1, *ports[:count])
+    for _ in range(200):
+        story.at(1, *ports)
+    for count in range(200):
+        story.at(1, *ports[count:])
+    assert [(each.event, len(each.alerts)) for each in story.messages] == [("begin", 15), ("end", 15)]
+
+
+def test_a_warning_that_becomes_an_error_reaches_the_pager_with_the_same_key() -> None:
+    story = Story({"pager": Route("x://y", only_errors=True), **ROUTES})
+    port = replace(PORT, delay=0, nodes=("a",), luns=("1", "2"), cause=PORT.id)
+    fatal = replace(port, severity="error", effect="2 LUNs on a have no path: I/O fails or is queued.")
+    for conditions in ([port], [fatal], [port], [fatal], [], []):
+        story.at(OVER_SECONDS, *conditions, cluster="prod")
+    assert [(each.title, each.to) for each in story.messages] == [
+        ("[prod] warning: Port 1 on a is down", ("mail",)),
+        ("[prod] error: 2 LUNs on a have no path. Port 1 on a is down", ("pager", "mail")),
+        ("[prod] Resolved: Port 1 on a is down", ("pager", "mail")),
+    ]
+    assert story.messages[-1].text.startswith("Port 1 on a works again.")
+    about = {(item.key, item.cause, item.nodes, item.luns) for each in story.messages for item in each.alerts}
+    assert about == {(story.messages[0].key, PORT.id, ("a",), ("1", "2"))}
+
+
+def test_a_replaced_alert_ends_with_the_wider_one() -> None:
+    story = Story()
+    story.at(0, replace(PORT, delay=0))
+    story.at(1, replace(SWITCH, delay=0), heir=heirs(host_port=SWITCH.id))
+    story.at(1)
+    story.at(OVER_SECONDS)
+    port, switch, end = story.messages
+    assert [each.key for each in end.alerts] == [switch.key, port.key]
+
+
+def test_another_failure_does_not_restart_the_wait_of_a_port_that_comes_and_goes() -> None:
+    story, shaky = Story(), replace(PORT, id=f"unsteady:{PORT.id}", title="It comes and goes", delay=600)
+    assert [story.at(0, shaky), story.at(240, SWITCH), story.at(90, SWITCH), story.at(1, shaky)] == [[]] * 4
+    assert story.at(269, shaky) == ["It comes and goes"]

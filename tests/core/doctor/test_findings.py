@@ -207,8 +207,8 @@ def test_a_configured_name_is_not_a_friendly_name() -> None:
 
 def test_a_node_without_luns_does_not_need_multipathd() -> None:
     idle = healthy(columns={"a": column(info=info("not-running", "stopped"), report=None)}, facts={})
-    assert found(idle, "daemon-not-running") == []
-    assert found(replace(idle, expectations=EXPECTED), "daemon-not-running")
+    assert [each.severity for each in found(idle, "daemon-not-running")] == ["info"]
+    assert found(replace(idle, expectations=EXPECTED), "daemon-not-running")[0].severity == "error"
     forgotten = replace(info("not-running"), unchecked_maps=3)
     assert found(healthy(columns={"a": column(info=forgotten, report=None)}, facts={}), "daemon-not-running")
 

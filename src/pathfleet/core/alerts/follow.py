@@ -25,7 +25,7 @@ _TOGETHER: Final = ("report", "daemon", "luns-failed", "luns-missing", "luns-deg
 _SOON_SECONDS: Final = 20
 _SHOWN: Final = 20
 _LUNS_SHOWN: Final = 50
-_PREFIXES: Final[Mapping[Event, str]] = {"begin": "{}", "end": "Resolved", "reminder": "Still open, {}"}
+_PREFIXES: Final[Mapping[Event, str]] = {"begin": "", "end": "Resolved: ", "reminder": "Still open: "}
 
 
 class Now(Struct, frozen=True):
@@ -204,7 +204,8 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
     parts += [f"And {more} more."] if more > 0 else []
     parts += [now.page] if now.page else []
     items = tuple(_items(name, each, now)[0] for name, each in alerts.items())
-    cluster = f"[{now.cluster}] " if now.cluster else ""
+    severity = "" if event == "end" else f"{first.severity}: "
+    tag = f"[{now.cluster}] {severity}" if now.cluster else ""
     title = (_headline(items[0], now) if event == "begin" else first.title) + (
         f", and {len(others)} more" if others else ""
     )
@@ -216,7 +217,7 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
         event,
         first.severity,
         now.time,
-        _clean(f"{cluster}{_PREFIXES[event].format(first.severity)}: {title}"),
+        _clean(tag + _PREFIXES[event] + title),
         "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
         to,
         first.message,

@@ -35,6 +35,11 @@ SEVERITIES: tuple[Severity, ...] = ("error", "warning", "info")
 SUBJECT_LIMIT = 256
 _SEEN_LIMIT = 600
 _NAMES_SHOWN = 6
+#: Findings that are one alert, so that a mute of one covers the others.
+_MUTED_TOGETHER = (
+    ("daemon-not-running", "daemon-cannot-tell"),
+    ("node-not-reporting", "report-stale", "node-unknown"),
+)
 #: Names that are safe to paste into a root shell.
 _PLAIN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+-]{0,127}")
 
@@ -112,7 +117,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     `on_proxmox`: the store is that of Proxmox VE. `by_proxmox`: Proxmox VE configures multipath instead of pathfleet.
     `store_trouble`: why the store does not work. `mutes`: active ones, those that end last come first.
     `is_rolling`: the configuration is new. `captured`: nodes that are judged at a time of their own. `defects`: checks
-    that failed.
+    that failed. `warnings`: those of a matrix whose reports are not at hand.
     """
 
     now: int
@@ -133,6 +138,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     captured: Mapping[str, int] = {}
     defects: tuple[str, ...] = ()
     noticed: Noticed | None = None
+    warnings: tuple[str, ...] = ()
 
     @cached_property
     def broken(self) -> tuple[Broken, ...]:
@@ -246,9 +252,10 @@ class Rule(Struct, frozen=True):
 
     def matches(self, examined: Examined) -> Iterator[Match]:
         """Yield each match with its mute."""
+        codes = next((each for each in _MUTED_TOGETHER if self.code in each), (self.code,))
         for match in self.find(examined):
             subject = shortened(match.subject, SUBJECT_LIMIT)
-            covering = (each for each in examined.mutes if each.covers(self.code, subject, match.nodes))
+            covering = (each for each in examined.mutes for code in codes if each.covers(code, subject, match.nodes))
             yield replace(match, subject=subject, mute=match.mute or next(covering, None))
 
     def finding(self, match: Match, aliases: Mapping[str, str]) -> Finding:

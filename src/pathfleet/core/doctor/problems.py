@@ -26,17 +26,17 @@ class Handling(Struct, frozen=True):
 
     `title` can name {luns} with their verbs {have} and {are}, {nodes}, {subject} and {seen}. `severity`: the highest
     outside of the doctor. `plugin`: the result of `status --one-line`. `delay`: the seconds before an alert. `cause`:
-    the id of the cause that is the same problem.
+    whose cause is the same problem.
     """
 
     title: str = ""
     severity: Severity = "error"
     plugin: Plugin | None = None
     delay: int | None = None
-    cause: str = ""
+    cause: Literal["node", "store"] | None = None
 
 
-_SILENT: Final = Handling("{nodes} does not report", plugin="UNKNOWN", cause="report:{}")
+_SILENT: Final = Handling("{nodes} does not report", plugin="UNKNOWN", cause="node")
 
 #: The codes of all problems, in their order within a severity. Only the doctor has other findings.
 HANDLING: Final[Mapping[str, Handling]] = {
@@ -48,8 +48,9 @@ HANDLING: Final[Mapping[str, Handling]] = {
     "part-unsteady": Handling(delay=600),
     "luns-failed": Handling("{luns} {have} no working path on {nodes}"),
     "luns-missing": Handling("{luns} {are} missing on {nodes}"),
-    "daemon-not-running": Handling("multipathd does not run on {nodes}", "warning", "WARNING", cause="daemon:{}"),
-    "daemon-cannot-tell": Handling("multipathd does not respond on {nodes}", "warning", "UNKNOWN", cause="daemon:{}"),
+    "last-report-failed": Handling("The last report of {nodes} had LUNs that it could not use"),
+    "daemon-not-running": Handling("multipathd does not run on {nodes}", "warning", "WARNING", cause="node"),
+    "daemon-cannot-tell": Handling("multipathd does not respond on {nodes}", "warning", "UNKNOWN", cause="node"),
     "luns-suspended": Handling("{luns} {are} suspended on {nodes}"),
     "luns-standby-only": Handling("{luns} {have} only standby paths on {nodes}"),
     "luns-degraded": Handling("{luns} {have} lost paths on {nodes}"),
@@ -66,7 +67,7 @@ HANDLING: Final[Mapping[str, Handling]] = {
     "state-unreadable": Handling("{nodes} cannot read its state files"),
     "report-unreadable": Handling("The report of {nodes} is invalid", plugin="UNKNOWN"),
     "luns-unknown": Handling("{luns} {are} in an unknown state on {nodes}", plugin="UNKNOWN"),
-    "node-warning": Handling("{nodes} needs attention"),
+    "node-warning": Handling("{subject} needs attention"),
     # nodes follow a resize or a rename one after the other
     "size-differs": Handling("{luns} {have} another size on {nodes}", plugin="WARNING", delay=600),
     "alias-differs": Handling("{luns} {have} different names on {nodes}", delay=600),
@@ -170,7 +171,9 @@ def _problem(rule: Rule, match: Match, causes: dict[str, CauseEntry], aliases: M
         since=min((each.since for each in match.broken if each.since), default=None),
         mute=match.mute and replace(match.mute, affected=()),
     )
-    cause = causes.pop(match.subject if match.kind == "cause" else handling.cause.format(match.subject), None)
+    ids = {"store": ["store"], "node": [f"daemon:{match.subject}", f"report:{match.subject}"], None: []}
+    same = [match.subject] if match.kind == "cause" else ids[handling.cause]
+    cause = next((causes.pop(name) for name in same if name in causes), None)
     if cause is None:
         return found
     cells = tuple(Concerned(each.nodes, each.luns, each.effect) for each in cause.cells)

@@ -11,6 +11,7 @@ from pathfleet.cluster.doctor import look
 from pathfleet.core.doctor.findings import Examined, Finding
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.effects import Cells
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.report.detail import MapDetail
@@ -53,6 +54,7 @@ def cause(name: str, *luns: str, nodes: tuple[str, ...] = NODES, **more: Any) ->
     return CauseEntry(
         name, **fields, title="Switch 1 is down", effect="They run on half their paths.", remedy="Check its power.",
         nodes=nodes, luns=luns,
+        cells=(Cells("no-path" if fields["severity"] == "error" else "fewer-paths", nodes, luns),),
     )  # fmt: skip
 
 

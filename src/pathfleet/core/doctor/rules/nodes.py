@@ -111,6 +111,8 @@ def node_warning(examined: Examined) -> Iterator[Match]:
         found = [text for text in node_head(column).warnings if text not in named]
         if found:
             yield replace(on_node(node, "; ".join(found)), severity="info" if found == [CUT] else None)
+    if examined.warnings:
+        yield Match("cluster", "cluster", "; ".join(examined.warnings))
 
 
 @rule(

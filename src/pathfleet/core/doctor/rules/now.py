@@ -14,7 +14,9 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.broken import Broken
 from pathfleet.core.doctor.findings import Examined, Match, Rule, Severity, listed, on_node, rule, subject_of
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.matrix.column import NO_MAPS, Column
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
@@ -143,6 +145,29 @@ luns_missing = _luns(
 
 
 @rule(
+    "last-report-failed",
+    "error",
+    "The state of the node is unknown, and its last report had LUNs that it could not use.",
+    "Make NODE report again. If it is gone for good, run `pathfleet store forget NODE`.",
+)
+def last_report_failed(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        if column.doubt and (luns := sorted(_unusable(column))):
+            yield on_node(node, f"LUNs: {listed(column.name_of(wwid) or wwid for wwid in luns)}")
+
+
+def _unusable(column: Column) -> set[str]:
+    """Return the LUNs that were an error by the last report."""
+    lost = column.had.keys() - column.maps.keys()
+    if column.by_proxmox or not (column.maps or column.daemon == NO_MAPS):
+        # without multipathd, `had` has all maps, and the lost ones are older
+        last = max((each.since or 0 for each in column.had.values()), default=0)
+        lost = {wwid for wwid in lost if (column.had[wwid].since or last) < last}
+    failed = {wwid for wwid, each in {**column.had, **column.maps}.items() if each.state == Health.FAILED}
+    return lost | failed | {wwid for wwid, each in column.details.items() if Flag.DUPLICATE_WWID in each.flags}
+
+
+@rule(
     "daemon-not-running",
     "error",
     "multipathd does not run, although the node has or needs maps. Failed paths are not detected.",
@@ -171,8 +196,8 @@ def _needed(examined: Examined, node: str) -> str | None:
     info = column.published.info if column else None
     if maps := (len(facts.maps or ()) if facts else 0) or (info.unchecked_maps if info else 0):
         return f"the kernel has {maps} map(s)"
-    if column is not None and column.had:
-        return f"the node had {len(column.had)} map(s)"
+    if column is not None and (had := column.had or column.maps):
+        return f"the node had {len(had)} map(s)"
     wanted = [wwid for wwid, each in examined.expectations.items() if each.nodes is None or node in each.nodes]
     return f"storages expect {listed(sorted(wanted))} there" if wanted else None
 
