@@ -65,7 +65,7 @@ class TestACell:
         lines = page(document(lun("1", "x", a=cell("optimal", 4, 4, "", "single-domain"))))
         assert row(lines, "x")[2] == "4/4*"
         assert any("* flagged" in line for line in lines)
-        assert any(line.split()[:1] == ["single-domain"] and "x on a:" in line for line in lines)
+        assert any(line.split()[:1] == ["info"] and "x has all paths through one port on a" in line for line in lines)
 
 
 class TestRows:
@@ -121,7 +121,7 @@ class TestNodes:
         lines = page(document(lun("1", "x", **cells), lun("2", "y", **own)), width=80)
         assert re.split("  +", lines[2])[:5] == ["LUN", "STATE", "node07", "node20-24", "34 healthy"]
         assert re.split("  +", lines[3])[:5] == ["x", "failed", "✗0/4", "!2/4", "4/4"]
-        assert re.split("  +", lines[4])[:5] == ["y", "degraded", "·", "!2/4", "1 node"]
+        assert re.split("  +", lines[4])[:5] == ["y", "degraded", "·", "!2/4 on 2 of 5", "on 1 of 34"]
         assert max(map(len, lines[2:5])) <= 80
 
     def test_that_have_no_lun_are_not_counted_as_healthy(self) -> None:
@@ -181,13 +181,15 @@ class TestWhatIsWrong:
     def test_is_one_line_for_the_common_reason_of_many_luns(self) -> None:
         reason = "2 of 4 paths usable; something else"
         luns = [lun(f"w{place}", a=cell("degraded", 2, 4, reason)) for place in range(1000)]
-        assert self.words(document(*luns)) == [f"degraded 1000 LUNs on a: {reason}"]
+        assert self.words(document(*luns)) == [
+            f"warning 1000 LUNs have lost paths on a: {reason}. LUNs: w0, w1, w10, w100, w101, w102 and 994 more"
+        ]
 
     def test_has_no_flags_that_follow_from_a_cause_but_all_others(self) -> None:
         half = cell("degraded", 2, 4, "", "single-domain", "suspended")
         found = replace(document(lun("1", "x", a=half)), causes=(broken_switch("1"),))
         (words,) = self.words(found)
-        assert words.startswith("suspended x on a: the map is suspended")
+        assert words.startswith("warning LUN x is suspended on a: ")
 
     def test_has_the_reason_of_a_node_once(self) -> None:
         doubt = "the node is offline"
@@ -195,20 +197,22 @@ class TestWhatIsWrong:
         other = {"a": cell("unknown", 2, 4, f"{doubt}; last reported: degraded 2/4")}
         nodes = [node("a", online=False, reason=doubt)]
         assert self.words(document(lun("1", **cells), lun("2", **other), nodes=nodes)) == [
-            "unknown 1, 2 on a: the node is offline"
+            "warning a does not report: the node is offline, or its agent does not run"
         ]
 
     def test_has_the_time_since_a_lun_is_missing(self) -> None:
         moment = render.moment(86400)
         luns = [lun(f"{i}", a=cell("missing", None, None, "its map is gone", since=86400 * i)) for i in (1, 2)]
-        assert self.words(document(luns[0])) == [f"missing 1 on a: its map is gone; since {moment}"]
-        assert self.words(document(*luns)) == [f"missing 1, 2 on a: its map is gone; the first since {moment}"]
+        assert self.words(document(luns[0])) == [f"error LUN 1 is missing on a since {moment}: its map is gone"]
+        assert self.words(document(*luns)) == [
+            f"error 2 LUNs are missing on a since {moment}: its map is gone. LUNs: 1, 2"
+        ]
 
     def test_counts_different_reasons(self) -> None:
         luns = [lun(f"w{place}", a=cell("failed", 0, 4, f"reason {place}")) for place in range(100)]
         words = self.words(document(*luns))
-        assert len(words) == 9
-        assert "92 LUNs on a: 92 more reasons" in words[-1]
+        assert len(words) == 1
+        assert "and 97 other reasons" in words[-1]
 
     def test_has_the_warnings_about_nodes_luns_and_the_cluster(self) -> None:
         nodes = [
@@ -217,17 +221,14 @@ class TestWhatIsWrong:
         ]
         found = document(lun("1", "x", ("nodes do not agree on its size",), a=cell()), nodes=nodes, warnings=("old",))
         assert self.words(found) == [
-            "node a: configuration not applied: multipathd refused it",
-            "node a: garbage in a value",
-            "node b: it hangs",
-            "nodes different configurations are applied: aaaaaaaa on a; bbbbbbbb on b",
-            "LUN x: nodes do not agree on its size",
-            "cluster old",
+            "error a has not applied the cluster configuration: multipathd refused it",
+            "warning multipathd does not respond on b: it hangs",
+            "warning The cluster needs attention: a: garbage in a value; LUN x: nodes do not agree on its size; old",
         ]
 
     def test_has_nodes_without_a_report(self) -> None:
         silent = document(nodes=[node("a", daemon="unknown", age=None, reason="no report")])
-        assert self.words(silent) == ["node a: no report"]
+        assert self.words(silent) == ["warning The state of a is unknown: no report"]
         assert "what is wrong:" not in page(document(lun("1", a=cell()), nodes=[node("a", daemon="unknown")]))
 
     def test_has_no_nodes_without_multipath(self) -> None:

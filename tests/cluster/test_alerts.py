@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections import Counter
 from pathlib import Path
 from random import Random
@@ -43,11 +44,14 @@ def test_a_broken_switch_is_one_message_and_its_repair_another(seed: int, tmp_pa
     found = timelapse.run(story())
     for messages in (found.mails, found.hooks):
         copies = Counter(message for message in messages if "Switch" in message[1])
-        assert sorted(title for _, title in copies) == [
+        assert sorted(title.partition(", and ")[0] for _, title in copies) == [
             "[cluster of node1] Resolved: Switch 1 of fabric A is down",
             "[cluster of node1] warning: Switch 1 of fabric A is down",
         ]
         # only a node that died before it could write the server's OK causes a repetition
         assert copies.total() <= 3
-        titles = {title for _, title in messages}
-        assert {f"Resolved: {title}" for title in titles if not title.startswith("Resolved: ")} <= titles
+        # alerts that began in one message can end in several
+        told = Counter()
+        for _, title in {*messages}:
+            told["Resolved: " in title] += 1 + sum(map(int, re.findall(r", and (\d+) more$", title)))
+        assert told[True] == told[False]

@@ -97,7 +97,7 @@ async def test_an_offline_node_is_not_examined(memory: Memory, store: MemoryStor
     await report_of(memory, "a")
     await report_of(memory, "b", {WWID: MapReport("failed", 0, 0)}, alive=False)
     found = await of_cluster(store, ask)
-    assert (codes(found), found.examined) == (["node-not-reporting"], ["a"])
+    assert (codes(found), found.examined) == (["last-report-failed", "node-not-reporting"], ["a"])
     assert found.unexamined == [Unexamined("the node", "the node is offline, or its agent does not run", "b")]
 
 

@@ -15,6 +15,7 @@ from msgspec.structs import asdict, replace
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.doctor.findings import Examined, Noticed
 from pathfleet.core.doctor.problems import Problem, problems
+from pathfleet.core.fabric import notes
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Matrix, WarningsChange
@@ -109,6 +110,7 @@ class View:
     def take_files(self, files: Mapping[str, bytes], now: float) -> None:
         """Take all of `cluster_files.FILES` that exist."""
         digest, self._problems_for = self.files.digest, None
+        self.fabric.note(files.get(notes.FILE))
         self._changes += self.matrix.expect(self.files.take(files))
         if digest not in ("", self.files.digest):
             self._rolls_until = now + ROLLOUT_SECONDS
@@ -182,6 +184,7 @@ class View:
             is_rolling=now < self._rolls_until or "rollout" in told,
             captured=self.captured,
             defects=(files.defect,) if files.defect else (),
+            warnings=(self.fabric.trouble,) if self.fabric.trouble else (),
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:

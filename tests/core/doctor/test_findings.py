@@ -101,9 +101,12 @@ def test_a_node_whose_reports_do_not_reach_the_store_is_no_finding_about_its_rel
     assert found(healthy(columns={"a": column(trouble=UNACCEPTED)}, facts={}), "report-unreadable") == []
 
 
-def test_an_offline_node_is_one_finding() -> None:
+def test_an_offline_node_keeps_its_last_error_and_has_no_other_findings() -> None:
     dead = column("b", online=False, doubt="the node is offline", report=Report({WWID: MapReport("failed", 0, 0)}, 1))
-    assert codes(healthy(facts={}, columns={"a": column("a"), "b": dead})) == {"node-not-reporting"}
+    assert codes(healthy(facts={}, columns={"a": column("a"), "b": dead})) == {
+        "last-report-failed",
+        "node-not-reporting",
+    }
 
 
 @pytest.mark.parametrize(

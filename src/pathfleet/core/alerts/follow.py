@@ -180,7 +180,12 @@ def _shared(
 
 
 def _worst_first(alerts: Mapping[str, Alert]) -> dict[str, Alert]:
-    return dict(sorted(alerts.items(), key=lambda each: (SEVERITIES.index(each[1].severity), natural(each[0]))))
+    return dict(
+        sorted(
+            alerts.items(),
+            key=lambda each: (SEVERITIES.index(each[1].severity), -len(each[1].nodes), natural(each[0])),
+        )
+    )
 
 
 def _wanting(condition: Condition, routes: Mapping[str, Route]) -> tuple[str, ...]:

@@ -117,7 +117,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     `on_proxmox`: the store is that of Proxmox VE. `by_proxmox`: Proxmox VE configures multipath instead of pathfleet.
     `store_trouble`: why the store does not work. `mutes`: active ones, those that end last come first.
     `is_rolling`: the configuration is new. `captured`: nodes that are judged at a time of their own. `defects`: checks
-    that failed. `warnings`: those of a matrix whose reports are not at hand.
+    that failed. `warnings`: about the cluster, without a rule of their own.
     """
 
     now: int

@@ -67,7 +67,8 @@ HANDLING: Final[Mapping[str, Handling]] = {
     "state-unreadable": Handling("{nodes} cannot read its state files"),
     "report-unreadable": Handling("The report of {nodes} is invalid", plugin="UNKNOWN"),
     "luns-unknown": Handling("{luns} {are} in an unknown state on {nodes}", plugin="UNKNOWN"),
-    "node-warning": Handling("{subject} needs attention"),
+    "node-warning": Handling("{nodes} needs attention"),
+    "cluster-warning": Handling("The cluster needs attention"),
     # nodes follow a resize or a rename one after the other
     "size-differs": Handling("{luns} {have} another size on {nodes}", plugin="WARNING", delay=600),
     "alias-differs": Handling("{luns} {have} different names on {nodes}", delay=600),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -54,21 +53,6 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     cells: tuple[Cells, ...] = ()
     disks: tuple[Disk, ...] = ()
     losses: tuple[int, ...] = ()
-
-
-class Explained:
-    """The LUNs on nodes whose state has a cause. Every failure that nodes report in full has one."""
-
-    def __init__(self, causes: Iterable[CauseEntry]) -> None:
-        self._luns: dict[str, set[str]] = {}
-        for cause in causes:
-            for node in cause.nodes:
-                self._luns.setdefault(node, set()).update(cause.luns)
-
-    def __contains__(self, cell: tuple[str, str]) -> bool:
-        """Return whether there is a cause for a LUN (its WWID) on a node."""
-        wwid, node = cell
-        return wwid in self._luns.get(node, ())
 
 
 class CausesDocument(Struct, frozen=True):
@@ -148,7 +132,7 @@ def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
         settled=True,
         severity="warning",
         title=title.format(trouble.node),
-        effect=f"The state of its LUNs is unknown ({trouble.reason}).",
+        effect=f"The state of {'its LUNs' if trouble.luns else 'other nodes'} is unknown ({trouble.reason}).",
         remedy=remedy,
         since=None if since is None else int(since),
         nodes=(trouble.node,),

@@ -112,14 +112,6 @@ class Fabric:
             tuple(sorted((*found, *others), key=lambda cause: order.index(cause.severity))), self.unknown
         )
 
-    def recall(self, followed: Iterable[CauseEntry]) -> None:
-        """Take from causes that an agent has followed when each began, and whether they have settled."""
-        if self._seen:
-            known = {cause.id: cause for cause in followed}
-            since = {name: known[name].since if name in known else None for name in self._seen.since}
-            is_settled = all(cause.id in known and known[cause.id].settled for cause in self._seen.causes)
-            self._seen = replace(self._seen, since=since, changed_at=0.0 if is_settled else self._seen.changed_at)
-
     def successor(self, former: str) -> str | None:
         """Return the successor of a former cause, as `core.fabric.successor` does."""
         return successor(former, self._seen.causes if self._seen else (), self._graph)
@@ -204,8 +196,11 @@ def _troubles(columns: Iterable[Column], *, is_store_lost: bool) -> Iterator[Sto
     unheard = [column for column in doubtful if column.is_unheard]
     if unheard and is_store_lost:
         yield StoreTrouble(tuple(sorted(each.node for each in unheard)), _luns(unheard))
+    for column in columns:
+        if column.clock and column.is_clock_wrong and not column.doubt:
+            yield NodeTrouble(column.node, column.clock.says, is_ahead=True)
     for column in doubtful:
-        if not column.is_unheard:
+        if not (column.is_unheard or column.is_misjudged):
             stopped = column.online and column.daemon in _STOPPED
             daemon = Daemon(column.daemon) if stopped else None
             yield NodeTrouble(column.node, column.doubt or "", _luns([column]), daemon, is_ahead=column.is_ahead)

@@ -111,6 +111,15 @@ def node_warning(examined: Examined) -> Iterator[Match]:
         found = [text for text in node_head(column).warnings if text not in named]
         if found:
             yield replace(on_node(node, "; ".join(found)), severity="info" if found == [CUT] else None)
+
+
+@rule(
+    "cluster-warning",
+    "warning",
+    "Data of the cluster is invalid or contradicts itself, so what is shown may be incomplete.",
+    "Repair what the finding names. `pathfleet store check` examines the files of the store.",
+)
+def cluster_warning(examined: Examined) -> Iterator[Match]:
     if examined.warnings:
         yield Match("cluster", "cluster", "; ".join(examined.warnings))
 

@@ -139,8 +139,8 @@ luns_missing = _luns(
     "luns-missing",
     "error",
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
-    "Check that the array maps the LUN to NODE. Then rescan with `iscsiadm -m session --rescan` or `echo '- - -' > "
-    "/sys/class/scsi_host/hostN/scan`. If you removed the LUN on purpose, run `pathfleet baseline accept WWID`.",
+    "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`. "
+    "If you removed the LUN on purpose, run `pathfleet baseline accept WWID`.",
 )
 
 
