@@ -79,6 +79,10 @@ cat boot/vmlinuz-* > "$KERNEL"
 rm -f boot/vmlinuz-* boot/initrd* boot/System.map-*
 """
 
+# Only the kernel for real hardware has the ALUA handler. It needs an initrd.
+FULL_PACKAGES = ("linux-image-amd64", "e2fsprogs", "zstd", *PACKAGES[1:])
+KEEP_INITRD = 'cat "$1"/boot/initrd.img-* > "$INITRD"'
+
 # proc, sys and dev are mounted in the tree while hooks run. A bind mount that is not recursive omits them.
 MAKE_DISK = r"""
 set -eu
@@ -96,6 +100,7 @@ class Image:
 
     suite: str
     directory: Path
+    full_kernel: bool = False
 
     @property
     def disk(self) -> Path:
@@ -104,6 +109,10 @@ class Image:
     @property
     def kernel(self) -> Path:
         return self.directory / "vmlinuz"
+
+    @property
+    def initrd(self) -> Path:
+        return self.directory / "initrd"
 
     @property
     def key(self) -> Path:
@@ -119,23 +128,24 @@ def missing_tools() -> list[str]:
     return [tool for tool in TOOLS if not shutil.which(tool, path=_search_path())]
 
 
-def image(suite: str) -> Image:
+def image(suite: str, *, full_kernel: bool = False) -> Image:
     """Return the image of a Debian suite. Build it if the cache does not have it. Raises ImageError."""
-    directory = cache_directory() / f"{suite}-{_digest()}"
+    name = f"{suite}+full" if full_kernel else suite
+    directory = cache_directory() / f"{name}-{_digest(*((FULL_PACKAGES, KEEP_INITRD) if full_kernel else ()))}"
     with lock(directory):
         if not directory.exists():
-            _build(suite, directory)
-            _prune(suite, directory)
+            _build(suite, directory, full_kernel=full_kernel)
+            _prune(name, directory)
         os.utime(directory)
-    return Image(suite, directory)
+    return Image(suite, directory, full_kernel)
 
 
-def _build(suite: str, directory: Path) -> None:
+def _build(suite: str, directory: Path, *, full_kernel: bool) -> None:
     started = time.monotonic()
     _report(f"building the {suite} guest (about a minute, once)")
     work = Path(tempfile.mkdtemp(prefix=f".{suite}-", dir=directory.parent))
     try:
-        unfinished = Image(suite, work)
+        unfinished = Image(suite, work, full_kernel)
         _make_key(unfinished)
         _bootstrap(unfinished)
         work.rename(directory)
@@ -159,18 +169,23 @@ def _make_key(unfinished: Image) -> None:
 
 
 def _bootstrap(unfinished: Image) -> None:
-    with unfinished.disk.open("wb") as disk, unfinished.kernel.open("wb") as kernel:
+    with (
+        unfinished.disk.open("wb") as disk,
+        unfinished.kernel.open("wb") as kernel,
+        unfinished.initrd.open("wb") as initrd,
+    ):
         disk.truncate(DISK_MIB << 20)
         # Without root, mmdebstrap uses other user IDs, which cannot access the directory. So it gets open descriptors,
         # and all users can write to the files during the build.
-        for output in (disk, kernel):
+        for output in (disk, kernel, initrd):
             os.fchmod(output.fileno(), 0o666)
         outputs = {
             "DISK": f"/proc/self/fd/{disk.fileno()}",
             "KERNEL": f"/proc/self/fd/{kernel.fileno()}",
+            "INITRD": f"/proc/self/fd/{initrd.fileno()}",
         }
-        _mmdebstrap(unfinished, outputs, (disk.fileno(), kernel.fileno()))
-        for output in (disk, kernel):
+        _mmdebstrap(unfinished, outputs, (disk.fileno(), kernel.fileno(), initrd.fileno()))
+        for output in (disk, kernel, initrd):
             os.fchmod(output.fileno(), 0o444)
 
 
@@ -186,7 +201,7 @@ def _mmdebstrap(unfinished: Image, outputs: dict[str, str], descriptors: tuple[i
     with log.open("wb") as output:
         try:
             code = subprocess.run(
-                _command(unfinished.suite),
+                _command(unfinished.suite, full_kernel=unfinished.full_kernel),
                 env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
@@ -202,16 +217,17 @@ def _mmdebstrap(unfinished: Image, outputs: dict[str, str], descriptors: tuple[i
         raise ImageError(f"{unfinished.suite}: mmdebstrap exited with status {code}; end of its log:\n{tail}")
 
 
-def _command(suite: str) -> list[str]:
+def _command(suite: str, *, full_kernel: bool) -> list[str]:
     return [
         "mmdebstrap",
         "--mode=root" if os.geteuid() == 0 else "--mode=unshare",
         "--variant=minbase",
         "--format=null",
         f"--keyring={KEYRING}",
-        f"--include={','.join(PACKAGES)}",
+        f"--include={','.join(FULL_PACKAGES if full_kernel else PACKAGES)}",
         *(f"--aptopt={option}" for option in APT_OPTIONS),
         *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
+        *([f"--customize-hook={KEEP_INITRD}"] if full_kernel else []),
         f"--customize-hook={SET_UP}",
         f"--customize-hook={MAKE_DISK}",
         suite,
@@ -240,8 +256,8 @@ def _index_targets(filters: list[str]) -> list[list[str]]:
     return [line.split() for line in listed.splitlines()]
 
 
-def _digest() -> str:
-    inputs = (DISK_MIB, PACKAGES, APT_OPTIONS, DPKG_OPTIONS, SET_UP, MAKE_DISK, CONFIGURATION.read_text())
+def _digest(*further: object) -> str:
+    inputs = (DISK_MIB, PACKAGES, APT_OPTIONS, DPKG_OPTIONS, SET_UP, MAKE_DISK, CONFIGURATION.read_text(), *further)
     return hashlib.sha256(repr(inputs).encode()).hexdigest()[:12]
 
 

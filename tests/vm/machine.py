@@ -244,6 +244,7 @@ class Machine(Guest):
             *("-display", "none", "-accel", f"tcg,thread=multi,tb-size={code_mib}"),
             *("-m", str(memory_mib), "-smp", str(cpus)),
             *("-kernel", str(self._image.kernel), "-append", f"{boot} systemd.hostname={name}"),
+            *(("-initrd", str(self._image.initrd)) if self._image.full_kernel else ()),
             *("-drive", f"file={self._image.disk},format=raw,if=none,id=root,snapshot=on"),
             *("-device", "nvme,drive=root,serial=root"),
             *("-netdev", forward, "-device", "virtio-net-pci,netdev=lan,romfile="),
