@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from pathfleet.core.config import blacklist, syntax
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.facts import Disk, LvmDevice, NodeFacts
 from pathfleet.core.matrix.reason import shortened
@@ -53,7 +54,9 @@ def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
     "component-device-in-use",
     "error",
     "A file system or device uses a single path of a LUN instead of its map. If this path fails, its I/O fails.",
-    "On NODE, stop what `lsblk /dev/DEV` shows, and use /dev/disk/by-id/dm-uuid-mpath-WWID instead.",
+    "If a blacklist on NODE hides the LUN, remove that line. Stop what `lsblk /dev/DEV` shows. Run "
+    "`multipath -a WWID` and `multipathd reconfigure`, so that the LUN has a map with all its paths. Then use "
+    "/dev/disk/by-id/dm-uuid-mpath-WWID instead.",
 )
 def component_device_in_use(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -65,8 +68,17 @@ def component_device_in_use(examined: Examined) -> Iterator[Match]:
             ]
             uses = [*(f"mounted at {mount}" for mount in disk.mounts), *(f"used by {other}" for other in others)]
             if uses and device == disk.device:
-                seen = f"{shortened(device, 40)} on {shortened(node, 100)}: {listed(uses)}"
+                seen = f"{shortened(device, 40)} on {shortened(node, 100)}: {listed(uses)}{_without_map(facts, wwid)}"
                 yield Match("lun", wwid, seen, (node,), {"DEV": device})
+
+
+def _without_map(facts: NodeFacts, wwid: str) -> str:
+    """Return the end of a sentence with the line that keeps a LUN from having a map. Empty if it has one."""
+    if facts.maps is None or any(map_.wwid == wwid for map_ in facts.maps):
+        return ""
+    tree = syntax.Tree(tuple(section for file in facts.files for section in syntax.parse(file.text).sections))
+    lines = [shortened(each.line.value, 100) for each in blacklist.hidden(tree, [wwid]) if each.sure]
+    return "; the LUN has no map" + (f" because of blacklist wwid {lines[0]!r}" if lines else "")
 
 
 @rule(
