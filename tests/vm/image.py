@@ -81,7 +81,7 @@ rm -f boot/vmlinuz-* boot/initrd* boot/System.map-*
 
 # Only the kernel for real hardware has the ALUA handler. It needs an initrd.
 FULL_PACKAGES = ("linux-image-amd64", "e2fsprogs", "zstd", *PACKAGES[1:])
-KEEP_INITRD = 'cat "$1"/boot/initrd.img-* > "$INITRD"'
+KEEP_INITRD = 'mv "$1"/boot/initrd.img-* "$1"/initrd'
 
 # proc, sys and dev are mounted in the tree while hooks run. A bind mount that is not recursive omits them.
 MAKE_DISK = r"""
@@ -148,6 +148,8 @@ def _build(suite: str, directory: Path, *, full_kernel: bool) -> None:
         unfinished = Image(suite, work, full_kernel)
         _make_key(unfinished)
         _bootstrap(unfinished)
+        if full_kernel:
+            _copy_initrd(unfinished)
         work.rename(directory)
     except BaseException:
         shutil.rmtree(work, ignore_errors=True)
@@ -169,24 +171,25 @@ def _make_key(unfinished: Image) -> None:
 
 
 def _bootstrap(unfinished: Image) -> None:
-    with (
-        unfinished.disk.open("wb") as disk,
-        unfinished.kernel.open("wb") as kernel,
-        unfinished.initrd.open("wb") as initrd,
-    ):
+    with unfinished.disk.open("wb") as disk, unfinished.kernel.open("wb") as kernel:
         disk.truncate(DISK_MIB << 20)
         # Without root, mmdebstrap uses other user IDs, which cannot access the directory. So it gets open descriptors,
         # and all users can write to the files during the build.
-        for output in (disk, kernel, initrd):
+        for output in (disk, kernel):
             os.fchmod(output.fileno(), 0o666)
         outputs = {
             "DISK": f"/proc/self/fd/{disk.fileno()}",
             "KERNEL": f"/proc/self/fd/{kernel.fileno()}",
-            "INITRD": f"/proc/self/fd/{initrd.fileno()}",
         }
-        _mmdebstrap(unfinished, outputs, (disk.fileno(), kernel.fileno(), initrd.fileno()))
-        for output in (disk, kernel, initrd):
+        _mmdebstrap(unfinished, outputs, (disk.fileno(), kernel.fileno()))
+        for output in (disk, kernel):
             os.fchmod(output.fileno(), 0o444)
+
+
+def _copy_initrd(unfinished: Image) -> None:
+    command = ["debugfs", "-R", "cat /initrd", str(unfinished.disk)]
+    copied = subprocess.run(command, env={"PATH": _search_path()}, check=True, capture_output=True, timeout=60)
+    unfinished.initrd.write_bytes(copied.stdout)
 
 
 def _mmdebstrap(unfinished: Image, outputs: dict[str, str], descriptors: tuple[int, ...]) -> None:
