@@ -351,6 +351,13 @@ def test_a_blacklist_that_hides_an_allowed_lun_is_found() -> None:
     assert found(with_file(excepted), "lun-blacklisted") == []
 
 
+def test_a_disk_in_use_names_the_blacklist_that_keeps_it_without_a_map() -> None:
+    files = (ConfFile("/etc/multipath.conf", f"blacklist {{\n\twwid {WWID}\n}}\n"),)
+    examined = on_a(disks=(disk("sda", mounts=("/srv",)), disk("sdb")), maps=(), files=files)
+    (finding,) = found(examined, "component-device-in-use")
+    assert finding.seen.endswith(f"mounted at /srv; the LUN has no map because of blacklist wwid '{WWID}'")
+
+
 def test_reservation_keys_are_hidden() -> None:
     text = (
         'defaults {\n\treservation_key 0x123abc\n}\nmultipath {\n\treservation_key "0x9:aptpl"\n\treservation_key file'
