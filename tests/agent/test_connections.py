@@ -9,7 +9,7 @@ import pytest
 
 from pathfleet.agent.connections import Connections
 from pathfleet.core.fabric.observation import Session
-from pathfleet.core.fabric.report import DOWN, UP, Initiator, Target
+from pathfleet.core.fabric.report import DOWN, UNNAMED, UP, Initiator, Omission, Target
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.health import Facts, Verdict, judge
 from pathfleet.core.paths.ports import Port
@@ -157,3 +157,9 @@ async def test_a_directory_that_cannot_be_written_is_named(reader: Reader, tmp_p
     published(connections, seen("sda", "sdb"), BOTH)
     with pytest.raises(SettingsError, match="state-directory"):
         await connections.keep()
+
+
+def test_a_usable_path_whose_ports_have_no_name_is_counted(reader: Reader) -> None:
+    connections = Connections(reader)
+    assert connections.content(seen("sda", "sdb"), FIRST, {})["omitted"] == [Omission(UNNAMED, 1)]
+    assert "omitted" not in connections.content(seen("sda", failed="sdb"), FIRST, {})

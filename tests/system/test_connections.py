@@ -19,7 +19,7 @@ from pathfleet.system.connections import Connections
 from pathfleet.system.ports import port_group
 from pathfleet.system.sysfs import Sysfs
 from tests.core.fabric.san import TOPOLOGIES
-from tests.lab.shapes import SHAPES, interfaces
+from tests.lab.shapes import SHAPES, interfaces, shape
 
 
 def write(root: Path, path: str, text: str) -> None:
@@ -99,3 +99,48 @@ def test_the_port_group_is_found_among_other_designators() -> None:
 def test_the_interface_of_an_address_is_that_of_the_kernel() -> None:
     found = addresses.interfaces()
     assert found["127.0.0.1"] == Interface(socket.if_indextoname(1), "127.0.0.0/8")
+
+
+@pytest.mark.parametrize(("word", "link"), [("Bypassed", UP), ("Offline", None), ("Linkdown", DOWN)])
+def test_a_port_without_a_login_is_not_direct_and_may_have_link(word: str, link: str | None, tmp_path: Path) -> None:
+    for name, text in {"port_name": "0x1", "port_state": word, "port_type": "Point-To-Point (direct)"}.items():
+        write(tmp_path, f"class/fc_host/host1/{name}", text)
+    found = Connections(Sysfs(tmp_path), interfaces=dict)
+    assert (found.read(), found.current(Initiator("0x1", "fc"))) == ((), Initiator("0x1", "fc", link))
+
+
+def test_a_remote_port_works_as_soon_as_it_has_its_roles_again_even_if_marginal(tmp_path: Path) -> None:
+    write(tmp_path, "class/fc_host/host1/port_name", "0x1")
+    found, states = Connections(Sysfs(tmp_path), clock=lambda: 0, interfaces=dict), []
+    for state, roles in (("Not Present", "unknown"), ("Marginal", "unknown"), ("Marginal", "FCP Target")):
+        for name, text in {"port_name": "0x2", "port_state": state, "roles": roles}.items():
+            write(tmp_path, f"class/fc_remote_ports/rport-1:0-0/{name}", text)
+        states.append([session.state for session in found.read()])
+    assert states == [[], [], [UP]]
+
+
+def test_a_controller_keeps_its_address_while_it_connects_and_discovery_is_no_connection(tmp_path: Path) -> None:
+    found = Connections(Sysfs(tmp_path), interfaces=dict)
+    for word, source, state in (("live", ",src_addr=192.0.2.9", UP), ("connecting", "", DOWN)):
+        for number, kind in enumerate(("io", "discovery"), 1):
+            address = f"traddr=192.0.2.{number},trsvcid=4420{source}"
+            for name, text in {"transport": "tcp", "cntrltype": kind, "state": word, "address": address}.items():
+                write(tmp_path, f"class/nvme/nvme{number}/{name}", text)
+        assert [(*each.pair, each.state) for each in found.read()] == [("192.0.2.9", "192.0.2.1:4420", state)]
+
+
+def test_paths_follow_a_session_that_is_redirected_again(tmp_path: Path) -> None:
+    Tree(Kernel(Fabric(shape("redirect")), "n1", Clock(), lambda _: None), tmp_path).write()
+    sysfs = Sysfs(tmp_path, clock=lambda: 0)
+    assert str(sysfs.ports(["sda"])["sda"].target).endswith("@10.100.0.1:3260")
+    write(tmp_path, "class/iscsi_connection/connection1:0/address", "10.100.0.9")
+    Connections(sysfs, interfaces=dict).read()
+    assert str(sysfs.ports(["sda"])["sda"].target).endswith("@10.100.0.9:3260")
+
+
+def test_a_bridge_has_no_link_while_its_hardware_is_turned_off(tmp_path: Path) -> None:
+    for path in ("br0/carrier", "br0/lower_tap0", "br0/lower_eth0", "tap0/carrier", "eth0/device"):
+        write(tmp_path, f"class/net/{path}", "1")
+    write(tmp_path, "class/net/eth0/operstate", "down")
+    port = Connections(Sysfs(tmp_path), interfaces=dict).current(Initiator("br0", "iscsi"))
+    assert (port.link, [each.name for each in port.physical or ()]) == (DOWN, ["eth0"])

@@ -4,7 +4,8 @@ import pytest
 
 from pathfleet.core.fabric import observation
 from pathfleet.core.fabric.observation import Known, Losses, Observation, Pair, Session, losses, observe, unsteady
-from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Target
+from pathfleet.core.fabric.report import DOWN, GONE, NO_ROOM, UNTOLD, UP, Initiator, Omission, Target, decode
+from pathfleet.core.wire import stamp
 
 A, B = Initiator("a", "fc", UP, switch=1), Initiator("b", "fc", UP)
 X, Y = Target("x", node="array", group=1), Target("y", node="array", group=2)
@@ -91,3 +92,17 @@ def test_a_connection_that_is_lost_again_and_again_is_unsteady_until_it_is_quiet
 
 def test_an_unsteady_connection_is_marked() -> None:
     assert seen(BOTH, HEALTHY).content({AX}, limit=10_000)["unsteady"] == [0]
+
+
+def test_connections_without_room_are_counted_in_a_value_that_fits() -> None:
+    sessions = [Session(A, Target(f"{number:0200}"), UP) for number in range(300)]
+    value = stamp(seen(sessions, {}).content((), limit=10_000), 1)
+    found = decode(value)
+    assert len(value) < 10_000
+    assert found.omitted == (Omission(NO_ROOM, 300 - len(found.nexuses)),)
+
+
+def test_targets_that_an_earlier_release_kept_for_one_portal_are_one_port() -> None:
+    pairs = {name: ("a", f"iqn.{name}@192.0.2.1:3260") for name in ("one", "two")}
+    before = seen([], {name: {pair: "u"} for name, pair in pairs.items()}).known
+    assert observation.remembered(observation.memory(before, {})).luns == {name: {pairs["one"]} for name in pairs}
