@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from pathfleet.cli import render
 from pathfleet.cluster import live
@@ -16,6 +16,7 @@ from pathfleet.store import open_store
 #: By transport. `vpd_pg83` has the target port group of SCSI.
 _SOURCES = {
     "fc": "/sys/class/fc_host/*/{port_state,fabric_name,port_id}, /sys/class/fc_remote_ports/*/{port_state,node_name}",
+    "sas": "/sys/class/{sas_phy,sas_device}/*/sas_address",
     "iscsi": "/sys/class/iscsi_session/*/{state,targetname}, carrier of the interface with the initiator's address",
     "nvme": "/sys/class/nvme/*/{state,address,subsysnqn}, carrier of the interface with the initiator's address",
 }
@@ -51,7 +52,8 @@ def _print(found: FabricReport) -> None:
     for each in connections_of(found):
         near, far = each.initiator, each.target
         rows.append((
-            near.name, near.link or "?", _word(near.switch), near.fabric or "-", near.adapter or "-",
+            near.name, near.link or "?", "direct" if near.direct else _word(near.switch),
+            near.fabric or "-", near.adapter or "-",
             far.name, far.node or "-", _word(far.group), _word(far.switch), each.session,
             f"{each.luns_usable}/{each.luns}",
         ))  # fmt: skip
@@ -69,10 +71,25 @@ def _print(found: FabricReport) -> None:
         "LUNS",
     )
     render.print_table(None, heads, rows)
+    for line in _further(found):
+        render.print_line(line)
     transports = {port.transport.partition("-")[0] for port in found.initiators}
     render.put("\nread from:")
     for text in (*(text for transport, text in _SOURCES.items() if transport in transports), _GROUP_SOURCE):
         render.print_line(f"  {text}")
+
+
+def _further(found: FabricReport) -> Iterator[str]:
+    for port in found.initiators:
+        if port.physical:
+            yield f"{port.name} uses " + ", ".join(f"{each.name} (link {each.link or '?'})" for each in port.physical)
+    for disk in found.bare:
+        near, far, _ = found.nexuses[disk.over]
+        users = ", ".join(disk.users) or "an unknown program"
+        ports = f"{found.initiators[near].name} to {found.targets[far].name}"
+        yield f"{disk.device} ({ports}) is used without a map by {users}"
+    for each in found.omitted:
+        yield f"not listed: {each.count} ({each.reason})"
 
 
 def _word(number: int | None) -> str:
