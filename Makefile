@@ -8,7 +8,7 @@ FUZZ_EXAMPLES ?= 20000
 FAULT_SECONDS ?= 240
 TRUTH_PAIRS ?= 400
 
-.PHONY: demo test test-cluster lint check fuzz truth fault causes bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-cluster test-verdicts lint check fuzz truth fault causes bench dist deb test-deb apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -16,6 +16,7 @@ help:
 	@echo "make check           run the tests that need no virtual machine"
 	@echo "make lint            check format, style, types and import rules"
 	@echo "make test-cluster    run the tests that need a cluster of virtual machines"
+	@echo "make test-verdicts   break real iSCSI in a virtual machine and check what the package says"
 	@echo "make fuzz            test the parsers and the API with many generated inputs"
 	@echo "make truth           break the simulated SAN in many ways and compare every output with the real state"
 	@echo "make causes          break every part of several simulated SANs and count the causes found"
@@ -60,6 +61,10 @@ test: lint
 test-cluster: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_CLUSTER=1 $(RUN)pytest -s tests/vm_cluster
+
+test-verdicts: .venv/ready
+	tools/system_deps
+	PATHFLEET_VM_VERDICTS=1 $(RUN)pytest -s tests/vm_verdicts
 
 check: .venv/ready
 	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --ignore tests/vm

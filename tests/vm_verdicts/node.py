@@ -1,0 +1,101 @@
+"""A node and its array. The array has a network namespace, so that the node has its own addresses and links."""
+
+import json
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from tests.vm import installation
+from tests.vm.guest import target
+from tests.vm.machine import Machine
+
+SECONDS = 300
+LUNS = [target.wwid(number) for number in range(3)]
+A, B = 1, 2
+OWN = {A: "10.77.0.11", B: "10.78.0.11"}
+PORT = {portal: f"array-port:{target.IQN}@{address}:3260" for portal, address in target.PORTALS.items()}
+AT_ARRAY = "nsenter --net=/run/netns/array"
+
+
+class Node:
+    def __init__(self, machine: Machine) -> None:
+        self.machine = machine
+
+    def run(self, command: str) -> str:
+        return self.machine.run(command, deadline=3 * SECONDS).stdout.decode().strip()
+
+    def install(self, package: Path) -> None:
+        installation.install_commands(self.machine)
+        self.run("modprobe scsi_dh_alua && ip netns add array")
+        for portal, address in target.PORTALS.items():
+            link = f"san{portal}"
+            self.run(
+                f"ip link add {link} up type veth peer name {link} netns array && ip -n array link set {link} up"
+                f" && ip address add {OWN[portal]}/24 dev {link} && ip -n array address add {address}/24 dev {link}"
+            )
+        self.run(f"{AT_ARRAY} /usr/local/sbin/san target {len(LUNS)} 64")
+        # implicit ALUA, as on most arrays: the host cannot activate a standby port
+        self.run(f"echo 1 | tee {target.BACKSTORES}/lun*/alua/portal*/alua_access_type")
+        self.run(f"san login && san healthy {SECONDS}")
+        self.machine.put(package, "/root/pathfleet.deb")
+        self.run("rm -f /usr/sbin/policy-rc.d && dpkg --install /root/pathfleet.deb")
+
+    def forget_outages(self) -> None:
+        self.run("systemctl stop pathfleet-agent; rm -f /var/lib/pathfleet/connections.json")
+        self.run("systemctl start pathfleet-agent")
+
+    def drop(self, portal: int) -> None:
+        """Lose all packets from a portal, while the link stays up."""
+        self.run(f"ip -n array route add blackhole {OWN[portal]}")
+
+    def repair(self) -> None:
+        self.run(f"ip -n array route flush type blackhole; umount /mnt; san restore {SECONDS}")
+
+    def device(self, lun: int, portal: int) -> str:
+        return self.run(f"san devices {lun}").split()[portal - 1]
+
+    def now(self) -> int:
+        return int(self.run("date +%s"))
+
+    def text(self, command: str) -> tuple[int, str]:
+        """Return the exit code and the output of a command."""
+        ran = self.machine.run(f"COLUMNS=200 pathfleet {command}", check=False)
+        assert ran.stdout or ran.code, ran
+        if "-o json" not in command:
+            print(f"\n$ pathfleet {command}\n{ran.stdout.decode()}{ran.stderr.decode()}")
+        return ran.code, ran.stdout.decode()
+
+    def until(self, command: str, condition: Callable[[Any], object] = bool) -> Any:
+        """Return the document of a command once it meets a condition."""
+        deadline = time.monotonic() + SECONDS
+        while True:
+            printed = self.text(f"{command} -o json")[1]
+            if printed and condition(document := json.loads(printed)):
+                return document
+            assert time.monotonic() < deadline, f"pathfleet {command}: {printed}"
+
+    def until_cells(self, *cells: str) -> None:
+        """Wait until `status` shows the LUNs like `degraded 1/2`."""
+        self.until("status", lambda status: _cells(status) == [*cells])
+
+    def until_causes(self, count: int) -> list[Any]:
+        """Return the causes once there are so many, and all have settled."""
+        found = self.until("causes", lambda told: [each["settled"] for each in told["causes"]] == [True] * count)
+        for each in found["causes"]:
+            print(*(each[field] for field in ("id", "severity", "title", "effect", "remedy")), sep=" | ")
+        return [*found["causes"]]
+
+    def impact(self, part: str) -> Any:
+        found = self.until(f"impact {part}")
+        print(f"impact {part}: {found['answer']}: {found['reason']}")
+        return found
+
+    def until_healthy(self) -> None:
+        self.until_cells(*["optimal 2/2"] * len(LUNS))
+        self.until("causes", lambda told: all(each["state"] == "unsteady" for each in told["causes"]))
+
+
+def _cells(status: Any) -> list[str]:
+    cells = [lun["nodes"].get("guest", {}) for lun in sorted(status["luns"], key=lambda lun: lun["wwid"])]
+    return [f"{cell.get('state')} {cell.get('paths-active')}/{cell.get('paths-total')}" for cell in cells]
