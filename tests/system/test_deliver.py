@@ -11,6 +11,7 @@ from importlib import import_module
 
 import pytest
 from aiosmtpd.smtp import SMTP, Envelope
+from msgspec.structs import replace
 
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import Route
@@ -91,3 +92,9 @@ async def test_an_unknown_url_is_refused_when_it_is_checked(server: Server) -> N
         await deliver(Route("nonsense://s3cret"), None, deadline_seconds=BUSY_SECONDS)
     assert await here(server.route.url, None) is None
     assert server.mails == []
+
+
+@pytest.mark.parametrize("title", ["Array =?utf8?q?=0AX:?= is down", "Ärray =?utf8?q?=0AX:?= is down." * 6])
+async def test_a_title_that_looks_encoded_stays_text(server, title):
+    assert await here(server.route.url, replace(MESSAGE, title=title)) is None
+    assert (server.mails[0]["subject"], server.mails[0]["x"]) == (title, None)

@@ -21,8 +21,9 @@ from pathfleet.agent.history_tables import Seen
 from pathfleet.cluster.live import Live
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import History, Query, of_cell, of_head
-from pathfleet.core.matrix.change import CellChange, Change, NodeChange
+from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
+from pathfleet.core.view import Change
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.store.sqlite_file import SQLiteFile
 from pathfleet.store.worker import Worker

@@ -11,10 +11,12 @@ import socket
 import ssl
 import sys
 from datetime import datetime
+from email import policy
+from email.header import Header
 from email.message import EmailMessage
 from email.utils import format_datetime, formataddr
 from typing import TYPE_CHECKING, Final
-from urllib.parse import unquote, urlencode
+from urllib.parse import unquote
 
 import msgspec
 
@@ -27,8 +29,6 @@ if TYPE_CHECKING:
 
 _SERVER_SECONDS: Final = 15.0
 _REASON_LIMIT: Final = 300
-#: Webhooks get these fields besides the text, so that programs need not parse it.
-_WEBHOOKS: Final = ("json", "jsons", "xml", "xmls", "form", "forms")
 
 
 def main() -> None:
@@ -62,10 +62,9 @@ def _by_apprise(letter: Letter) -> str | None:
     import apprise  # noqa: PLC0415 - takes half a second
     from apprise.plugins.email.base import NotifyEmail  # noqa: PLC0415
 
+    from pathfleet.system.delivery_services import send  # noqa: PLC0415
+
     url, message = letter.url, letter.message
-    if message and url.partition("://")[0].lower() in _WEBHOOKS:
-        more = {":id": message.id, ":event": message.event, ":severity": message.severity}
-        url += ("&" if "?" in url else "?") + urlencode(more)
     with apprise.LogCapture(  # type: ignore[no-untyped-call]
         level=apprise.logging.WARNING, fmt="%(message)s"
     ) as log:
@@ -74,12 +73,8 @@ def _by_apprise(letter: Letter) -> str | None:
             return f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}"
         if isinstance(service, NotifyEmail) and message:
             _by_mail(message, service)
-        elif message:
-            kind = apprise.NotifyType(
-                {"begin": "failure", "reminder": "warning", "end": "success"}.get(message.event, "info")
-            )
-            if not service.notify(message.text, title=message.title, notify_type=kind):
-                return log.getvalue().strip().rpartition("\n")[2] or "the service did not accept the message"
+        elif message and not send(url, service, message):
+            return log.getvalue().strip().rpartition("\n")[2] or "the service did not accept the message"
     return None
 
 
@@ -120,8 +115,13 @@ def _server(host: str, port: int, tls: ssl.SSLContext | None = None) -> smtplib.
 
 
 def _mail(message: Message, sender: str, receivers: list[str]) -> EmailMessage:
-    mail = EmailMessage()
-    mail["From"], mail["To"], mail["Subject"] = sender, ", ".join(receivers), " ".join(message.title.split())
+    mail = EmailMessage(policy.default.clone(refold_source="none"))
+    mail["From"], mail["To"] = sender, ", ".join(receivers)
+    subject = " ".join(message.title.split())
+    if "=?" in subject:  # an assignment would decode it, even to line breaks
+        mail.set_raw("Subject", Header(subject, "utf-8", header_name="Subject").encode())
+    else:
+        mail["Subject"] = subject
     mail["Date"] = format_datetime(datetime.fromtimestamp(message.time).astimezone())
     mail["Message-ID"] = message.id
     if message.about:

@@ -1,0 +1,121 @@
+"""Pass a message to a service of Apprise. Services with incidents get one event for each alert."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import Final
+from urllib.parse import parse_qs, quote, urlencode
+
+import msgspec
+import requests
+from apprise import Apprise, AppriseAsset, NotifyBase, NotifyFormat, NotifyType
+from apprise.plugins.custom_json import NotifyJSON
+from apprise.plugins.jira import JIRA_API_LOOKUP, NotifyJira
+from apprise.plugins.opsgenie import OPSGENIE_API_LOOKUP, NotifyOpsgenie
+from apprise.plugins.splunk import NotifySplunk
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.record import Message
+
+#: Webhooks get fields besides the text, so that programs need not parse it.
+_WEBHOOKS: Final = ("json", "jsons", "xml", "xmls", "form", "forms")
+#: Programs read the `type` of a webhook as its event.
+_BY_EVENT: Final = {"begin": NotifyType.FAILURE, "reminder": NotifyType.WARNING, "end": NotifyType.SUCCESS}
+_BY_SEVERITY: Final = {"error": NotifyType.FAILURE, "warning": NotifyType.WARNING, "info": NotifyType.INFO}
+#: With one of these parameters, the admin has chosen how incidents open and close.
+_CHOSEN: Final = frozenset(("dedup", "alias", "entity_id", "external_id", "thirdparty", "tid", "status"))
+_AT_ONCE: Final = 8
+
+
+def send(url: str, service: NotifyBase, message: Message) -> bool:
+    """Return whether the service of a URL accepted a message. Apprise logs why not. Raises OSError."""
+    if url.partition("://")[0].lower() in _WEBHOOKS:
+        return _to_webhook(url, message)
+    parameter = _key_parameter(url, service)
+    if parameter is None:
+        return _notify(service, message, _type(message))
+    with ThreadPoolExecutor(_AT_ONCE) as pool:
+        accepted = [*pool.map(partial(_to_incident, url, parameter), _events(message))]
+    return all(accepted)
+
+
+def _to_webhook(url: str, message: Message) -> bool:
+    service = _service(url, {f":{name}": getattr(message, name) for name in ("id", "event", "severity")})
+    alerts = msgspec.json.encode(message.alerts).decode()
+    more = {
+        "key": message.key,
+        "cluster": message.cluster,
+        "alerts": msgspec.to_builtins(message.alerts) if isinstance(service, NotifyJSON) else alerts,
+    }
+    # a field that the URL sets keeps its value
+    service.payload_extras = more | service.payload_extras  # type: ignore[attr-defined]
+    return _notify(service, message, _BY_EVENT.get(message.event, NotifyType.INFO))
+
+
+def _key_parameter(url: str, service: NotifyBase) -> str | None:
+    """Return the parameter that names an incident, None if the service has none or the URL decides."""
+    given = parse_qs(url.partition("?")[2].lower())
+    if given.keys() & _CHOSEN or given.get("action", ["map"]) != ["map"]:
+        return None
+    if isinstance(service, NotifyOpsgenie | NotifyJira):
+        return "alias"
+    if isinstance(service, NotifySplunk):
+        return "entity_id" if service.entity_id == f"{service.app_id}/{service.routing_key}" else None
+    return "dedup" if service.template_args.keys() >= {"dedup", "action"} else None
+
+
+def _events(message: Message) -> list[Message]:
+    """Return a message for each alert, because alerts that begin together can end apart."""
+    if len(message.alerts) < 2:
+        return [replace(message, key=message.key or (message.about or message.id).strip("<>"))]
+    cluster = f"[{message.cluster}] " if message.cluster else ""
+    paragraphs = message.text.split("\n\n")
+    return [
+        replace(
+            message,
+            key=item.key,
+            severity=item.severity,
+            title=f"{cluster}{'resolved' if message.event == 'end' else item.severity}: {item.title}",
+            text=next((each for each in paragraphs if each.startswith(f"{item.title}.")), f"{item.title}."),
+        )
+        for item in message.alerts
+    ]
+
+
+def _to_incident(url: str, parameter: str, event: Message) -> bool:
+    # with `map`, Apprise sends no test message to Opsgenie, and still reports success
+    service = _service(url, {parameter: event.key, "action": "new" if parameter == "alias" else "map"})
+    if event.event == "end" and isinstance(service, NotifyOpsgenie | NotifyJira):
+        _close_by_alias(service, event)
+        return True
+    return _notify(service, event, _type(event))
+
+
+def _close_by_alias(service: NotifyOpsgenie | NotifyJira, event: Message) -> None:
+    """Close an alert. Apprise closes only those that it has on its own disk, but any node can send the end."""
+    alerts = (JIRA_API_LOOKUP if isinstance(service, NotifyJira) else OPSGENIE_API_LOOKUP)[str(service.region_name)]
+    requests.post(
+        f"{alerts}/{quote(event.key, safe='')}/close?identifierType=alias",
+        json={"source": "pathfleet", "note": event.text},
+        headers={"Authorization": f"GenieKey {service.apikey}"},
+        verify=service.verify_certificate,
+        timeout=service.request_timeout,
+    ).raise_for_status()
+
+
+def _type(message: Message) -> NotifyType:
+    return NotifyType.SUCCESS if message.event == "end" else _BY_SEVERITY[message.severity]
+
+
+def _service(url: str, parameters: dict[str, str]) -> NotifyBase:
+    service = Apprise.instantiate(url + ("&" if "?" in url else "?") + urlencode(parameters, quote_via=quote))
+    if service is None:
+        raise ValueError(f"Apprise does not accept this URL with {', '.join(parameters)}")
+    return service
+
+
+def _notify(service: NotifyBase, message: Message, kind: NotifyType) -> bool:
+    """Send through `Apprise`, which converts plain text for services that expect HTML or Markdown."""
+    sender = Apprise(service, asset=AppriseAsset(async_mode=False))
+    return bool(sender.notify(message.text, message.title, kind, body_format=NotifyFormat.TEXT))
