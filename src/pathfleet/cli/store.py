@@ -1,20 +1,33 @@
-"""`pathfleet store`: check the cluster store, and remove nodes from it."""
+"""`pathfleet store`: check, back up, restore and repair the cluster store, and remove nodes from it."""
 
 from __future__ import annotations
 
 import asyncio
+import os
+import sys
+import time
+from pathlib import Path
 
 import click
+from msgspec.structs import replace
 
+from pathfleet import saved
 from pathfleet.cli import EXIT_UNAVAILABLE, local, render
+from pathfleet.cli.config_change import confirmed, no_canary_option, print_changes, print_step, print_text, warn
+from pathfleet.cli.peers import Peers
+from pathfleet.cluster import backup, restore, store_files
+from pathfleet.cluster.author import written_by
 from pathfleet.cluster.check import check
+from pathfleet.cluster.config_effects import Changed
+from pathfleet.errors import NotFound, Refused
 from pathfleet.settings import Settings
-from pathfleet.store import open_store
+from pathfleet.store import Store, checked_file, open_store
+from pathfleet.system.disk import Directory, Disk
 
 
 @click.group()
 def store() -> None:
-    """Check the cluster store or remove a node from it."""
+    """Check, back up, restore or repair the cluster store."""
 
 
 @store.command("check")
@@ -38,6 +51,114 @@ def check_(ctx: click.Context, output: str, *, write: bool) -> None:
     )
     if any(step.outcome != "ok" for step in steps):
         ctx.exit(EXIT_UNAVAILABLE)
+
+
+@store.command("backup")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
+@click.option("--force", is_flag=True, help="Replace FILE if it exists.")
+@click.pass_context
+def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
+    """Save the configuration, storages, tokens, alert routes and mutes.
+
+    FILE gets the mode 0600, because it has the passwords of alert routes. `-` is standard output.
+
+    Exit code: 0; 1 if the backup is written, but a file of the store is damaged; 69 if it is not written.
+    """
+    taken = local.in_store(ctx, lambda opened: backup.take(opened, int(time.time())), writing=False)
+    if str(file) == "-":
+        click.echo(backup.encode(taken), nl=False)
+    else:
+        if os.path.lexists(file):
+            _refuse_replacing(file, taken, force=force)
+        with Directory(Path(os.path.realpath(file.parent)), Disk()) as directory:
+            directory.replace(file.name, backup.encode(taken), mode=0o600)
+        subjects = [subject for name, subject in store_files.SUBJECTS.items() if taken.files[name]]
+        render.print_line(f"saved to {file}: {', '.join(subjects) or 'nothing is configured in this store'}")
+    for name in taken.damaged:
+        warn(f"{name} in the store is damaged, so this backup cannot restore it; keep your earlier backups")
+    ctx.exit(1 if taken.damaged else 0)
+
+
+def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool) -> None:
+    if file.is_symlink() or not file.is_file():
+        raise Refused(f"{file} is not a regular file; name another one, or `-` for standard output")
+    if not force:
+        raise Refused(f"{file} exists; name another file, or replace it with --force")
+    if taken.damaged or not any(taken.files[name] for name in store_files.SUBJECTS):
+        raise Refused(f"the store is damaged or empty, so {file} may be the last good copy; name another file")
+
+
+@store.command("restore")
+@click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
+@click.option("--dry-run", is_flag=True, help="Show the difference and write nothing.")
+@click.option("--yes", is_flag=True, help="Restore without asking, also if maps get other names.")
+@click.option("--force", is_flag=True, help="Remove LUNs that a storage uses.")
+@no_canary_option
+@render.output_option()
+@click.pass_context
+def restore_(
+    ctx: click.Context, file: Path, output: str, *, dry_run: bool, yes: bool, force: bool, no_canary: bool
+) -> None:
+    """Restore a backup of any store into this one.
+
+    Shows the difference and the effect on each node, and asks. What was added since the backup is removed. If the
+    command is interrupted, run it again. `-` is standard input. Exit code: 0, 64 or 69.
+    """
+    try:
+        found = backup.decode(saved.read_text(file, backup.SIZE_LIMIT, dash=True), str(file))
+    except saved.Unreadable as error:
+        raise Refused(str(error)) from error
+
+    async def work(opened: Store) -> tuple[Changed, str]:
+        nodes = Peers(local.settings(ctx))
+        planned = await restore.plan(opened, nodes, found, force=force)
+        if output == "table":
+            render.print_line(f"backup of {render.moment(found.time)}, made by pathfleet {found.release}")
+            print_changes(planned.shown)
+        if dry_run or not planned.changes:
+            return planned.shown, "nothing was changed" if planned.changes else "nothing to restore"
+        if not (yes or (output == "table" and sys.stdin.isatty() and confirmed("Restore this backup?"))):
+            raise Refused("nothing was changed; confirm the restore with --yes")
+        with written_by(comment=restore.described(planned)):
+            await restore.write(opened, nodes, planned, print_step, no_canary=no_canary)
+        rollout = "; `pathfleet config status` shows the rollout" if planned.configuration.changes else ""
+        return replace(planned.shown, written=True), f"restored{rollout}"
+
+    outcome, end = local.in_store(ctx, work, writing=not dry_run)
+    render.show(outcome, output, lambda: render.print_line(end))
+
+
+@store.command("repair")
+@click.pass_context
+def repair_(ctx: click.Context) -> None:
+    """Move damaged files of the store aside.
+
+    Their entries are then missing, so add them again or restore a backup. Nothing is deleted. Exit code: 0, or 69.
+    """
+    moved = local.in_store(ctx, store_files.repair)
+    for name, copy in moved.items():
+        render.print_line(f"moved {name} aside; `pathfleet store show {copy}` prints it")
+    if not moved:
+        render.print_line("no file is damaged")
+
+
+@store.command("show")
+@click.argument("name", type=checked_file)
+@click.pass_context
+def show_(ctx: click.Context, name: str) -> None:
+    """Print a file of the store, such as the copy of a damaged one.
+
+    Files below priv/ contain secrets. Exit code: 0, 64 or 69.
+    """
+    if name.partition(".damaged-")[0] not in store_files.ALL:
+        raise NotFound(f"{name} is not a file of pathfleet; these are: {', '.join(store_files.ALL)}")
+    file = local.in_store(ctx, lambda opened: opened.read(name), writing=False)
+    if file is None:
+        raise NotFound(f"the store has no file {name}")
+    if sys.stdout.isatty():
+        print_text(file.content.decode(errors="replace").splitlines())
+    else:
+        click.echo(file.content, nl=False)
 
 
 @store.command("forget")

@@ -10,8 +10,12 @@ from collections.abc import Awaitable, Callable
 
 from msgspec import Struct
 
+from pathfleet.cluster import store_files
+from pathfleet.core import typed
+from pathfleet.core.config import configuration
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
+from pathfleet.store.sqlite import SQLiteStore
 
 #: The temporary file and lock of the test.
 SCRATCH = f"check-{socket.gethostname().partition('.')[0].lower()[:32]}-{os.getpid()}"
@@ -63,7 +67,7 @@ async def _members(store: Store) -> str:
             " store's members"
         )
     by_state = {
-        state: sorted(name for name, member in members.nodes.items() if member.online is state)
+        state: typed.in_order(name for name, member in members.nodes.items() if member.online is state)
         for state in (True, False, None)
     }
     if by_state[None] and not by_state[True]:
@@ -76,9 +80,26 @@ async def _members(store: Store) -> str:
 
 
 async def _read(store: Store) -> str:
+    if isinstance(store, SQLiteStore):
+        await store.verify()
     values = await store.all_values()
     size = sum(len(value) for of_node in values.values() for value in of_node.values())
-    return f"{sum(map(len, values.values()))} values of {len(values)} nodes, {size} bytes"
+    return f"{sum(map(len, values.values()))} values of {len(values)} nodes, {size} bytes; {await _files(store)}"
+
+
+async def _files(store: Store) -> str:
+    has_private = not store.is_proxmox or os.geteuid() == 0
+    names = tuple(name for name in store_files.ALL if has_private or not name.startswith("priv/"))
+    files = await store_files.read(store, names)
+    if damaged := [name for name, file in files.items() if store_files.is_damaged(name, file.content)]:
+        raise StoreError(
+            f"damaged: {', '.join(damaged)}; `pathfleet store repair` moves them aside, and `pathfleet store restore`"
+            " restores a backup"
+        )
+    text = files[configuration.FILE].content.decode(errors="replace") if configuration.FILE in files else ""
+    for problem in configuration.parse(text).problems:
+        raise StoreError(f"{configuration.FILE}, line {problem.line}: {problem.message}; see `pathfleet config show`")
+    return f"files: {len(files)}" + ("" if has_private else ", without those that only root can read")
 
 
 async def _write(store: Store) -> str:

@@ -112,6 +112,10 @@ class SQLiteStore:
     ) -> None:
         await self._close()
 
+    async def verify(self) -> None:
+        """Raise StoreUnavailable if any page of the database is damaged, or all users can access it."""
+        await self._worker.run(self._file.verify, writes=False)
+
     async def alive(self) -> None:
         node = self._writer()
         # It need not survive a power failure, and it is written every few seconds.

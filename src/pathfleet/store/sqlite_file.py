@@ -90,6 +90,16 @@ class SQLiteFile:
         """
         return self._run("BEGIN IMMEDIATE", work, synchronous="FULL" if kept else "NORMAL")
 
+    def verify(self) -> None:
+        """Check all pages and the mode."""
+        (result,), mode = self.read(
+            lambda connection: (connection.execute("PRAGMA integrity_check(1)").fetchone(), self.path.stat().st_mode)
+        )
+        if result != "ok":
+            raise self._refusal(f"{_REMEDIES[sqlite3.SQLITE_CORRUPT]} ({result.splitlines()[-1]})")
+        if mode & 0o006:
+            raise self._refusal("all users have access to it, and it can contain passwords; run `chmod 600` on it")
+
     def close(self) -> None:
         """Close the file. The next use opens it again."""
         connection, self._connection = self._connection, None

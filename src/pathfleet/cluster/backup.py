@@ -1,0 +1,82 @@
+"""The backup of a store: one JSON document with its lasting files, the same for every engine."""
+
+from __future__ import annotations
+
+import hashlib
+from typing import Final, Literal
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet import __version__
+from pathfleet.cluster import proxmox, store_files
+from pathfleet.core.wire import Time
+from pathfleet.errors import Busy, Malformed
+from pathfleet.store import Store
+
+VERSION: Final = 1
+#: The largest backup, in bytes.
+SIZE_LIMIT: Final = 16 << 20
+
+_TRIES: Final = 10
+
+
+class _Head(Struct, frozen=True):
+    format: Literal["pathfleet-backup"]
+    version: int
+
+
+class Backup(_Head, frozen=True, rename="kebab"):
+    """The files of a store at `time`. None is a file that did not exist; one that `release` did not know is absent.
+
+    `by_proxmox`: the configuration has the form of Proxmox VE.
+    """
+
+    release: str
+    time: Time
+    by_proxmox: bool
+    files: dict[str, bytes | None]
+    sha256: str = ""
+
+    @property
+    def damaged(self) -> list[str]:
+        """The files that were damaged in the store already."""
+        return [name for name, each in self.files.items() if each is not None and store_files.is_damaged(name, each)]
+
+
+async def take(store: Store, now: int) -> Backup:
+    """Return the files as they were at one moment. Raises Busy, StoreError."""
+    by_proxmox = proxmox.is_active(store, await store.all_values())
+    before = None
+    for _ in range(_TRIES):
+        found = await store_files.read(store, store_files.LASTING)
+        if found == before:
+            files = {name: found[name].content if name in found else None for name in store_files.LASTING}
+            return Backup("pathfleet-backup", VERSION, __version__, now, by_proxmox, files)
+        before = found
+    raise Busy("the files of the store changed during each attempt; try again")
+
+
+def encode(backup: Backup) -> bytes:
+    """Return the document, with its checksum."""
+    return msgspec.json.format(msgspec.json.encode(replace(backup, sha256=_checksum(backup)))) + b"\n"
+
+
+def decode(text: str, name: str) -> Backup:
+    """Return the backup in the file `name`. Raises Malformed."""
+    try:
+        version = msgspec.json.decode(text, type=_Head).version
+        if version > VERSION:
+            raise Malformed(f"{name} is a backup of version {version}, which needs a later release; upgrade pathfleet")
+        backup = msgspec.json.decode(text, type=Backup)
+    except (msgspec.DecodeError, RecursionError) as error:
+        raise Malformed(f"{name} is damaged, or not a file of `pathfleet store backup`: {error}") from error
+    if backup.sha256 != _checksum(backup):
+        raise Malformed(f"{name} is damaged: its checksum does not match; use another backup")
+    return backup
+
+
+def _checksum(backup: Backup) -> str:
+    covered = (backup.version, backup.release, backup.time, backup.by_proxmox, backup.files)
+    return hashlib.sha256(msgspec.json.encode(covered, order="sorted")).hexdigest()

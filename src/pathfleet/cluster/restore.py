@@ -1,0 +1,169 @@
+"""Restore a backup. A plan has only what differs from the store, so a second run completes an interrupted one."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Callable, Iterator, Mapping
+from time import gmtime, strftime
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster import access, config, config_record, config_write, store_files
+from pathfleet.cluster.backup import Backup
+from pathfleet.cluster.config_effects import Changed, preview
+from pathfleet.cluster.config_plan import Current, Plan
+from pathfleet.cluster.nodes import Nodes, Tell
+from pathfleet.core.alerts import routes
+from pathfleet.core.config import configuration, proxmox, record
+from pathfleet.core.doctor import mutes
+from pathfleet.core.storage import storagecfg
+from pathfleet.errors import Conflict
+from pathfleet.store import File, Store, aside_name, checked_content, keep_aside
+
+_CONFIGURATION: Final = (configuration.FILE, configuration.OVERRIDES_FILE)
+#: The entries of files whose text has secrets or is hard to read, by a label for the difference.
+_ENTRIES: Final[Mapping[str, Callable[[bytes | None], Mapping[str, object]]]] = {
+    access.FILE: lambda content: {
+        f"token {name} ({each.role})": each for name, each in access.decode(content).items()
+    },
+    routes.FILE: lambda content: {
+        f"route {name} ({each.target})": each for name, each in routes.decode(content).items()
+    },
+    mutes.FILE: lambda content: {
+        f"mute {each.code} ({each.subject or 'all'})": each for each in mutes.decode(content)
+    },
+    record.FILE: lambda content: {f"{len(record.decode(content).changes)} recorded changes": None} if content else {},
+}
+
+
+class Replacement(Struct, frozen=True):
+    """A file of the store and its content in the backup."""
+
+    name: str
+    before: File | None
+    after: bytes | None
+
+    @property
+    def damaged(self) -> bytes | None:
+        """The current content if it is damaged."""
+        return self.before.content if self.before and store_files.is_damaged(self.name, self.before.content) else None
+
+    def diff(self) -> Iterator[str]:
+        """Yield the lines of the difference, without secrets."""
+        contents = (self.before.content if self.before and self.damaged is None else None, self.after)
+        if self.name not in _ENTRIES:
+            before, after = ((each or b"").decode(errors="replace").splitlines() for each in contents)
+            yield from difflib.unified_diff(before, after, self.name, self.name, lineterm="")
+            return
+        old, new = map(_ENTRIES[self.name], contents)
+        yield from (f"--- {self.name}", f"+++ {self.name}")
+        yield from (f"-{label}" for label, each in old.items() if (label, each) not in new.items())
+        yield from (f"+{label}" for label, each in new.items() if (label, each) not in old.items())
+
+
+class Restoration(Struct, frozen=True):
+    """What a restore writes: the configuration and other files. `shown` has the difference and effects of both."""
+
+    time: int
+    configuration: Plan
+    others: tuple[Replacement, ...]
+    shown: Changed
+
+    @property
+    def changes(self) -> bool:
+        """Whether there is anything to write."""
+        return self.configuration.changes or bool(self.others)
+
+
+async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = False) -> Restoration:
+    """Return what a restore would write. Raises what `config.plan_files` and `preview` do."""
+    current = await config.read(store)
+    planned = Plan(current, current)
+    if (files := _configuration(backup, current)) != current.files:
+        planned = await config.plan_files(store, current, files, force=force)
+    others, warnings, damaged = [], [], backup.damaged
+    for name, content in backup.files.items():
+        if name not in store_files.LASTING:
+            warnings.append(f"{name} is not restored: it needs pathfleet {backup.release}")
+            continue
+        each = Replacement(name, await store.read(name), checked_content(content))
+        if name in damaged:
+            warnings.append(f"{name} is not restored: it was damaged when the backup was made")
+        elif not _is_needed(each):
+            continue
+        elif name == storagecfg.FILE and store.is_proxmox:
+            warnings += _left_to_proxmox(each)
+        else:
+            others.append(each)
+            if each.damaged is not None:
+                warnings.append(f"{name} in the store is damaged; it is kept as {aside_name(name, each.damaged)}")
+    shown = await preview(store, nodes, planned)
+    lines = [*shown.diff, *(line for each in others for line in each.diff())]
+    return Restoration(
+        backup.time, planned, tuple(others), replace(shown, diff=lines, warnings=(*shown.warnings, *warnings))
+    )
+
+
+def _is_needed(each: Replacement) -> bool:
+    if each.name == record.FILE and each.before and each.damaged is None:
+        return False  # a restore must not erase who changed what since the backup
+    return each.name not in _CONFIGURATION and each.after != (each.before and each.before.content)
+
+
+def _left_to_proxmox(each: Replacement) -> Iterator[str]:
+    contents = (each.before.content if each.before else b"", each.after or b"")
+    now, saved = (storagecfg.parse(content.decode(errors="replace")).storages for content in contents)
+    for name, storage in saved.items():
+        if name not in now or (now[name].kind, now[name].properties) != (storage.kind, storage.properties):
+            properties = "".join(f", {key} {value}" for key, value in storage.properties.items())
+            yield (
+                f"storage {name} is not restored, because Proxmox VE owns {each.name}; set it with `pvesm`:"
+                f" type {storage.kind}{properties}"
+            )
+
+
+def _configuration(backup: Backup, current: Current) -> record.Files:
+    """Return the saved configuration in the form of this cluster: Proxmox VE has the defaults in the overrides."""
+    text, overrides = ((backup.files.get(name) or b"").decode(errors="surrogateescape") for name in _CONFIGURATION)
+    if current.by_proxmox and not backup.by_proxmox:
+        proxmox.refuse_luns(overrides)
+        text, overrides = proxmox.edited(text, overrides, lambda same: same)
+    elif backup.by_proxmox and not current.by_proxmox and (defaults := proxmox.defaults_in(overrides)):
+        text, overrides = configuration.set_defaults(text, defaults), proxmox.with_defaults(overrides, {}, defaults)
+    content = text.encode(errors="surrogateescape")
+    if current.by_proxmox and configuration.parse(text).wwids == current.configuration.wwids:
+        content = current.content  # Proxmox VE writes the same LUNs in its own order
+    return record.Files(content, overrides.encode(errors="surrogateescape"))
+
+
+async def write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *, no_canary: bool = False) -> None:
+    """Write a plan, which confirms its renames of maps. Raises what `config_write.write` does."""
+    for each in planned.others:
+        if await store.read(each.name) != each.before:
+            raise Conflict(f"{each.name} has changed meanwhile, and nothing was restored; run the command again")
+    others = {each.name: each for each in planned.others}
+    if record.FILE in others:  # first, because the next steps add to it
+        await _replace(store, others.pop(record.FILE))
+    if planned.configuration.changes:  # before the rest, because Proxmox VE can still reject it
+        review = planned.shown.review
+        await config_write.write(
+            store, nodes, planned.configuration, review, tell, no_canary=no_canary, confirmed=review.renames
+        )
+    for each in others.values():
+        await _replace(store, each)
+    if others:  # last: on Proxmox VE, agents read the private routes again only after another file has changed
+        subjects = ", ".join(store_files.SUBJECTS.get(name, name) for name in others)
+        await config_record.note(store, f"{described(planned)}: {subjects}")
+
+
+def described(planned: Restoration) -> str:
+    """Return the comment for the record of changes."""
+    return strftime("restore of the backup of %Y-%m-%d %H:%M UTC", gmtime(planned.time))
+
+
+async def _replace(store: Store, each: Replacement) -> None:
+    if each.damaged is not None:
+        await keep_aside(store, each.name, each.damaged)
+    await store.swap(each.name, each.after, each.before.revision if each.before else None)
