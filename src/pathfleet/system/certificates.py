@@ -21,6 +21,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.errors import PathfleetError, StoreError
+from pathfleet.system.packages import install_hint
 from pathfleet.system.program import ended, run
 
 #: The lifetime of all certificates, ten years.
@@ -184,7 +185,7 @@ def program() -> str:
     """Return the path of `openssl`. Raises StoreError."""
     found = shutil.which("openssl")
     if found is None:
-        raise StoreError("the program `openssl` is missing; apt install openssl")
+        raise StoreError(f"the program `openssl` is missing; {install_hint('openssl')}")
     return found
 
 

@@ -1,18 +1,20 @@
-"""Debian's etcd service on this node: its environment file, its data and its systemd unit."""
+"""The distribution's etcd service on this node: its environment file, its data and its systemd unit."""
 
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import time
 from pathlib import Path
 from typing import Final
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from pathfleet.errors import StoreError
 from pathfleet.system import program
 from pathfleet.system.certificates import write
+from pathfleet.system.packages import install_hint
 from pathfleet.system.program import Command
 
 CLIENT_PORT: Final = 2379
@@ -20,6 +22,7 @@ PEER_PORT: Final = 2380
 
 #: Longer than systemd's own limit of 90 s (systemd-system.conf(5), DefaultTimeoutStartSec=).
 _DEADLINE_SECONDS: Final = 120.0
+_UNITS: Final = tuple(Path(base, "systemd/system/etcd.service") for base in ("/etc", "/usr/lib", "/lib"))
 #: The first words are the same in all releases, because they identify pathfleet's own file.
 _OURS: Final = "# Written by `pathfleet cluster`"
 _HEAD: Final = f"{_OURS}; `pathfleet cluster leave` restores the previous file.\n"
@@ -41,17 +44,24 @@ async def run(name: str, *arguments: str) -> None:
         raise StoreError(f"{error}; see journalctl -u etcd") from error
 
 
+def environment_file(units: tuple[Path, ...] = _UNITS) -> Path:
+    """Return the file that the unit of etcd reads, which differs between distributions. Without a unit, Debian's."""
+    unit = next((each.read_text(errors="replace") for each in units if os.access(each, os.R_OK)), "")
+    files: list[str] = re.findall(r"^EnvironmentFile=-?(/\S+)", unit, re.MULTILINE)
+    return Path(re.sub("%[pN]", "etcd", files[-1]) if files else "/etc/default/etcd")
+
+
 class EtcdService(Struct, frozen=True):
     """The paths of etcd's settings and data, and `run`, which calls systemctl."""
 
-    environment: Path = Path("/etc/default/etcd")
+    environment: Path = field(default_factory=environment_file)
     data_root: Path = Path("/var/lib/etcd")
     run: Command = run
 
     def check(self) -> None:
         """Raise StoreError if etcd is not installed, or already configured for another purpose."""
         if shutil.which("etcd") is None:
-            raise StoreError("the program `etcd` is missing; apt install etcd-server")
+            raise StoreError(f"the program `etcd` is missing; {install_hint('etcd', debian='etcd-server')}")
         if self._is_foreign():
             raise StoreError(
                 f"{self.environment} configures another etcd; set store = etcd://… to use that cluster, or move"
