@@ -139,7 +139,7 @@ async def test_proxmox_ve_writes_its_configuration_itself(tmp_path, store, monke
     monkeypatch.setattr(proxmox_change, "write", partial(proxmox_change.write, timing=QUICK))
     async with running(tmp_path) as cluster:
         lun = wwid(next(iter(cluster.hosts.values())), "vm1")
-        text = f"defaults: defaults\n\tno-path-retry 7\n\nwwid: {lun}\n\talias db\n"
+        text = f"defaults: defaults\n\tno-path-retry 7\n\nwwid: {lun}\n\tpaths-expected 4\n"
         saved = replace(SAVED, files={"multipath.cfg": text.encode()})
         await restored(cluster.store, saved, cluster)
         assert await cluster.effective("no_path_retry 7") == [True, True]
@@ -147,7 +147,11 @@ async def test_proxmox_ve_writes_its_configuration_itself(tmp_path, store, monke
         assert not (await restored(cluster.store, saved, cluster)).changes
         await restored(store, await backup.take(cluster.store, 0))
     back = await config.read(store)
-    assert (back.defaults, back.configuration.aliases, back.overrides) == ({"no-path-retry": "7"}, {lun: "db"}, "")
+    assert (back.defaults, back.configuration.wwids[lun], back.overrides) == (
+        {"no-path-retry": "7"},
+        {"paths-expected": "4"},
+        "",
+    )
 
 
 def test_no_cut_or_changed_backup_is_accepted():
@@ -163,7 +167,7 @@ def test_no_cut_or_changed_backup_is_accepted():
 
 def test_every_file_of_the_store_is_listed():
     sources = [file for name in ("core", "cluster") for file in (Path(pathfleet.__path__[0]) / name).rglob("*.py")]
-    pattern = re.compile(r'^(?:OVERRIDES_)?FILE(?:: Final)? = "(.+)"', re.MULTILINE)
+    pattern = re.compile(r'^(?:OVERRIDES_)?FILE(?:: Final)? = "(?!zz-)(.+)"', re.MULTILINE)
     assert {name for file in sources for name in pattern.findall(file.read_text())} == {*store_files.ALL}
 
 
@@ -174,7 +178,14 @@ def command(tmp_path, monkeypatch):
     Path("saved").write_bytes(backup.encode(SAVED))
 
     def command(line):
-        return run(*line.split(), node="a", state_directory=str(tmp_path), api_socket=f"{tmp_path}/api")
+        return run(
+            *line.split(),
+            node="a",
+            state_directory=str(tmp_path),
+            api_socket=f"{tmp_path}/api",
+            multipathd_socket=f"{tmp_path}/none",
+            sysfs=f"{tmp_path}/sys",
+        )
 
     assert command("store restore saved --yes").code == 0
     return command
@@ -210,12 +221,17 @@ def test_a_backup_does_not_replace_the_last_good_one(command):
 
 @pytest.mark.parametrize(
     ("name", "change"),
-    [(access.FILE, "token add new --role admin"), (mutes.FILE, "doctor mute clock-skew --days 1 --reason x")],
+    [
+        (access.FILE, "token add new --role admin"),
+        (routes.FILE, "alerts routes add new json://localhost/"),
+        (mutes.FILE, "doctor mute clock-skew --days 1 --reason x"),
+    ],
 )
 def test_a_damaged_file_is_reported_and_moved_aside(command, name, change):
     content = cut(name)
     checked = command("store check -o json")
     assert (checked.code, f"damaged: {name}" in checked.out) == (69, True)
+    assert "store-file-damaged" in command("doctor --node -o json").out
     assert "pathfleet store repair" in command(change).err
     assert aside_name(name, content) in command("store repair").out
     assert command(f"store show {aside_name(name, content)}").out == content.decode()

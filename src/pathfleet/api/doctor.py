@@ -14,7 +14,7 @@ from pathfleet.cluster import doctor
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.core.doctor.findings import SUBJECT_LIMIT
-from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.wire import Time
@@ -23,7 +23,13 @@ from pathfleet.system.examine import LIMIT_SECONDS
 #: With a sick multipathd, another node may need the whole time limit.
 PEER_SECONDS: Final = LIMIT_SECONDS + 2.0
 
-Code = Annotated[str, Meta(description="Code of a finding.", extra_json_schema={"enum": sorted(BY_CODE)})]
+Code = Annotated[
+    str,
+    Meta(
+        description="Code of a finding, in this release or an earlier one.",
+        extra_json_schema={"enum": sorted([*BY_CODE, *FORMER_CODES])},
+    ),
+]
 Reason = Annotated[
     str,
     Meta(

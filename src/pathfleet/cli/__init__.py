@@ -48,7 +48,7 @@ COMMANDS = {
     },
     "Set up": {
         "cluster": "Set up an etcd cluster and manage its members.",
-        "store": "Check the cluster store or remove a node from it.",
+        "store": "Check, back up, restore or repair the cluster store.",
         "token": "Manage the access tokens of the API.",
         "completion": "Print the completion script for a shell.",
     },

@@ -19,7 +19,7 @@ from pathfleet.cli.render import Line
 from pathfleet.cluster import doctor as cluster_doctor
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.core.doctor.findings import Finding, listed
-from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.mutes import Mute, finding_of
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts import NodeFacts, Unexamined
 from pathfleet.errors import NotFound, PathfleetError, StoreError
@@ -58,6 +58,7 @@ def doctor(ctx: click.Context, output: str, *, here: bool) -> None:
 @render.output_option()
 def explain_(code: str | None, output: str) -> None:
     """Explain a finding. Without CODE, list all findings."""
+    code = code and finding_of(code)
     if code is not None and code not in BY_CODE:
         raise NotFound(f"unknown finding {code!r}; `pathfleet doctor explain` lists all")
     rules = [BY_CODE[code]] if code else sorted(RULES, key=lambda rule: rule.code)

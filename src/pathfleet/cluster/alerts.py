@@ -26,7 +26,7 @@ from pathfleet.core.alerts.overview import UNREAD, Overview, overview
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import LockBusy, Malformed, PathfleetError, StoreError
-from pathfleet.store import Store
+from pathfleet.store import Store, is_broken_json, keep_aside
 from pathfleet.system.state_file import StateFile
 
 log = logging.getLogger(__name__)
@@ -150,6 +150,9 @@ class Alerts:
         """Read the routes and the record. Raises StoreError, Malformed."""
         chosen, kept = await self._store.read(routes.FILE), await self._store.read(record.FILE)
         self.routes = routes.decode(chosen.content if chosen else None)
+        if kept and is_broken_json(record.FILE, kept.content):  # the next message replaces it
+            copy = await keep_aside(self._store, record.FILE, kept.content)
+            log.warning("damaged-file name=%s copy=%s", record.FILE, copy)
         self.record = record.decode(kept.content if kept else None)
         self._revision = kept.revision if kept else None
 

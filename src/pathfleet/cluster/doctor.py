@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import live
+from pathfleet.cluster import live, store_files
 from pathfleet.cluster.author import author
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
@@ -82,7 +82,11 @@ async def _stored(store: Store, seen: Live | None, now: Callable[[], float]) -> 
     except StoreError as error:
         return replace(current.view.examined(now()), store_trouble=current.trouble or str(error)), []
     invalid = current.view.files.mutes_trouble
-    return current.view.examined(now()), [Unexamined("mutes", invalid)] if invalid else []
+    examined, unread = current.view.examined(now()), [Unexamined("mutes", invalid)] if invalid else []
+    try:
+        return replace(examined, damaged=tuple(await store_files.damaged(store))), unread
+    except StoreError as error:
+        return examined, [*unread, Unexamined("the files of the store", str(error))]
 
 
 async def _ask(ask: Ask, columns: Mapping[str, Column]) -> tuple[dict[str, NodeFacts], list[Unexamined]]:
@@ -146,7 +150,7 @@ async def muted(store: Store) -> tuple[Mute, ...]:
 
 async def mute(store: Store, new: Mute, now: int) -> None:
     """Mute findings for a while. Raises BadRequest, Unfit, Malformed, StoreError."""
-    if new.code not in BY_CODE:
+    if mutes.finding_of(new.code) not in BY_CODE:
         raise BadRequest({"code": f"unknown finding {new.code!r}; `pathfleet doctor explain` lists all"})
     if new.until <= now:
         raise Unfit({"until": "this time has passed"})
@@ -154,7 +158,7 @@ async def mute(store: Store, new: Mute, now: int) -> None:
         raise BadRequest({"reason": f"enter a reason of up to {REASON_LIMIT} characters"})
     if new.subject is not None and not 0 < len(new.subject) <= SUBJECT_LIMIT:
         raise BadRequest({"subject": f"enter a node, WWID, storage or cause of up to {SUBJECT_LIMIT} characters"})
-    new = replace(new, author=author().name)
+    new = replace(new, code=mutes.mute_code(new.code), author=author().name)
     if mutes.is_of_luns(new.code):
         seen = await live.look(store, wall_clock=lambda: now)
         new = replace(new, affected=seen.view.examined(now).affected(new.code, new.subject))
@@ -181,7 +185,7 @@ async def unmute(store: Store, code: str, subject: str | None) -> None:
     """Remove a mute. Raises NotFound, Malformed, StoreError."""
 
     def change(known: tuple[Mute, ...]) -> tuple[Mute, ...]:
-        changed = tuple(each for each in known if (each.code, each.subject) != (code, subject))
+        changed = tuple(each for each in known if (each.code, each.subject) != (mutes.mute_code(code), subject))
         if changed == known:
             about = f" for {subject!r}" if subject else ""
             raise NotFound(f"{code!r} is not muted{about}; `pathfleet doctor mutes` lists all mutes")

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from time import gmtime, strftime
 from typing import Final
 
+import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -54,7 +55,8 @@ class Replacement(Struct, frozen=True):
         """Yield the lines of the difference, without secrets."""
         contents = (self.before.content if self.before and self.damaged is None else None, self.after)
         if self.name not in _ENTRIES:
-            before, after = ((each or b"").decode(errors="replace").splitlines() for each in contents)
+            spread = (msgspec.json.format(each) if each and self.name.endswith(".json") else each for each in contents)
+            before, after = ((each or b"").decode(errors="replace").splitlines() for each in spread)
             yield from difflib.unified_diff(before, after, self.name, self.name, lineterm="")
             return
         old, new = map(_ENTRIES[self.name], contents)

@@ -74,7 +74,7 @@ def decode(content: bytes | None) -> dict[str, Route]:
     try:
         return dict(_decoder.decode(content).routes)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        raise Malformed(f"cannot read {FILE} in the store; remove it and add the routes again") from None
+        raise Malformed(f"cannot read {FILE} in the store; `pathfleet store repair` moves it aside") from None
 
 
 def encode(routes: Mapping[str, Route]) -> bytes | None:

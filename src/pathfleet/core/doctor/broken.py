@@ -50,6 +50,7 @@ class Broken(Struct, frozen=True):
     common_reason: str
     reason: str
     since: int | None = None
+    has_paths: bool = True
 
 
 def effects(causes: Sequence[CauseEntry], *kinds: str) -> Effects:
@@ -78,7 +79,7 @@ def broken(
             for code in _codes(cell):
                 if code not in explained or wwid not in explained[code].get(node, ()):
                     common = reason.common_reason(cell.reason)
-                    yield Broken(code, wwid, node, common, cell.reason, cell.since)
+                    yield Broken(code, wwid, node, common, cell.reason, cell.since, bool(cell.paths_total))
 
 
 def _is_news(cell: Cell, wwid: str, column: Column | None) -> bool:

@@ -117,7 +117,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     `on_proxmox`: the store is that of Proxmox VE. `by_proxmox`: Proxmox VE configures multipath instead of pathfleet.
     `store_trouble`: why the store does not work. `mutes`: active ones, those that end last come first.
     `is_rolling`: the configuration is new. `captured`: nodes that are judged at a time of their own. `defects`: checks
-    that failed. `warnings`: about the cluster, without a rule of their own.
+    that failed. `warnings`: about the cluster, without a rule of their own. `damaged`: files of the store.
     """
 
     now: int
@@ -139,6 +139,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     defects: tuple[str, ...] = ()
     noticed: Noticed | None = None
     warnings: tuple[str, ...] = ()
+    damaged: tuple[str, ...] = ()
 
     @cached_property
     def broken(self) -> tuple[Broken, ...]:

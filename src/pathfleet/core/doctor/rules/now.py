@@ -30,7 +30,9 @@ def _of_causes(code: str, severity: Severity, meaning: str, remedy: str) -> Rule
     def find(examined: Examined) -> Iterator[Match]:
         for cause in examined.causes_of(code):
             subject, settling = subject_of(cause), "" if cause.settled else " Not settled yet."
-            mute = next((each for each in examined.mutes if each.covers_cause(code, subject, cause.luns)), None)
+            mute = next(
+                (each for each in examined.mutes if each.covers_cause(code, subject, cause.luns, cause.nodes)), None
+            )
             seen = f"{shortened(cause.title, 300)}. {cause.effect}{settling}"
             yield Match("cause", subject, seen, cause.nodes, {}, mute, cause.severity, cause.remedy)
 
@@ -46,9 +48,9 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str) -> Rule:
     def find(examined: Examined) -> Iterator[Match]:
         named = {node for node, column in examined.columns.items() if column.doubt and code == "luns-unknown"}
         found = [each for each in examined.broken if each.code == code and each.node not in named]
-        for mute in (each for each in examined.mutes if each.code == code):
-            muted = [each for each in found if mute.covers_lun(each.wwid, each.node)]
-            found = [each for each in found if not mute.covers_lun(each.wwid, each.node)]
+        for mute in (each for each in examined.mutes if each.finding == code):
+            muted = [each for each in found if mute.covers_lun(each.wwid, each.node, has_paths=each.has_paths)]
+            found = [each for each in found if not mute.covers_lun(each.wwid, each.node, has_paths=each.has_paths)]
             yield from together(muted, examined, mute)
         yield from together(found, examined, None)
 
@@ -104,6 +106,17 @@ def store_unavailable(examined: Examined) -> Iterator[Match]:
 def no_quorum(examined: Examined) -> Iterator[Match]:
     if not examined.quorate:
         yield Match("cluster", "cluster", "the store has no quorum")
+
+
+@rule(
+    "store-file-damaged",
+    "error",
+    "A file of the store cannot be decoded, so its tokens, alert routes, mutes or records do not work.",
+    "Restore a backup with `pathfleet store restore`, or move the file aside with `pathfleet store repair`.",
+)
+def store_file_damaged(examined: Examined) -> Iterator[Match]:
+    if examined.damaged:
+        yield Match("cluster", "cluster", f"damaged: {', '.join(examined.damaged)}")
 
 
 part_down = _of_causes(
@@ -171,7 +184,8 @@ def _unusable(column: Column) -> set[str]:
     "daemon-not-running",
     "error",
     "multipathd does not run, although the node has or needs maps. Failed paths are not detected.",
-    "On NODE, run `systemctl enable --now multipathd`. `journalctl -u multipathd` shows why it stopped.",
+    "On NODE, run `systemctl enable --now multipathd`. `journalctl -u multipathd` shows why it stopped. On RHEL, "
+    "it starts only with /etc/multipath.conf, which `mpathconf --enable` creates.",
 )
 def daemon_not_running(examined: Examined) -> Iterator[Match]:
     for node in examined.nodes:
