@@ -66,6 +66,7 @@ def build(work: Path, architecture: str) -> None:
     add_python(work, root / LIBRARY, PLATFORMS[architecture])
     for target, source in FILES.items():
         write(root / target, (REPOSITORY / source).read_bytes())
+    (root / "usr/lib/systemd/system/pathfleet-apply.service").symlink_to("pathfleet-executor.service")  # as in 0.1
     for file in (PACKAGING / "monitoring").iterdir():
         if ".test." not in file.name:
             write(root / "usr/share/pathfleet/monitoring" / file.name, file.read_bytes())
@@ -78,7 +79,7 @@ def build(work: Path, architecture: str) -> None:
     add_documents(root)
     add_control(root, architecture)
     for path in root.rglob("*"):
-        os.utime(path, (int(epoch()), int(epoch())))
+        os.utime(path, (int(epoch()), int(epoch())), follow_symlinks=False)
 
 
 def add_python(work: Path, library: Path, platform: str) -> None:

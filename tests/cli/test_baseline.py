@@ -95,7 +95,7 @@ async def test_expected_luns_are_shown(ask: Ask) -> None:
 
 
 @pytest.mark.parametrize("arguments", [["show"], ["accept", "--all"]])
-def test_without_an_agent_nothing_is_shown_or_accepted(arguments: list[str]) -> None:
-    ran = run("baseline", *arguments, api_socket="/nonexistent/api.sock")
+def test_without_an_agent_nothing_of_another_node_is_shown_or_accepted(arguments: list[str]) -> None:
+    ran = run("baseline", *arguments, "--node", "other", api_socket="/nonexistent/api.sock")
     assert (ran.code, ran.out) == (69, "")
     assert "cannot reach the agent" in ran.err

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from pathfleet.settings import load
+from pathfleet.system.dropins import Files
 from tests import hostile
 
 PACKAGING = Path(__file__).parents[2] / "packaging"
@@ -102,9 +103,9 @@ async def test_the_executor_adopts_no_record_of_the_agents_user(open_place: Path
     state.mkdir()
     private.mkdir()
     os.chown(state, hostile.USER, hostile.USER)
-    plant = 'os.mkdir("apply")' if kind == "directory" else 'os.symlink("/etc", "apply")'
+    plant = (
+        'os.mkdir("apply"); open("apply/journal.json", "w")' if kind == "directory" else 'os.symlink("/etc", "apply")'
+    )
     await hostile.run(f"import os, sys; os.chdir(sys.argv[1]); {plant}", state)
-    unit = (PACKAGING / "pathfleet-executor.service").read_text()
-    (move,) = re.findall(r"^ExecStartPre=-\+sh -c '(.* mv .*)'$", unit, re.MULTILINE)
-    subprocess.run(("sh", "-c", move.replace("/var/lib", str(open_place))), check=False, timeout=60)
+    Files(open_place, private).adopt(state)
     assert list(private.iterdir()) == []

@@ -1,4 +1,4 @@
-"""`pathfleet config apply`: apply the cluster configuration on this node, once."""
+"""`pathfleet config apply`: apply the cluster configuration on this node."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ from pathfleet.system.wwids import Wwids
 
 @click.command("apply")
 @click.option("--retry", is_flag=True, help="Clear the failures of this configuration and try it again.")
-@click.option("--no-canary", is_flag=True, help="Apply on all nodes in parallel, without a canary node.")
+@click.option("--no-canary", "--at-once", is_flag=True, help="Apply on all nodes in parallel, without a canary node.")
+@click.option("--follow", is_flag=True, help="Keep running and apply each change. The executor does this too.")
 @click.option(
     "--directory",
     type=click.Path(path_type=Path, file_okay=False),
@@ -34,7 +35,7 @@ from pathfleet.system.wwids import Wwids
     help="Use this directory for the multipath files.",
 )
 @click.pass_context
-def apply(ctx: click.Context, *, retry: bool, no_canary: bool, directory: Path) -> None:
+def apply(ctx: click.Context, *, retry: bool, no_canary: bool, follow: bool, directory: Path) -> None:
     """Apply the cluster configuration on this node. Needs root.
 
     One node of the cluster applies a configuration first. If multipathd and all paths work there, the others follow.
@@ -42,10 +43,15 @@ def apply(ctx: click.Context, *, retry: bool, no_canary: bool, directory: Path) 
 
     Exit code: 0 if the configuration is applied, 69 with the reason if it is not, 64 for wrong usage.
     """
+    if follow and (retry or no_canary):
+        raise click.UsageError("--retry and --no-canary are for a single run, without --follow")
     current = local.settings(ctx)
     if os.geteuid() != 0 and not _is_simulated(current):
         raise PathfleetError("multipathd accepts a configuration only from root: run this as root")
     logs.to_stderr(current.log_level)
+    if follow:
+        asyncio.run(follower_of(current, directory).run())
+        return
     outcome = asyncio.run(follower_of(current, directory).once(retry=retry, no_canary=no_canary))
     if outcome.error is not None:
         raise PathfleetError(f"node {current.node}: {outcome.error}")
@@ -65,6 +71,7 @@ def follower_of(current: Settings, directory: Path) -> Follower:
 
         return executor.follower_of(current, Sysfs(Path(current.sysfs)))
     state = current.root_directory
+    Files(directory, state).adopt(Path(current.state_directory))
     applier = Applier(
         Multipathd(current.multipathd_socket),
         MultipathdUnit(),

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import errno
+import socket
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Final
@@ -11,14 +13,20 @@ import click
 from click.shell_completion import CompletionItem
 from msgspec import Struct
 
+from pathfleet.agent.collect import Collector
 from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.peers import Peers
+from pathfleet.cluster import config_record
 from pathfleet.core import typed
+from pathfleet.core.doctor.findings import listed
 from pathfleet.core.matrix.column import UNREAD_STATE
 from pathfleet.core.matrix.matrix import NodeRow
+from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.errors import NotFound, PathfleetError
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.errors import NotFound, PathfleetError, StoreError
+from pathfleet.settings import Settings
 
 _COMPLETION_SECONDS: Final = 2.0
 
@@ -37,7 +45,8 @@ def baseline() -> None:
     """Show or accept the LUNs and paths expected on a node.
 
     A lost LUN stays expected on its node until you accept the loss. A LUN with fewer paths than before is flagged
-    below-expected until you accept its paths. More paths are accepted automatically. Needs the agent.
+    below-expected until you accept its paths. More paths are accepted automatically.
+    Other nodes need their agents.
     """
 
 
@@ -48,7 +57,8 @@ def baseline() -> None:
 def show(ctx: click.Context, node: str | None, output: str) -> None:
     """Show the LUNs and paths expected on a node."""
     found = asyncio.run(_expected(ctx, node))
-    render.show({"luns": found}, output, lambda: _print(found))
+    paths = {lun.wwid: lun.paths_expected for lun in found}
+    render.show({"luns": found, "paths": paths}, output, lambda: _print(found))
     current = local.settings(ctx)
     with suppress(PathfleetError):  # the list above does not need the store
         for row in asyncio.run(Client(current.api_socket_file).get(("nodes",), list[NodeRow])):
@@ -87,7 +97,11 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
     if accepts:
         current = local.settings(ctx)
         wwids = None if everything else [lun.wwid for lun in chosen]
-        asyncio.run(Peers(current).accept_luns(node or current.node, wwids))
+        if _is_without_agent(current, node):
+            asyncio.run(_accept_here(current, wwids))
+            _record(ctx, chosen)
+        else:
+            asyncio.run(Peers(current).accept_luns(node or current.node, wwids))
 
     def print_end() -> None:
         if accepts:
@@ -104,8 +118,43 @@ async def _expected(
     ctx: click.Context, node: str | None, *, deadline_seconds: float = DEADLINE_SECONDS
 ) -> tuple[ExpectedLun, ...]:
     current = local.settings(ctx)
+    if _is_without_agent(current, node):
+        collector, snapshot = await _read_here(current)
+        return collector.expected(snapshot)
     client = Client(current.api_socket_file, deadline_seconds=deadline_seconds)
     return await client.get(("nodes", node or current.node, "multipath", "expected"), tuple[ExpectedLun, ...])
+
+
+def _is_without_agent(current: Settings, node: str | None) -> bool:
+    """Return whether this node is meant, and no agent runs that would overwrite its files. A hung one still runs."""
+    with socket.socket(socket.AF_UNIX) as probe, suppress(OSError):
+        probe.setblocking(False)
+        if probe.connect_ex(str(current.api_socket_file)) in (errno.ENOENT, errno.ECONNREFUSED):
+            return typed.node(node or current.node, [current.node]) == current.node
+    return False
+
+
+async def _read_here(current: Settings) -> tuple[Collector, Snapshot]:
+    collector = local.collector(current, remembers=True)
+    snapshot = await collector.collect()
+    if snapshot.daemon is not Daemon.RUNNING:
+        raise PathfleetError(f"the maps of this node are unknown: {snapshot.reason}")
+    return collector, snapshot
+
+
+async def _accept_here(current: Settings, wwids: Sequence[str] | None) -> None:
+    collector, snapshot = await _read_here(current)
+    await collector.accept(snapshot, wwids)
+
+
+def _record(ctx: click.Context, accepted: Iterable[ExpectedLun]) -> None:
+    """Record who accepted a loss, as the agent does."""
+    if lost := [lun.name or lun.wwid for lun in accepted if lun.differs]:
+        text = f"accepted the paths of {listed(lost)} on {local.settings(ctx).node}"
+        try:
+            local.in_store(ctx, lambda store: config_record.note(store, text))
+        except StoreError as error:
+            click.echo(f"warning: accepted, but not recorded: {render.clean(str(error))}", err=True)
 
 
 def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedLun]:

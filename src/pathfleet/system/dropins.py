@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
+import logging
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,6 +22,8 @@ from msgspec.structs import replace
 from pathfleet.core.config import proxmox
 from pathfleet.core.config.render import BASELINE_FILE, OUR_FILES, DropIns
 from pathfleet.system.disk import Directory, Disk, DiskTrouble, read_json, told
+
+log = logging.getLogger(__name__)
 
 ROOT = Path("/etc/multipath")
 STATE = Path("/var/lib/pathfleet-executor")
@@ -102,6 +105,27 @@ class Files:
             except BlockingIOError:
                 raise DiskTrouble("another process is applying a configuration; try again in a minute") from None
             yield
+
+    def adopt(self, former: Path) -> None:
+        """Move the records of release 0.1 here from the agent's state directory, unless another user could write them.
+
+        Logs errors, because the agent's user must not be able to stop the executor.
+        """
+        if not os.path.lexists(former / "apply"):
+            return
+        try:
+            with Directory(former / "apply", self.disk, private=True) as old, self.locked():
+                for name in (_JOURNAL, "owned-wwids.json", "leaving-maps.json"):
+                    if (content := old.read(name)) is not None and not os.path.lexists(self.state / name):
+                        if not os.path.lexists(self.state):
+                            self._make(self.state, 0o700)
+                        with Directory(self.state, self.disk, private=True) as new:
+                            new.replace(name, content, mode=0o600)
+                    old.remove(name)
+            with contextlib.suppress(OSError):
+                self.disk.rmdir(former / "apply")
+        except DiskTrouble as error:
+            log.warning("former-record-not-adopted error=%s", error)
 
     @property
     def main(self) -> Path:

@@ -1,0 +1,1 @@
+"""The place of `pathfleet.core.config` in release 0.1."""
