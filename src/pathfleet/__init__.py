@@ -1,3 +1,3 @@
 """Multipath health and configuration for your whole cluster."""
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
