@@ -9,6 +9,7 @@ from pathfleet.cluster.author import written_by
 from pathfleet.core.config import configuration, record
 from pathfleet.core.config.configuration import FILE
 from pathfleet.errors import Busy, Conflict, NotFound, StoreError
+from pathfleet.store import aside_name
 from tests.fakes import Memory, MemoryStore
 
 A = "3600a098038314c6c6e3f4b6f4c6c5a30"
@@ -82,7 +83,7 @@ async def test_an_invalid_record_does_not_prevent_a_change() -> None:
     async with MemoryStore("a", Memory()) as store:
         await store.swap(record.FILE, b"{", None)
         await change(store)
-        assert [each.author for each in await config_revert.changes(store)] == ["ann"]
+        assert [each.author for each in await config_revert.changes(store)] == ["ann", None]
 
 
 async def test_files_in_the_form_of_proxmox_are_no_change_by_another_program() -> None:
@@ -92,3 +93,54 @@ async def test_files_in_the_form_of_proxmox_are_no_change_by_another_program() -
             await store.swap(FILE, planned.after.content + b"\n", None)
         assert len(await config_revert.changes(store)) == 1
         assert (await config_revert.plan(store, 1)).after.content == b""
+
+
+async def summaries(store: MemoryStore) -> list[str | None]:
+    return [each.summary for each in await config_revert.changes(store)]
+
+
+async def test_each_change_has_a_summary() -> None:
+    async with MemoryStore("a", Memory()) as store:
+        await change(store)
+        await config.write(
+            store, await config.plan(store, lambda text: configuration.set_wwid(text, A, {"alias": "db"}))
+        )
+        await config.write(store, await config_revert.plan(store, 2))
+        assert await summaries(store) == [
+            "reverts 2: LUN db: alias db -> unset",
+            "LUN db: alias unset -> db",
+            f"added LUN {A}",
+        ]
+
+
+@pytest.mark.parametrize(("error", "left"), [(Busy, []), (StoreError, ["not finished: freed it"])])
+async def test_a_failed_action_stays_recorded_unless_it_was_rejected(error: type[Exception], left: list[str]) -> None:
+    async with MemoryStore("a", Memory()) as store:
+        with pytest.raises(error):
+            async with config_record.noted(store, "freed it"):
+                raise error("no")
+        assert await summaries(store) == left
+
+
+async def test_actions_neither_push_out_changes_nor_look_like_foreign_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(record, "CHANGES", 2)
+    after = record.Files(f"wwid: {A}\n".encode())
+    async with MemoryStore("a", Memory()) as store:
+        async with config_record.recorded(store, record.Files(), after):
+            for text in "xyz":
+                await config_record.note(store, text)
+            await store.swap(FILE, after.content, None)
+        assert await summaries(store) == ["z", "y", f"added LUN {A}"]
+
+
+async def test_a_damaged_record_is_kept_aside_and_continues_after_a_gap() -> None:
+    async with MemoryStore("a", Memory()) as store:
+        await change(store, 'a "}" in it')
+        file = await store.read(record.FILE)
+        damaged = file.content[:-20]
+        await store.swap(record.FILE, damaged, file.revision)
+        await config_record.note(store, "later")
+        later, gap, first = await config_revert.changes(store)
+        assert (later.id, gap.id, first.comment) == (3, 2, 'a "}" in it')
+        assert aside_name(record.FILE, damaged) in gap.summary
+        assert await store.read(aside_name(record.FILE, damaged))

@@ -15,7 +15,7 @@ from pathfleet.core.config.record import Change
 @render.output_option()
 @click.pass_context
 def history(ctx: click.Context, number: int | None, output: str) -> None:
-    """Show who changed the configuration. With ID, show the difference of one change."""
+    """Show who changed configuration, storages and tokens. With ID, show the difference of one change."""
     if number is None:
         found = local.in_store(ctx, config_revert.changes, writing=False)
         render.show(found, output, lambda: _print(found))
@@ -39,11 +39,18 @@ def _print(changes: tuple[Change, ...]) -> None:
             render.moment(change.time),
             change.author or "unknown",
             change.node or "-",
-            change.comment or ("-" if change.author else "changed without pathfleet, or by an earlier release"),
+            change.summary or "-",
+            _comment(change),
         )
         for change in changes
     ]
-    render.print_table(None, ("ID", "TIME", "AUTHOR", "NODE", "COMMENT"), rows)
+    render.print_table(None, ("ID", "TIME", "AUTHOR", "NODE", "CHANGE", "COMMENT"), rows)
+
+
+def _comment(change: Change) -> str:
+    if change.is_action:
+        return "-"
+    return change.comment or ("-" if change.author else "changed without pathfleet, or by an earlier release")
 
 
 @click.command()

@@ -190,7 +190,7 @@ async def write(store: Store, planned: Plan, *, no_canary: bool = False, confirm
         await _refuse_changed(store, {name: changed[name][1] for name in [*changed][0 if confirmed else 1 :]})
         if confirmed or FILE in changed:  # the confirmations of an alias that changes must end
             await rollout_state.confirm(store, confirmed, after.configuration.aliases)
-        async with recorded(store, before.files, after.files):
+        async with recorded(store, before.files, after.files, reverts=planned.reverts):
             for name, (content, revision) in changed.items():
                 try:
                     await store.swap(name, content, revision)

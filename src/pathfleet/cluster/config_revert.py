@@ -6,6 +6,7 @@ import asyncio
 import time
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cluster import config, config_record
 from pathfleet.cluster.config_plan import Current, Plan
@@ -25,16 +26,15 @@ class Detail(Struct, frozen=True):
 async def changes(store: Store) -> tuple[Change, ...]:
     """Return the recorded changes, the newest first. Raises Malformed, StoreError."""
     found, _ = await _read(store)
-    return tuple(reversed(found.changes))
+    return await asyncio.to_thread(tuple, (record.summarized(found, each) for each in reversed(found.changes)))
 
 
 async def _read(store: Store) -> tuple[record.Record, Current]:
     """Return the record and the current files, with a change by another program as the last one."""
     found, current = await config_record.read(store), await config.read(store)
     now = current.files
-    if found.changes and found.changes[-1].after != now.digest:
-        last = found.changes[-1]
-        outside = Change(last.id + 1, int(time.time()), last.after, now.digest)
+    if found.digest and found.digest != now.digest:
+        outside = Change(found.changes[-1].id + 1, int(time.time()), found.digest, now.digest)
         found = record.Record((*found.changes, outside), {**found.versions, now.digest: now})
     return found, current
 
@@ -62,11 +62,14 @@ async def plan(store: Store, number: int, *, digest: str | None = None, force: b
     if old is None or new is None:
         raise Refused(f"nothing was changed: the files of change {number} are no longer kept")
     after = record.undone(current.files, old, new)
-    return await config.plan_files(store, current, after, digest=digest, force=force)
+    planned = await config.plan_files(store, current, after, digest=digest, force=force)
+    if change.is_action:
+        return replace(planned, warnings=(f"entry {number} did not change the configuration and cannot be undone",))
+    return replace(planned, reverts=number)
 
 
 def _named(found: record.Record, number: int) -> Change:
     for change in found.changes:
         if change.id == number:
-            return change
+            return record.summarized(found, change)
     raise NotFound(f"no change {number} is recorded; `pathfleet config history` lists all changes")

@@ -3,25 +3,30 @@
 from __future__ import annotations
 
 import lzma
+import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import Final
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import configuration
+from pathfleet.core.config import configuration, proxmox
 from pathfleet.core.wire import Time
 from pathfleet.errors import Malformed, Refused
 
 #: The name of the file in the store.
 FILE: Final = "multipath-changes.json"
-#: Older changes are removed.
+#: The number of kept changes. As many actions are kept besides them.
 CHANGES: Final = 200
 
 #: Proxmox VE's file system sends a whole file to all nodes at each change.
 _PACKED_BYTES: Final = 64 * 1024
 _UNPACKED_BYTES: Final = 2 * 1024 * 1024
+_SUMMARIZED: Final = 3
+_SUMMARY_LIMIT: Final = 200
+_ENTRY: Final = re.compile(rb'\{"id":(?:[^"{}]|"(?:[^"\\]|\\.)*+")*+\}')
 
 
 class Files(Struct, frozen=True, array_like=True):
@@ -40,7 +45,9 @@ class Change(Struct, frozen=True):
     """A change with the digests of the files before and after it.
 
     `author` is a token or a user. It is None if the files were changed without pathfleet or by an earlier release, and
-    then `time` is when that was noticed.
+    then `time` is when that was noticed. `summary` is what changed, if that is known.
+
+    An action, such as freeing a volume, changes neither file. Its `comment` is its summary.
     """
 
     id: int
@@ -50,6 +57,12 @@ class Change(Struct, frozen=True):
     author: str | None = None
     node: str | None = None
     comment: str | None = None
+    summary: str | None = None
+
+    @property
+    def is_action(self) -> bool:
+        """Whether both files stayed as they were."""
+        return self.before == self.after
 
 
 class Record(Struct, frozen=True):
@@ -57,6 +70,12 @@ class Record(Struct, frozen=True):
 
     changes: tuple[Change, ...] = ()
     versions: Mapping[str, Files] = {}
+
+    @property
+    def digest(self) -> str | None:
+        """The digest that the files must have. An action can happen while a change is still being written."""
+        first = self.changes[0].after if self.changes else None
+        return next((each.after for each in reversed(self.changes) if not each.is_action), first)
 
 
 class _Stored(Struct, frozen=True):
@@ -82,6 +101,16 @@ def decode(content: bytes | None) -> Record:
         raise Malformed(f"{FILE} in the store is invalid, so earlier changes are unknown: {error}") from error
 
 
+def salvaged(content: bytes) -> Record:
+    """Return the changes that are still readable in a damaged file, without their files."""
+    found: dict[int, Change] = {}
+    for entry in _ENTRY.findall(content):
+        with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            change = msgspec.json.decode(entry, type=Change)
+            found[change.id] = change
+    return Record(tuple(found[number] for number in sorted(found)))
+
+
 def encode(record: Record) -> bytes:
     """Return the file. The oldest versions are left out if it would be too large."""
     versions = dict(record.versions)
@@ -100,16 +129,63 @@ def added(record: Record, change: Change, before: Files, after: Files) -> Record
     """
     number = record.changes[-1].id + 1 if record.changes else 1
     new = [replace(change, id=number, before=before.digest, after=after.digest)]
-    if record.changes and record.changes[-1].after != before.digest:
-        outside = Change(number, change.time, record.changes[-1].after, before.digest)
+    if before != after and (expected := record.digest) and expected != before.digest:
+        outside = Change(number, change.time, expected, before.digest)
         new = [outside, replace(new[0], id=number + 1)]
-    changes = (*record.changes, *new)[-CHANGES:]
+    changes = _latest((*record.changes, *new))
     used = {digest for each in changes for digest in (each.before, each.after)}
     versions = {digest: files for digest, files in record.versions.items() if digest in used}
     for files in (before, after):  # the latest ones are the last
         versions.pop(files.digest, None)
         versions[files.digest] = files
     return Record(changes, versions)
+
+
+def _latest(changes: tuple[Change, ...]) -> tuple[Change, ...]:
+    actions = [each for each in changes if each.is_action][-CHANGES:]
+    others = [each for each in changes if not each.is_action][-CHANGES:]
+    return tuple(sorted((*actions, *others), key=lambda each: each.id))
+
+
+def summarized(record: Record, change: Change) -> Change:
+    """Return a change with a summary. Earlier releases store none."""
+    if change.is_action:
+        return replace(change, summary=change.comment)
+    old, new = (record.versions.get(digest) for digest in (change.before, change.after))
+    if change.summary or old is None or new is None:
+        return change
+    return replace(change, summary=summary(old, new))
+
+
+def summary(old: Files, new: Files) -> str:
+    """Return the difference in one line, such as `no-path-retry 12 -> 24`."""
+    found = [*_differences(old, new)] or [f"edited {configuration.FILE}"]
+    more = f" and {len(found) - _SUMMARIZED} more" if len(found) > _SUMMARIZED else ""
+    return ", ".join(found[:_SUMMARIZED])[:_SUMMARY_LIMIT] + more
+
+
+def _differences(old: Files, new: Files) -> Iterator[str]:
+    before, after = (configuration.parse(each.content.decode(errors="replace")) for each in (old, new))
+    yield from changed_values(before.defaults, after.defaults)
+    names = {**after.aliases, **before.aliases}
+    for wwid in dict.fromkeys((*before.wwids, *after.wwids)):
+        lun = f"LUN {names.get(wwid, wwid)}"
+        if wwid in before.wwids and wwid in after.wwids:
+            yield from (f"{lun}: {each}" for each in changed_values(before.wwids[wwid], after.wwids[wwid]))
+        else:
+            yield f"{'added' if wwid in after.wwids else 'removed'} {lun}"
+    if old.overrides != new.overrides:
+        yield "changed the overrides" if new.overrides else "removed the overrides"
+        yield from changed_values(
+            *(proxmox.defaults_in(each.overrides.decode(errors="replace")) for each in (old, new))
+        )
+
+
+def changed_values(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
+    """Yield `NAME OLD -> NEW` for each property that differs. Reservation keys stay hidden."""
+    for name in _changed(old, new):
+        values = "changed" if name == "reservation-key" else f"{old.get(name, 'unset')} -> {new.get(name, 'unset')}"
+        yield f"{name} {values}"
 
 
 def left(record: Record, number: int, files: Files) -> Record:
