@@ -30,6 +30,8 @@ MACHINE = Machine()
 #: All services that use the store.
 _SERVICES = ("pathfleet-agent", "pathfleet-executor")
 
+#: Release 0.1 needed it.
+_write_settings = click.option("--write-settings", is_flag=True, hidden=True, expose_value=False)
 _prints = click.option(
     "--print", "prints", is_flag=True, help="Print the settings, and leave file and services alone."
 )
@@ -43,6 +45,7 @@ def cluster() -> None:
 @cluster.command("init")
 @click.argument("address")
 @_prints
+@_write_settings
 @click.pass_context
 def init_(ctx: click.Context, address: str, *, prints: bool) -> None:
     """Create an etcd cluster with this node as its first member. Other nodes connect to the IP address ADDRESS.
@@ -77,6 +80,7 @@ def token_(ctx: click.Context, node: str, address: str) -> None:
 @cluster.command("join")
 @click.argument("token")
 @_prints
+@_write_settings
 @click.pass_context
 def join_(ctx: click.Context, token: str, *, prints: bool) -> None:
     """Join the cluster that issued TOKEN.
@@ -114,6 +118,7 @@ def leave_(ctx: click.Context, member: str | None, force: bool) -> None:
 
 @cluster.command("settings")
 @_prints
+@_write_settings
 @click.pass_context
 def settings_(ctx: click.Context, *, prints: bool) -> None:
     """Write the setting `store` with all current members. Run it after members joined or left.
