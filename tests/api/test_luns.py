@@ -39,7 +39,7 @@ async def test_a_lun_grows_on_every_node(tmp_path: Path) -> None:
     assert answer.status_code == 200, answer.text
     data = answer.json()["data"]
     assert data["result"] == {"wwid": WWID, "size": 2 * GIB, "nodes": ["a", "b"], "group": "vms"}
-    assert {"node": "b", "what": f"the map grew to {2 * GIB} bytes", "failed": False} in data["steps"]
+    assert {"node": "b", "what": "the map grew to 2 GiB", "failed": False} in data["steps"]
     assert san.disk == 2 * GIB
 
 
@@ -63,7 +63,7 @@ async def test_an_error_has_the_completed_steps(tmp_path: Path) -> None:
     assert (answer.status_code, body["code"]) == (409, "stopped")
     assert "multipathd hangs" in body["message"]
     lines = body["errors"]["steps"].split("\n")
-    assert f"a: the map grew to {2 * GIB} bytes" in lines
+    assert "a: the map grew to 2 GiB" in lines
     assert lines[-1].startswith("FAILED b: resizing the map: ")
 
 

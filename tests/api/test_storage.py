@@ -77,6 +77,7 @@ async def test_the_volumes_of_a_multipath_storage_are_the_maps_on_the_node() -> 
                 "storages": [],
                 "active": None,
                 "vmid": None,
+                "kind": None,
             },
             {
                 "volid": f"san:{LUN1}",
@@ -89,6 +90,7 @@ async def test_the_volumes_of_a_multipath_storage_are_the_maps_on_the_node() -> 
                 "storages": ["vg"],
                 "active": None,
                 "vmid": None,
+                "kind": None,
             },
         ]
 

@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import json
+import os
 import time
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import Any
 import pytest
 
 from pathfleet.cli.peers import Peers
+from pathfleet.cluster.author import name_of_user
 from pathfleet.core import wire
 from pathfleet.core.report import detail, report
 from pathfleet.core.report.report import MapReport
@@ -21,6 +23,7 @@ from pathfleet.store import open_store
 from pathfleet.system import executor as client
 from tests.api.site import site
 from tests.cli.commands import Ran, run_beside
+from tests.cli.terminal import answered
 from tests.cluster.hosts import CONFIGURATION, GIB, WWID, Host, San
 from tests.fakes import FakeDaemon
 from tests.replies import group, map_, path, reply
@@ -45,17 +48,19 @@ class Cluster:
         self.directory = directory
         self.san = San({"a": Host()})
         self.url = f"sqlite://{directory}/cluster.db"
+        self.settings = {
+            "node": "a",
+            "store": self.url,
+            "state_directory": str(directory),
+            "executor_socket": str(directory / "executor.sock"),
+            "multipathd_socket": str(directory / "multipathd"),
+        }
 
     async def run(self, *arguments: str) -> Ran:
-        return await run_beside(
-            "storage",
-            *arguments,
-            node="a",
-            store=self.url,
-            state_directory=str(self.directory),
-            executor_socket=str(self.directory / "executor.sock"),
-            multipathd_socket=str(self.directory / "multipathd"),
-        )
+        return await run_beside("storage", *arguments, **self.settings)
+
+    async def history(self) -> Any:
+        return json.loads((await run_beside("config", "history", "-o", "json", **self.settings)).out)
 
     async def json(self, *arguments: str) -> Any:
         ran = await self.run(*arguments, "-o", "json")
@@ -166,10 +171,10 @@ async def test_growing_prints_each_step(cluster: Cluster) -> None:
     lines = (await cluster.run("grow", "vms")).out.splitlines()
     assert lines[:2] == ["planned steps:", "  a: rescan 2 paths; all must have the same size"]
     assert lines[4:] == [
-        f"a: has map dm-3 of {GIB} bytes with 2 paths",
-        f"a: all 2 paths have {2 * GIB} bytes",
-        f"a: the map grew to {2 * GIB} bytes",
-        f"a: the physical volume of group vms grew to {2 * GIB} bytes",
+        "a: the map has 1 GiB and 2 paths",
+        "a: each path has 2 GiB",
+        "a: the map grew to 2 GiB",
+        "a: the physical volume of group vms grew to 2 GiB",
         f"LUN {WWID} has 2 GiB on a",
     ]
 
@@ -242,3 +247,52 @@ async def test_another_node_is_reached_through_the_local_agent(tmp_path: Path) -
             await nodes.do("y", Holders(WWID))
     with pytest.raises(Unreachable, match="cannot reach the agent"):
         await nodes.do("a", Holders(WWID))
+
+
+@pytest.mark.parametrize(
+    ("command", "effect", "entry"),
+    [
+        ("storage free vms:vm-100-disk-0", "guest 100; its data is lost", "freed volume vms:vm-100-disk-0 of 1 GiB"),
+        ("storage remove vms", "a: running is active", "removed storage vms (type lvm, vgname vms"),
+        ("config set no-path-retry=fail --at-once", "I/O fails immediately", "no-path-retry unset -> fail"),
+        ("token remove ci", "lose their access", "removed token ci"),
+    ],
+)
+async def test_a_destroying_command_shows_its_effect_asks_on_a_terminal_and_is_recorded(
+    cluster: Cluster, command: str, effect: str, entry: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("SUDO_UID", raising=False)
+    await with_storages(cluster)
+    await run_beside("token", "add", "ci", "--role", "admin", **cluster.settings)
+    cluster.san.volumes |= {"vm-100-disk-0": GIB, "running": GIB}
+    cluster.san.hosts["a"].active.add("running")
+    before = await cluster.history()
+    dry = await run_beside(*command.split(), "--dry-run", **cluster.settings)
+    declined = await answered("n", *command.split(), **cluster.settings)
+    assert (dry.code, declined.code) == (0, 69)
+    assert effect in dry.out
+    assert effect in declined.out
+    assert await cluster.history() == before
+    assert (await run_beside(*command.split(), **cluster.settings)).code == 0
+    last, *earlier = await cluster.history()
+    assert last["summary"].startswith(entry)
+    assert (last["author"], earlier) == (name_of_user(os.getuid()), before)
+
+
+@pytest.mark.parametrize(("answer", "options"), [("y", ()), ("n", ("--yes",))])
+async def test_a_confirmed_volume_is_freed(cluster: Cluster, answer: str, options: tuple[str, ...]) -> None:
+    await with_storages(cluster)
+    cluster.san.volumes["old"] = GIB
+    assert (await answered(answer, "storage", "free", "vms:old", *options, **cluster.settings)).code == 0
+    assert cluster.san.volumes == {}
+
+
+@pytest.mark.parametrize("base", ["db", WWID.upper(), "/dev/mapper/db", "san:db"])
+async def test_luns_nodes_and_sizes_are_read_as_typed(cluster: Cluster, base: str) -> None:
+    await cluster.run("add", "multipath", "san")
+    made = await cluster.run("add", "lvm", "vms", "--base", base, "--vgname", "vms", "--nodes", "A, later")
+    assert "no node 'later'" in made.err
+    row = (await cluster.json("list"))["storages"][1]
+    assert (row["base"], row["nodes"]) == (f"san:{WWID}", ["a", "later"])
+    assert (await cluster.json("allocate", "vms", "1.5 GiB", "--vmid", "100"))["size"] == 3 * GIB // 2
+    assert "write 32G" in (await cluster.run("allocate", "vms", "32", "--vmid", "100")).err

@@ -18,13 +18,13 @@ from msgspec.structs import replace
 from pathfleet.api.nodes import disks
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import config
+from pathfleet.cluster import config, config_write
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.allowlist import plan_addition
 from pathfleet.cluster.author import COMMENT_LIMIT, written_by
-from pathfleet.cluster.config_effects import Changed, preview
+from pathfleet.cluster.config_effects import Changed
 from pathfleet.cluster.config_plan import Plan, check
-from pathfleet.cluster.config_write import write
+from pathfleet.cluster.node_lists import resolved
 from pathfleet.cluster.nodes import Step
 from pathfleet.core.config import configuration, renames
 from pathfleet.core.config.properties import BY_NAME, PROPERTIES, Property
@@ -39,6 +39,7 @@ Delete = Annotated[
     Meta(description="Properties to unset: a list, or a text separated by commas, semicolons or spaces."),
 ]
 NoCanary = Annotated[bool, Meta(description="Apply on all nodes in parallel, without a canary node.")]
+AtOnce = Annotated[bool, Meta(description="Another name of `no-canary`.", extra_json_schema={"deprecated": True})]
 Force = Annotated[bool, Meta(description="Add a LUN that no node sees.")]
 Comment = Annotated[str, Meta(description="Describe the change for others.", max_length=COMMENT_LIMIT)] | None
 DryRun = Annotated[bool, Meta(description="Return the effects and write nothing.")]
@@ -59,6 +60,7 @@ class Change(Struct, frozen=True, rename="kebab", kw_only=True, forbid_unknown_f
     dry_run: DryRun = False
     renames: Renames = ()
     comment: Comment = None
+    at_once: AtOnce = False
 
 
 class PropertiesChange(Change, frozen=True, rename="kebab", kw_only=True, forbid_unknown_fields=True):
@@ -108,6 +110,7 @@ class Removal(Struct, frozen=True, rename="kebab", kw_only=True):
     no_canary: NoCanary = False
     dry_run: DryRun = False
     comment: Comment = None
+    at_once: AtOnce = False
 
 
 def _field(row: Property) -> tuple[str, Any, Any]:
@@ -187,7 +190,7 @@ async def add_wwid(call: Call, body: NewLun) -> Changed:
         call.service.store,
         lambda node: disks(call, node),
         body.wwid,
-        body.values,
+        await resolved(call.service.store, body.values),
         digest=body.digest,
         force=body.force,
     )
@@ -199,9 +202,10 @@ async def add_wwid(call: Call, body: NewLun) -> Changed:
 )
 async def set_wwid(call: Call, wwid: str, body: LunChange) -> Changed:
     """Set and unset properties. Other properties stay."""
+    values = await resolved(call.service.store, body.values)
 
     def edit(text: str) -> str:
-        return configuration.set_wwid(text, wwid, body.values, body.deleted)
+        return configuration.set_wwid(text, wwid, values, body.deleted)
 
     return await carried_out(call, config.plan(call.service.store, edit, digest=body.digest), body)
 
@@ -260,15 +264,15 @@ async def carried_out(
     call: Call, prepared: Awaitable[Plan], how: Change | Removal, *, naming: str | None = None
 ) -> Changed:
     """Preview a change, and write it unless it is a dry run."""
-    store, nodes, plan = call.service.store, Executors(call), await prepared
-    planned = await preview(store, nodes, plan, naming=naming)
+    plan = await prepared
     confirmed = [renames.read(text) for text in how.renames] if isinstance(how, Change) else []
-    if how.dry_run or not (plan.changes or confirmed):
-        return planned
+    work = config_write.carry_out(
+        call.service.store, Executors(call), plan, lambda _: confirmed, _log,
+        dry_run=how.dry_run, no_canary=how.no_canary or how.at_once, naming=naming,
+    )  # fmt: skip
     # to its end even if the client disconnects, because a trial must be ended
     with written_by(comment=how.comment):
-        await finished(write(store, nodes, plan, planned.review, _log, no_canary=how.no_canary, confirmed=confirmed))
-    return replace(planned, written=True)
+        return await (work if how.dry_run else finished(work))
 
 
 def _log(step: Step) -> None:

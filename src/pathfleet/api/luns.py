@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import discover, lun_preview
+from pathfleet.cluster import discover, lun_preview, luns
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.discover import Scanned
 from pathfleet.cluster.grow import Grown, grow
@@ -112,6 +112,7 @@ async def rescan(call: Call, body: Rescanning) -> RescanCourse:
 async def grow_lun(call: Call, wwid: Wwid, body: Growing) -> GrowCourse:
     """Rescan the paths, resize the maps, then LVM's physical volume. An error has the completed steps in `errors`."""
     store, nodes, here = call.service.store, Executors(call), call.service.node
+    wwid = await luns.wwid_of(store, wwid)
     if body.dry_run:
         seen = await lun_preview.of_growing(store, nodes, wwid, first=here, without=body.without)
         return GrowCourse([], outlook=seen)
@@ -134,6 +135,7 @@ async def retire_lun(call: Call, wwid: Wwid, body: Retiring) -> RetireCourse:
     An error has the completed steps in `errors`.
     """
     store, nodes = call.service.store, Executors(call)
+    wwid = await luns.spelled(store, wwid)
     if body.dry_run:
         seen = await lun_preview.of_retiring(store, nodes, wwid, without=body.without, force=body.force)
         return RetireCourse([], outlook=seen)

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import re
+from shlex import quote
 from typing import Annotated, Literal
 
 from msgspec import UNSET, Meta, Struct, UnsetType
 
+from pathfleet.api.config_change import DryRun
 from pathfleet.api.luns import Names
 from pathfleet.api.nodes import NoMapsKnown, forwarded, own_maps
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
 from pathfleet.cluster import storage as storages_
 from pathfleet.cluster.access import Role
+from pathfleet.cluster.node_lists import resolved
 from pathfleet.cluster.nodes import Step
 from pathfleet.cluster.storage import Plan
 from pathfleet.cluster.volumes import StorageStatus, Volume, Volumes, Wanted
@@ -24,7 +27,7 @@ from pathfleet.errors import CannotTell, PathfleetError
 
 Digest = Annotated[str, Meta(description="The file's digest when you read it. Fails with 409 if it has changed.")]
 Base = Annotated[
-    str, Meta(max_length=200, description="STORAGE:WWID, a LUN of a multipath storage. On Proxmox VE only WWID.")
+    str, Meta(max_length=200, description="The WWID or name of a LUN. With several multipath storages, STORAGE:WWID.")
 ]
 Delete = Annotated[str, Meta(pattern=r"^(content|disable|nodes|saferemove|[,; ])*$(?!\n)")]
 
@@ -80,10 +83,11 @@ class StorageChange(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
         }
 
 
-class RemovalQuery(Struct, frozen=True):
+class RemovalQuery(Struct, frozen=True, rename="kebab"):
     """`digest`: the file's digest when you read it."""
 
     digest: Digest | None = None
+    dry_run: DryRun = False
 
 
 class NewVolume(Struct, frozen=True, forbid_unknown_fields=True):
@@ -101,10 +105,11 @@ class NewSize(Struct, frozen=True, forbid_unknown_fields=True):
     without: Names | UnsetType = UNSET
 
 
-class FreeQuery(Struct, frozen=True):
+class FreeQuery(Struct, frozen=True, rename="kebab"):
     """`without`: nodes to leave out."""
 
     without: Names = ()
+    dry_run: DryRun = False
 
 
 @operation("GET", "/storage", needs=Role.AUDITOR, summary="List the storages of the cluster", tag="storage")
@@ -132,6 +137,7 @@ async def add(call: Call, body: NewStorage) -> dict[str, str]:
     given = {
         key: value for key in ("base", "vgname", "nodes", "content") if (value := getattr(body, key)) is not UNSET
     }
+    given = await resolved(store, given)
     if body.type == "lvm":
         if missing := [key for key in ("base", "vgname") if key not in given]:
             raise Unfit(dict.fromkeys(missing, "is required"))
@@ -148,19 +154,26 @@ async def add(call: Call, body: NewStorage) -> dict[str, str]:
 async def change(call: Call, storage: str, body: StorageChange) -> None:
     """Change the given properties. The base and the volume group cannot change."""
     delete = [key for key in re.split(r"[,;\s]+", body.delete) if key]
+    values = await resolved(call.service.store, body.values)
     await storages_.change(
         call.service.store,
         Executors(call),
-        lambda text: storagecfg.change(text, storage, body.values, delete),
+        lambda text: storagecfg.change(text, storage, values, delete),
         digest=body.digest or None,
     )
 
 
 @operation("DELETE", "/storage/{storage}", needs=Role.ADMIN, summary="Remove a storage", tag="storage")
-async def remove(call: Call, storage: str, query: RemovalQuery) -> None:
-    """Remove a storage from the configuration. Its data stays. Refuses the base of another storage."""
+async def remove(call: Call, storage: str, query: RemovalQuery) -> list[Step] | None:
+    """Remove a storage from the configuration. Its data stays. Refuses the base of another storage.
+
+    Only a dry run returns steps. They name the active volumes.
+    """
     store, nodes = call.service.store, Executors(call)
+    if query.dry_run:
+        return await storages_.removal(store, nodes, storage, digest=query.digest)
     await storages_.change(store, nodes, lambda text: storagecfg.remove(text, storage), digest=query.digest)
+    return None
 
 
 @operation(
@@ -251,10 +264,13 @@ async def resize(call: Call, node: str, storage: str, volume: str, body: NewSize
 async def free(call: Call, node: str, storage: str, volume: str, query: FreeQuery) -> list[Step]:
     """Free a volume. Refuses a storage with `saferemove`, because overwriting takes longer than a request may."""
     known = (await storages_.read(call.service.store)).storages.storages
+    volid = f"{storage}:{volume}"
     if storage in known and known[storage].properties.get("saferemove") == "1":
-        raise Unfit({"storage": f"{storage} overwrites volumes; use `pathfleet storage free {storage}:{volume}`"})
+        raise Unfit({"storage": f"{storage} overwrites volumes; use `pathfleet storage free {quote(volid)}`"})
+    if query.dry_run:
+        return await _volumes(call, node).freeing(volid, without=query.without)
     steps: list[Step] = []
-    await _volumes(call, node).free(f"{storage}:{volume}", steps.append, without=query.without)
+    await _volumes(call, node).free(volid, steps.append, without=query.without)
     return steps
 
 

@@ -11,7 +11,7 @@ from typing import Final
 import click
 
 from pathfleet import saved
-from pathfleet.cli import local, render
+from pathfleet.cli import confirm, local, render
 from pathfleet.cli.causes import STYLES
 from pathfleet.cli.client import Client
 from pathfleet.cli.render import Line
@@ -117,10 +117,17 @@ def add_(ctx: click.Context, name: str, url: str | None, *, only_errors: bool, r
 
 @routes_.command("remove")
 @click.argument("name")
+@confirm.dry_run_option
+@confirm.yes_option
 @click.pass_context
-def remove_(ctx: click.Context, name: str) -> None:
+def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool = False) -> None:
     """Remove a route and the messages that wait for it."""
-    local.in_store(ctx, lambda store: alert_routes.remove(store, name))
+    if dry_run or confirm.asks(yes=yes):
+        route = local.in_store(ctx, lambda store: alert_routes.named(store, name), writing=False)
+        render.print_line(f"alerts would no longer go to {route.target}")
+    if not dry_run:
+        confirm.ask(f"Remove route {name}?", yes=yes)
+        local.in_store(ctx, lambda store: alert_routes.remove(store, name))
 
 
 def _overview(ctx: click.Context) -> Overview:

@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from functools import wraps
+from functools import partial, wraps
 
 import click
 from click.shell_completion import CompletionItem
 from msgspec import Struct
-from msgspec.structs import replace
 
-from pathfleet.cli import local, render
+from pathfleet.cli import confirm, local, render
+from pathfleet.cli.arguments import Comment
+from pathfleet.cli.confirm import confirmed as confirmed  # noqa: PLC0414 - a released name
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import config
+from pathfleet.cluster import config, config_write
 from pathfleet.cluster.allowlist import plan_addition
 from pathfleet.cluster.author import written_by
 from pathfleet.cluster.config import Edit
-from pathfleet.cluster.config_effects import Changed, Review, preview
+from pathfleet.cluster.config_effects import Changed, Review
 from pathfleet.cluster.config_plan import Plan
-from pathfleet.cluster.config_write import write
+from pathfleet.cluster.node_lists import resolved
 from pathfleet.cluster.nodes import Step
+from pathfleet.core import typed
 from pathfleet.core.config import configuration, properties
+from pathfleet.core.config.renames import Rename
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -29,17 +32,22 @@ Prepare = Callable[[Store], Awaitable[Plan]]
 
 
 class How(Struct, frozen=True):
-    """The options of a change."""
+    """The options of a change. `yes` answers all questions, `agreed` all except the one about renames."""
 
     digest: str | None
     no_canary: bool
     dry_run: bool
     output: str
     yes: bool = False
+    agreed: bool = False
 
 
 no_canary_option = click.option(
-    "--no-canary", is_flag=True, help="Apply on all nodes in parallel, without a canary node."
+    "--no-canary",
+    "--at-once",
+    "no_canary",
+    is_flag=True,
+    help="Apply on all nodes in parallel, without a canary node.",
 )
 
 
@@ -51,7 +59,9 @@ def comment_option(command: Callable[..., None]) -> Callable[..., None]:
         with written_by(comment=comment):
             command(*arguments, **more)
 
-    return click.option("--comment", help="Describe the change for `pathfleet config history`.")(commented)
+    return click.option("--comment", type=Comment(), help="Describe the change for `pathfleet config history`.")(
+        commented
+    )
 
 
 def change_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -66,8 +76,8 @@ def change_options(command: Callable[..., None]) -> Callable[..., None]:
     options = (
         click.option("--digest", help="Fail if the file does not have this digest anymore."),
         no_canary_option,
-        click.option("--dry-run", is_flag=True, help="Show the effects and write nothing."),
-        click.option("--yes", is_flag=True, help="Rename maps without asking."),
+        confirm.dry_run_option,
+        click.option("--yes", is_flag=True, help="Write the change and rename maps without asking."),
         comment_option,
         render.output_option(),
     )
@@ -84,28 +94,32 @@ def carry_out(ctx: click.Context, prepare: Prepare, how: How, *, naming: str | N
 
     async def work(store: Store) -> Changed:
         plan, nodes = await prepare(store), Peers(local.settings(ctx))
-        planned = await preview(store, nodes, plan, naming=naming)
-        if how.output == "table":
-            print_changes(planned)
-        renames = planned.review.renames
-        if how.dry_run or not (plan.changes or renames):
-            return planned
-        if renames and not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
-            raise Refused("nothing was changed, because the change renames maps; confirm that with --yes")
-        await write(store, nodes, plan, planned.review, print_step, no_canary=how.no_canary, confirmed=renames)
-        return replace(planned, written=True)
+        return await config_write.carry_out(
+            store, nodes, plan, partial(_confirm, plan, how), print_step,
+            dry_run=how.dry_run, no_canary=how.no_canary, naming=naming,
+        )  # fmt: skip
 
     # a dry run needs no right to write
     outcome = local.in_store(ctx, work, writing=not how.dry_run)
     render.show(outcome, how.output, lambda: _print_outcome(outcome, how))
 
 
-def confirmed(question: str, *, default: bool = False) -> bool:
-    """Ask the user a question. Without a terminal, the answer is no."""
-    try:
-        return click.confirm(question, default=default, err=True)
-    except click.Abort:
-        return False
+def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
+    """Show a change, ask if it can harm maps in use, and return the confirmed renames. Raises Refused."""
+    if how.output == "table":
+        print_changes(planned)
+    review = planned.review
+    if review.renames:
+        if not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
+            raise Refused("nothing was changed, because the change renames maps; confirm that with --yes")
+    elif _removes(plan) or any(effect.about == "queueing" for effect in review.effects):
+        confirm.ask("Write this for the whole cluster?", yes=how.yes or how.agreed, output=how.output)
+    return review.renames
+
+
+def _removes(plan: Plan) -> bool:
+    luns = plan.before.configuration.wwids.keys() - plan.after.configuration.wwids.keys()
+    return bool(luns or (plan.before.overrides and not plan.after.overrides))
 
 
 def print_changes(planned: Changed) -> None:
@@ -121,7 +135,7 @@ def print_review(seen: Review) -> None:
     everywhere = len({node for effect in seen.effects for node in effect.nodes})
     for effect in seen.effects:
         is_everywhere = len(effect.nodes) == everywhere > 1 and not seen.unknown
-        where = "all nodes" if is_everywhere else ", ".join(effect.nodes)
+        where = "all nodes" if is_everywhere else ", ".join(typed.in_order(effect.nodes))
         render.print_line(f"{where}: {effect.what}")
     if seen.renames:
         rows = [
@@ -150,6 +164,8 @@ def print_text(lines: Iterable[str]) -> None:
 
 
 def _print_outcome(outcome: Changed, how: How) -> None:
+    if how.dry_run:
+        print_changes(outcome)
     if outcome.written and outcome.by_proxmox:
         render.print_line("done; see `pathfleet config status`")
     elif outcome.written:
@@ -199,6 +215,13 @@ def _pairs(assignments: Iterable[str]) -> dict[str, str]:
     return pairs
 
 
+def with_members(ctx: click.Context, values: dict[str, str]) -> dict[str, str]:
+    """Return properties whose `nodes` are spelled as in the cluster, and warn about unknown ones."""
+    if "nodes" not in values:
+        return values
+    return local.in_store(ctx, lambda store: resolved(store, values, warn), writing=False)
+
+
 def _edited(ctx: click.Context, edit: Edit, how: How, *, naming: str | None = None) -> None:
     carry_out(ctx, lambda store: config.plan(store, edit, digest=how.digest), how, naming=naming)
 
@@ -219,7 +242,7 @@ _configured = click.argument("wwid", shell_complete=complete_configured)
 @click.pass_context
 def set_(ctx: click.Context, assignments: tuple[str, ...], wwid: str | None, how: How) -> None:
     """Set properties for all LUNs or for one. Other properties stay."""
-    values = _pairs(assignments)
+    values = with_members(ctx, _pairs(assignments))
     _edited(ctx, lambda text: _set(text, wwid, values, ()), how)
 
 
@@ -268,7 +291,7 @@ def add(ctx: click.Context, wwid: str, name: str | None, how: How, *, force: boo
 @click.pass_context
 def lun_set(ctx: click.Context, wwid: str, assignments: tuple[str, ...], how: How) -> None:
     """Set properties of a LUN. Other properties stay."""
-    values = _pairs(assignments)
+    values = with_members(ctx, _pairs(assignments))
     _edited(ctx, lambda text: configuration.set_wwid(text, wwid, values), how)
 
 
@@ -299,16 +322,18 @@ def alias(ctx: click.Context, wwid: str, alias: str, how: How) -> None:
 @click.command()
 @click.option("--yes", is_flag=True, help="Write the change instead of only showing it.")
 @click.option("--force", is_flag=True, help="Remove LUNs that a storage uses.")
+@confirm.dry_run_option
 @no_canary_option
 @comment_option
 @render.output_option()
 @click.pass_context
-def clear(ctx: click.Context, *, yes: bool, force: bool, no_canary: bool, output: str) -> None:
+def clear(ctx: click.Context, *, yes: bool, force: bool, no_canary: bool, output: str, dry_run: bool = False) -> None:
     """Remove all defaults, LUNs and overrides.
 
     Nodes remove the files and allowlist entries of pathfleet, and use only their own files again. Maps in use stay
     until they are closed.
     """
-    carry_out(ctx, lambda store: config.plan_clear(store, force=force), How(None, no_canary, not yes, output))
+    how = How(None, no_canary, dry_run or not yes, output, agreed=True)
+    carry_out(ctx, lambda store: config.plan_clear(store, force=force), how)
     if not yes:
         click.echo("run the command with --yes to write this", err=True)

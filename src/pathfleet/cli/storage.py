@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from shlex import quote
 
 import click
 from msgspec import Struct
 
-from pathfleet.cli import local, render
+from pathfleet.cli import confirm, local, render
+from pathfleet.cli.config_change import warn, with_members
 from pathfleet.cli.peers import Peers
-from pathfleet.cli.storage_luns import grow, rescan, retire, without_option
+from pathfleet.cli.storage_luns import Follower, grow, rescan, retire, without_option
 from pathfleet.cli.storage_volumes import activate, allocate, content, deactivate, free, path, resize, status
 from pathfleet.cluster import storage as cluster_storage
 from pathfleet.cluster.storage import Current, Plan
+from pathfleet.core import typed
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
 
@@ -65,7 +68,7 @@ def list_(ctx: click.Context, output: str) -> None:
 
 
 def _row(each: Storage) -> StorageRow:
-    nodes = None if each.nodes is None else sorted(each.nodes)
+    nodes = None if each.nodes is None else typed.in_order(each.nodes)
     return StorageRow(each.id, each.kind, not each.disabled, nodes, each.base, each.vgname, sorted(each.content))
 
 
@@ -107,7 +110,7 @@ def multipath(
     ctx: click.Context, name: str, *, nodes: str | None, content: str | None, digest: str | None, output: str
 ) -> None:
     """Add a storage whose volumes are all LUNs that a node has. Not supported on Proxmox VE."""
-    given = {"content": content or "images"} | ({"nodes": nodes} if nodes else {})
+    given = {"content": content or "images"} | with_members(ctx, {"nodes": nodes} if nodes else {})
     nodes_ = Peers(local.settings(ctx))
     after = local.in_store(
         ctx, lambda store: cluster_storage.add(store, nodes_, "multipath", name, given, digest=digest)
@@ -117,7 +120,7 @@ def multipath(
 
 @add.command("lvm")
 @click.argument("name", metavar="ID")
-@click.option("--base", required=True, help="LUN for the storage: STORAGE:WWID, on Proxmox VE only WWID.")
+@click.option("--base", required=True, help="WWID or name of the LUN; with several multipath storages, STORAGE:WWID.")
 @click.option("--vgname", required=True, help="Name of its volume group.")
 @_nodes
 @_content
@@ -136,13 +139,14 @@ def lvm(
     group of this name on the LUN.
     """
     current = local.settings(ctx)
+    nodes = nodes and with_members(ctx, {"nodes": nodes})["nodes"]
     plan = Plan(name, base, vgname, current.node, nodes, content or "images,rootdir", saferemove)
     nodes_ = Peers(current)
     made = local.in_store(ctx, lambda store: cluster_storage.make(store, nodes_, plan, digest=digest, without=without))
     word = "found" if made.adopted else "created"
     sentence = (
         f"{word} group {made.group.name} of {render.size(made.group.size)}, added storage {name}; create a volume with"
-        f" `pathfleet storage allocate {name} SIZE`"
+        f" `pathfleet storage allocate {quote(name)} SIZE`"
     )
     render.show(made, output, lambda: render.print_line(sentence))
 
@@ -160,7 +164,7 @@ def set_(
     """Change properties of a storage. These are nodes, content, disable and saferemove."""
     if any("=" not in each for each in assignments) or not (assignments or delete):
         raise click.UsageError("give PROPERTY=VALUE, or --delete PROPERTY")
-    values = dict(each.split("=", 1) for each in assignments)
+    values = with_members(ctx, dict(each.split("=", 1) for each in assignments))
     gone = [key for key in (delete or "").split(",") if key]
     after = _change(ctx, lambda text: storagecfg.change(text, name, values, gone), digest)
     _written(after, name, output, f"changed storage {name}")
@@ -169,13 +173,31 @@ def set_(
 @storage.command("remove")
 @click.argument("name", metavar="ID")
 @_digest
+@confirm.dry_run_option
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
-def remove(ctx: click.Context, name: str, digest: str | None, output: str) -> None:
+def remove(
+    ctx: click.Context, name: str, digest: str | None, output: str, *, dry_run: bool = False, yes: bool = False
+) -> None:
     """Remove a multipath or lvm storage from the configuration. Its data stays.
 
-    Refuses the base of another storage.
+    Names its active volumes, and asks for confirmation on a terminal. Refuses the base of another storage.
     """
+    nodes, planned = Peers(local.settings(ctx)), []
+    if dry_run or output == "table":
+        planned = local.in_store(
+            ctx, lambda store: cluster_storage.removal(store, nodes, name, digest=digest), writing=False
+        )
+    if dry_run or confirm.asks(yes=yes, output=output):
+        render.show(planned, output, lambda: Follower(output).plan(planned))
+    else:
+        for step in planned:
+            if step.node:
+                warn(str(step))
+    if dry_run:
+        return
+    confirm.ask(f"Remove storage {name}?", yes=yes, output=output)
     after = _change(ctx, lambda text: storagecfg.remove(text, name), digest)
     _written(after, name, output, f"removed storage {name}; its data stays")
 

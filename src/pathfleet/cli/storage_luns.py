@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from collections.abc import Awaitable, Callable, Iterable, Iterator
+from itertools import groupby
+from shlex import quote
 from typing import TypeVar
 
 import click
 from msgspec import Struct
 
-from pathfleet.cli import local, render
+from pathfleet.cli import confirm, local, render
 from pathfleet.cli.config_change import confirmed
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.peers import Peers
@@ -21,6 +24,7 @@ from pathfleet.cluster.grow import Grown
 from pathfleet.cluster.lun_preview import Outlook
 from pathfleet.cluster.nodes import Step, Tell
 from pathfleet.cluster.retire import Retired
+from pathfleet.core import typed
 from pathfleet.errors import PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -30,7 +34,6 @@ _EXIT_NOT_DONE = 69
 without_option = click.option(
     "--without", multiple=True, metavar="NODE", help="Leave out a node that is down. It must be offline."
 )
-_dry_run = click.option("--dry-run", is_flag=True, help="Only show the planned steps.")
 
 
 class Course(Struct, frozen=True):
@@ -42,29 +45,44 @@ class Course(Struct, frozen=True):
 
 
 class Follower:
-    """Collects steps, and prints each one immediately if the output is a table."""
+    """Collects steps, and prints them if the output is a table. Nodes that do the same together share a line."""
 
     def __init__(self, output: str) -> None:
         self.steps: list[Step] = []
         self._prints = output == "table"
+        self._unprinted: list[Step] = []
 
     def plan(self, steps: Iterable[Step]) -> None:
         """Print the planned steps."""
         steps = [*steps]
         if self._prints and steps:
             render.print_line("planned steps:")
-            for step in steps:
+            for step in _together(steps):
                 render.print_line(f"  {step}")
 
     def tell(self, step: Step) -> None:
         """Add a step."""
         self.steps.append(step)
         if self._prints:
+            self._unprinted.append(step)
+            try:
+                asyncio.get_running_loop().call_soon(self._print)
+            except RuntimeError:  # no loop runs
+                self._print()
+
+    def _print(self) -> None:
+        steps, self._unprinted = self._unprinted, []
+        for step in _together(steps):
             render.print_line(str(step))
 
 
+def _together(steps: Iterable[Step]) -> Iterator[Step]:
+    for (what, failed), same in groupby(steps, lambda step: (step.what, step.failed)):
+        yield Step(", ".join(typed.in_order(step.node for step in same if step.node)) or None, what, failed)
+
+
 @click.command()
-@_dry_run
+@confirm.dry_run_option
 @render.output_option()
 @click.pass_context
 def rescan(ctx: click.Context, *, dry_run: bool, output: str) -> None:
@@ -93,13 +111,13 @@ def _found(done: Scanned) -> Iterator[str]:
         if lun.absent:
             yield f"  not on {', '.join(lun.absent)}: check the mapping on the array, and the zoning"
         if not lun.allowed:
-            yield f"  to use it, run `pathfleet config lun add {lun.wwid}`"
+            yield f"  to use it, run `pathfleet config lun add {quote(lun.wwid)}`"
 
 
 @click.command()
 @click.argument("lun", metavar="WWID|NAME|STORAGE", shell_complete=complete_wwid)
 @without_option
-@_dry_run
+@confirm.dry_run_option
 @render.output_option()
 @click.pass_context
 def grow(ctx: click.Context, lun: str, without: tuple[str, ...], *, dry_run: bool, output: str) -> None:
@@ -131,8 +149,8 @@ def _grown(done: Grown) -> Iterator[str]:
 @click.argument("wwid", shell_complete=complete_wwid)
 @click.option("--force", is_flag=True, help="Retire the LUN even with a volume group on it. The group's data stays.")
 @without_option
-@_dry_run
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@confirm.dry_run_option
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
 def retire(
@@ -146,22 +164,23 @@ def retire(
     Exit code: 0; 69 if it was refused or stopped.
     """
     nodes = Peers(local.settings(ctx))
-    asks = output == "table" and not yes and sys.stdin.isatty()
-
-    async def refuse_name(store: Store) -> None:
-        if (known := await luns.wwid_of(store, wwid)) != wwid:
-            raise Refused(f"{wwid} is the name of LUN {known}; to remove it from all nodes, enter its WWID")
 
     async def plan(store: Store) -> list[Step]:
-        await refuse_name(store)
-        seen = await lun_preview.of_retiring(store, nodes, wwid, without=without, force=force)
+        seen = await lun_preview.of_retiring(
+            store, nodes, await luns.spelled(store, wwid), without=without, force=force
+        )
         return _steps(seen, dry_run=dry_run)
 
     async def work(store: Store, tell: Tell) -> Retired:
-        await refuse_name(store)
-        if asks and not confirmed(f"Remove LUN {wwid} from all nodes?"):
+        known = await luns.spelled(store, wwid)
+        if (
+            output == "table"
+            and not yes
+            and sys.stdin.isatty()
+            and not confirmed(f"Remove LUN {known} from all nodes?")
+        ):
             raise Refused("nothing was changed")
-        return await retiring.retire(store, nodes, wwid, tell, without=without, force=force)
+        return await retiring.retire(store, nodes, known, tell, without=without, force=force)
 
     _follow(ctx, plan, None if dry_run else work, output, _retired)
 

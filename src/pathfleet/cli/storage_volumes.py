@@ -8,11 +8,13 @@ from typing import TypeVar
 import click
 from msgspec import Struct
 
-from pathfleet.cli import local, render
+from pathfleet.cli import confirm, local, render
+from pathfleet.cli.config_change import warn
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, without_option
 from pathfleet.cluster import storage as cluster_storage
 from pathfleet.cluster.volumes import Volume, Volumes, Wanted, logical
+from pathfleet.core import quantities
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.core.storage.storagecfg import Storage
@@ -56,7 +58,9 @@ def status(ctx: click.Context, name: str | None, output: str) -> None:
     cells = [
         (
             row.storage, row.type, "yes" if row.active else "no",
-            *map(render.size, (row.total, row.used, row.free)), row.reason or "",
+            render.size(row.total),
+            *(render.size(each) if row.type == "lvm" else "-" for each in (row.used, row.free)),
+            row.reason or "",
         )
         for row in rows
     ]  # fmt: skip
@@ -93,13 +97,14 @@ def content(ctx: click.Context, name: str, output: str) -> None:
         return await _volumes(store, current).content(place, lambda: _maps(current))
 
     rows = local.in_store(ctx, find, writing=False)
-    columns = ("VOLUME", "NAME", "SIZE", "STATE", "STORAGES", "PATH")
+    columns = ("VOLUME", "NAME", "SIZE", f"STATE ON {current.node}", "STORAGES", "PATH", "FORMAT")
     render.show(rows, output, lambda: render.print_table(None, columns, map(_cells, rows)))
 
 
 def _cells(row: Volume) -> tuple[str, ...]:
     state = row.health or ("active" if row.active else "not active")
-    return row.volid, row.name, render.size(row.size), state, " ".join(row.storages) or "-", row.path
+    form = row.kind if row.kind and row.kind != "plain" else row.format
+    return row.volid, row.name, render.size(row.size), state, " ".join(row.storages) or "-", row.path, form
 
 
 @click.command()
@@ -109,7 +114,8 @@ def path(ctx: click.Context, volume: str) -> None:
     """Print the device path of a volume. VOLUME is STORAGE:WWID or STORAGE:NAME. All nodes have the same path."""
 
     async def find(store: Store) -> str:
-        return cluster_storage.path_of((await cluster_storage.read(store)).storages.storages, volume)
+        volid = await cluster_storage.volume_named(store, volume)
+        return cluster_storage.path_of((await cluster_storage.read(store)).storages.storages, volid)
 
     render.print_line(local.in_store(ctx, find, writing=False))
 
@@ -123,7 +129,7 @@ def path(ctx: click.Context, volume: str) -> None:
 @click.pass_context
 def allocate(ctx: click.Context, name: str, size: str, *, volume: str | None, vmid: int | None, output: str) -> None:
     """Create a volume in an LVM storage. SIZE is a number such as 32G. The volume is empty and inactive."""
-    wanted = Wanted(volumes.size_in(size), volume, vmid)
+    wanted = Wanted(_size(size, output), volume, vmid)
     _print_size(logical(name, _on_volumes(ctx, lambda here: here.allocate(name, wanted))), output)
 
 
@@ -135,8 +141,17 @@ def allocate(ctx: click.Context, name: str, size: str, *, volume: str | None, vm
 @click.pass_context
 def resize(ctx: click.Context, volume: str, size: str, without: tuple[str, ...], output: str) -> None:
     """Enlarge a volume on all nodes. SIZE is the new size, such as 64G. Volumes cannot shrink."""
-    grown = _on_volumes(ctx, lambda here: here.resize(volume, volumes.size_in(size), without=without))
+    wanted = _size(size, output)
+    grown = _on_volumes(ctx, lambda here: here.resize(volume, wanted, without=without))
     _print_size(logical(volume.partition(":")[0], grown), output)
+
+
+def _size(text: str, output: str) -> int:
+    size = volumes.size_in(text)
+    if quantities.lacks_unit(text):
+        warn(f"a size without a unit is in bytes; for GiB, write {text.strip()}G")
+        confirm.ask(f"Continue with {text.strip()} bytes?", output=output)
+    return size
 
 
 def _print_size(row: Volume, output: str) -> None:
@@ -146,14 +161,24 @@ def _print_size(row: Volume, output: str) -> None:
 @click.command()
 @click.argument("volume")
 @without_option
+@confirm.dry_run_option
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
-def free(ctx: click.Context, volume: str, without: tuple[str, ...], output: str) -> None:
+def free(
+    ctx: click.Context, volume: str, without: tuple[str, ...], output: str, *, dry_run: bool = False, yes: bool = False
+) -> None:
     """Free a volume that is active on no node. A storage with saferemove overwrites it with zeros first.
 
-    To continue after an interruption, free the volume del-NAME.
+    On a terminal, it asks for confirmation. To continue after an interruption, free the volume del-NAME.
     """
     follower = Follower(output)
+    if dry_run or confirm.asks(yes=yes, output=output):
+        planned = _on_volumes(ctx, lambda here: here.freeing(volume, without=without), writing=False)
+        render.show(planned, output, lambda: follower.plan(planned))
+    if dry_run:
+        return
+    confirm.ask(f"Free volume {volume}?", yes=yes, output=output)
     _on_volumes(ctx, lambda here: here.free(volume, follower.tell, without=without))
     render.show(follower.steps, output, lambda: None)
 
@@ -174,9 +199,9 @@ def deactivate(ctx: click.Context, volume: str) -> None:
     _on_volumes(ctx, lambda here: here.deactivate(volume))
 
 
-def _on_volumes(ctx: click.Context, work: Callable[[Volumes], Awaitable[T]]) -> T:
+def _on_volumes(ctx: click.Context, work: Callable[[Volumes], Awaitable[T]], *, writing: bool = True) -> T:
     current = local.settings(ctx)
-    return local.in_store(ctx, lambda store: work(_volumes(store, current)))
+    return local.in_store(ctx, lambda store: work(_volumes(store, current)), writing=writing)
 
 
 def _volumes(store: Store, current: Settings) -> Volumes:

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
-from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 import click
 from msgspec import Struct
 
-from pathfleet.cli import local, render
+from pathfleet.cli import confirm, local, render
 from pathfleet.cli.arguments import Comment
 from pathfleet.cluster.access import Access, Role
+from pathfleet.cluster.config_record import noted
+from pathfleet.core import typed
+from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
-
-T = TypeVar("T")
+from pathfleet.store import Store
 
 _DAY_SECONDS = 86400
 
@@ -50,10 +49,13 @@ def token() -> None:
 def add_(ctx: click.Context, name: str, role: str, expires: int | None, comment: str | None) -> None:
     """Add a token and print its secret. The secret cannot be shown again."""
     until = int(time.time()) + expires * _DAY_SECONDS if expires else None
-    current = local.settings(ctx)
-    secret = asyncio.run(_on(current, lambda access: access.add(name, Role(role), expires=until, comment=comment)))
-    click.echo(secret)
-    click.echo(_usage(current, name), err=True)
+
+    async def add(store: Store) -> str:
+        async with noted(store, f"added token {name} with the role {role}"):
+            return await Access(store).add(name, Role(role), expires=until, comment=comment)
+
+    click.echo(local.in_store(ctx, add))
+    click.echo(_usage(local.settings(ctx), name), err=True)
 
 
 @token.command("list")
@@ -61,7 +63,7 @@ def add_(ctx: click.Context, name: str, role: str, expires: int | None, comment:
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
     """Show all tokens with their roles and expiry dates."""
-    found = asyncio.run(_on(local.settings(ctx), lambda access: access.tokens(), writing=False))
+    found = local.in_store(ctx, lambda store: Access(store).tokens(), writing=False)
     now = time.time()
     rows = [
         Row(name, each.role, each.created, each.expires, (each.expires or now + 1) <= now, each.comment)
@@ -73,15 +75,24 @@ def list_(ctx: click.Context, output: str) -> None:
 
 @token.command("remove")
 @click.argument("name")
+@confirm.dry_run_option
+@confirm.yes_option
 @click.pass_context
-def remove_(ctx: click.Context, name: str) -> None:
+def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool = False) -> None:
     """Remove a token. Every node rejects its secret within a second."""
-    asyncio.run(_on(local.settings(ctx), lambda access: access.remove(name)))
 
+    async def remove(store: Store) -> None:
+        async with noted(store, f"removed token {name}"):
+            await Access(store).remove(name)
 
-async def _on(current: Settings, work: Callable[[Access], Awaitable[T]], *, writing: bool = True) -> T:
-    async with local.patient_store(current, writing=writing) as store:
-        return await work(Access(store))
+    if dry_run or confirm.asks(yes=yes):
+        known = local.in_store(ctx, lambda store: Access(store).tokens(), writing=False)
+        if name not in known:
+            raise NotFound(f"no token {name[:64]!r}{typed.hint(name, known)}; see `pathfleet token list`")
+        render.print_line(f"clients with token {name} ({known[name].role}) would lose their access")
+    if not dry_run:
+        confirm.ask(f"Remove token {name}?", yes=yes)
+        local.in_store(ctx, remove)
 
 
 def _usage(current: Settings, name: str) -> str:

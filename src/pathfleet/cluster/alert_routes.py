@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster.config_record import noted
 from pathfleet.core import typed
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.follow import message_id
@@ -48,7 +49,8 @@ async def add(store: Store, name: str, route: Route, deliver: Deliver) -> None:
             raise Busy(f"there are already {routes.LIMIT} routes; remove one")
         return routes.encode({**known, name: route})
 
-    await change_file(store, routes.FILE, change)
+    async with noted(store, f"added alert route {name}"):
+        await change_file(store, routes.FILE, change)
     await _notify(store, name, RouteState())
 
 
@@ -60,7 +62,8 @@ async def remove(store: Store, name: str) -> None:
         _of(known, name)
         return routes.encode({other: route for other, route in known.items() if other != name})
 
-    await change_file(store, routes.FILE, change)
+    async with noted(store, f"removed alert route {name}"):
+        await change_file(store, routes.FILE, change)
     await _notify(store, name, None)
 
 
@@ -77,13 +80,18 @@ async def _notify(store: Store, name: str, state: RouteState | None) -> None:
 
 async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
     """Send a test message to a route. Return after the server accepted it. Raises NotFound, PathfleetError."""
-    file = await store.read(routes.FILE)
-    route = _of(routes.decode(file.content if file else None), name)
+    route = await named(store, name)
     text = f"Node {store.node} sent this message to test the route {name}.\n"
     title = "Test message from pathfleet"
     message = Message(message_id("test", name, str(now)), "test", "info", now, title, text, (name,))
     await deliver(route, message)
     return Sent(message.id)
+
+
+async def named(store: Store, name: str) -> Route:
+    """Return a route. Raises NotFound, StoreError."""
+    file = await store.read(routes.FILE)
+    return _of(routes.decode(file.content if file else None), name)
 
 
 def _of(known: dict[str, Route], name: str) -> Route:

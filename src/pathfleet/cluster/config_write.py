@@ -1,17 +1,55 @@
-"""Write a planned change of the configuration: through Proxmox VE if it configures multipath, else to the store."""
+"""Preview, confirm and write a change of the configuration, to the store or through Proxmox VE."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
+
+from msgspec.structs import replace
 
 from pathfleet.cluster import config, proxmox_change
-from pathfleet.cluster.config_effects import Review
+from pathfleet.cluster.config_effects import Changed, Review, preview
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_record import recorded
 from pathfleet.cluster.nodes import Nodes, Tell
+from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.renames import Rename
 from pathfleet.errors import Refused
 from pathfleet.store import Store
+
+
+async def carry_out(
+    store: Store,
+    nodes: Nodes,
+    plan: Plan,
+    confirm: Callable[[Changed], Collection[Rename]],
+    tell: Tell,
+    *,
+    dry_run: bool = False,
+    no_canary: bool = False,
+    naming: str | None = None,
+) -> Changed:
+    """Preview a plan, and write it unless it is a dry run. `naming` is the LUN that the change names.
+
+    `confirm` gets the preview before anything is written. It returns the confirmed renames, or raises Refused. Also
+    raises what `preview` and `write` do.
+    """
+    planned = await preview(store, nodes, plan, naming=naming)
+    if dry_run:
+        return planned
+    confirmed = confirm(planned)
+    if kept := [f"{each.before} on {each.node}" for each in _unconfirmed(planned.review, confirmed)]:
+        warning = f"maps keep their names, because `renames` does not confirm new ones: {some(kept)}"
+        planned = replace(planned, warnings=(*planned.warnings, warning))
+    if not (plan.changes or confirmed):
+        return planned
+    await write(store, nodes, plan, planned.review, tell, no_canary=no_canary, confirmed=confirmed)
+    return replace(planned, written=True)
+
+
+def _unconfirmed(review: Review, confirmed: Collection[Rename]) -> list[Rename]:
+    # a confirmation through the API does not repeat the users of the map
+    given = {replace(each, used_by=()) for each in confirmed}
+    return [each for each in review.renames if replace(each, used_by=()) not in given]
 
 
 async def write(
@@ -33,8 +71,8 @@ async def write(
     if not plan.before.by_proxmox:
         await config.write(store, plan, no_canary=no_canary, confirmed=confirmed)
         return
-    if missing := [each for each in review.renames if each not in confirmed]:
+    if missing := _unconfirmed(review, confirmed):
         names = ", ".join(f"{each.before} on {each.node}" for each in missing[:3])
         raise Refused(f"nothing was changed, because Proxmox VE would rename maps ({names}); confirm these renames")
-    async with recorded(store, plan.before.files, plan.after.files, by_proxmox=True):
+    async with recorded(store, plan.before.files, plan.after.files, by_proxmox=True, reverts=plan.reverts):
         await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary)

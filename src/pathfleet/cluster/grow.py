@@ -10,8 +10,10 @@ from collections.abc import Collection, Mapping
 
 from msgspec import Struct
 
-from pathfleet.cluster import locks
+from pathfleet.cluster import config_record, locks, luns
 from pathfleet.cluster.nodes import Nodes, Step, Stopped, Tell, ask, names, stop
+from pathfleet.core.fabric.naming import count
+from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.tasks import MapUse, Paths, Sizes
 from pathfleet.errors import NotFound, PathfleetError, Refused
@@ -37,6 +39,8 @@ async def grow(
     having = await _having(store, nodes, wwid, tell, without)
     size = await _rescan(nodes, wwid, having, tell)
     await _resize_maps(nodes, wwid, having, size, tell)
+    if any(use.size != size for use in having.values()):
+        await config_record.note(store, f"grew the maps of LUN {wwid} to {size_text(size)}")
     leader = first if first in having else next(iter(having))
     lying = next(iter(having[leader].groups), None)
     async with locks.of_lun(store, wwid) if lying is None else locks.of_group(store, lying):
@@ -52,11 +56,11 @@ async def _having(store: Store, nodes: Nodes, wwid: str, tell: Tell, without: Co
         raise stop("looking for the LUN", errors, tell)
     having = {node: use for node, use in answers.items() if use.device is not None}
     if not having:
-        raise NotFound(f"no node has a map of LUN {wwid}; see `pathfleet status`")
+        raise NotFound(f"no node has a map of LUN {wwid}{await luns.hint(store, wwid)}; see `pathfleet status`")
     if bare := without_map(answers):
         raise stop("looking for its map", bare, tell)
     for node, use in having.items():
-        tell(Step(node, f"has map {use.device} of {use.size} bytes with {len(use.paths)} paths"))
+        tell(Step(node, f"the map has {size_text(use.size)} and {count(len(use.paths), 'path')}"))
     return having
 
 
@@ -83,7 +87,7 @@ async def _rescan(nodes: Nodes, wwid: str, having: dict[str, MapUse], tell: Tell
         raise stop("rescanning", errors, tell)
     sizes = {node: paths.paths[0].size or 0 for node, paths in answers.items()}
     for node, size in sizes.items():
-        tell(Step(node, f"all {len(answers[node].paths)} paths have {size} bytes"))
+        tell(Step(node, f"each path has {size_text(size)}"))
     if len(set(sizes.values())) > 1:
         seen = ", ".join(f"{node} {size}" for node, size in sizes.items())
         raise Stopped(f"the nodes see different sizes ({seen}), nothing was resized; check the LUN on the array")
@@ -114,7 +118,7 @@ async def _resize_maps(nodes: Nodes, wwid: str, having: dict[str, MapUse], size:
 
 
 def _grew(sizes: Sizes) -> str:
-    return f"{'has' if sizes.before == sizes.after else 'grew to'} {sizes.after} bytes"
+    return f"{'has' if sizes.before == sizes.after else 'grew to'} {size_text(sizes.after)}"
 
 
 async def _resize_disk(nodes: Nodes, wwid: str, node: str, tell: Tell) -> str | None:
@@ -139,6 +143,6 @@ async def _check_others(nodes: Nodes, leader: str, grown: Grown, tell: Tell) -> 
             seen = f"{disk.device_size} bytes" if disk else "nothing"
             errors[node] = Refused(f"it sees {seen} of the physical volume instead of {grown.size} bytes")
         else:
-            tell(Step(node, f"sees group {grown.group} with {found.size} bytes"))
+            tell(Step(node, f"group {grown.group} has {size_text(found.size)}"))
     if errors:
         raise stop("rereading the group", errors, tell)

@@ -6,10 +6,12 @@ from collections.abc import Collection, Iterator, Mapping
 
 from msgspec import Struct
 
-from pathfleet.cluster import config
+from pathfleet.cluster import config, luns
 from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
 from pathfleet.cluster.retire import refuse_storages, refuse_used, storages_on
+from pathfleet.core.fabric.naming import count
+from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.tasks import MapUse
 from pathfleet.errors import PathfleetError
@@ -38,7 +40,7 @@ async def of_growing(
     having = {node: use for node, use in uses.items() if use.device is not None}
     against = [f"node {node}: {why}" for node, why in without_map(uses).items()]
     if not having and not errors:
-        against.append(f"no node has a map of LUN {wwid}")
+        against.append(f"no node has a map of LUN {wwid}{await luns.hint(store, wwid)}")
     leader = first if first in having else next(iter(having), None)
     return await _outlook(store, wwid, seen, _growing(having, leader), against)
 
@@ -78,10 +80,10 @@ async def _outlook(
 
 def _growing(having: Mapping[str, MapUse], leader: str | None) -> Iterator[Step]:
     for node, use in having.items():
-        yield Step(node, f"rescan {len(use.paths)} paths; all must have the same size")
+        yield Step(node, f"rescan {count(len(use.paths), 'path')}; all must have the same size")
     for node, use in having.items():
-        size = "an unknown size" if use.size is None else f"{use.size} bytes"
-        yield Step(node, f"resize map {use.device} from {size} to the size of its paths")
+        size = "an unknown size" if use.size is None else size_text(use.size)
+        yield Step(node, f"resize the map from {size} to the size of its paths")
     if leader is not None:
         yield Step(leader, "resize LVM's physical volume, if there is a volume group")
         for node in having:
@@ -94,7 +96,7 @@ def _retiring(where: Collection[str], uses: Mapping[str, MapUse], *, by_proxmox:
         yield Step(None, "remove the entry of Proxmox VE, and wait until all nodes have applied that")
     for node, use in uses.items():
         if use.device is not None:
-            yield Step(node, f"flush map {use.device} with {len(use.paths)} paths")
+            yield Step(node, f"flush map {use.device} with {count(len(use.paths), 'path')}")
     for node in where:
         yield Step(node, "delete the path devices of the LUN")
     yield Step(None, "remove the LUN from the allowlist")

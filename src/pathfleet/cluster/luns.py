@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from pathfleet.cluster import config, live
 from pathfleet.cluster.nodes import asked
+from pathfleet.core import typed
 from pathfleet.core.config.properties import check_wwid
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix import column
@@ -19,7 +20,7 @@ from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import detail, report
 from pathfleet.core.wire import Bytes
-from pathfleet.errors import BadRequest, BadValue, CannotTell, Malformed
+from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
 from pathfleet.store import Store
 from pathfleet.system import examine_disks
 
@@ -105,7 +106,7 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
     allowed = (await config.read(store)).configuration.wwids
     storages = await config.users(store)
     maps = {name: _reported(values) for name, values in (await store.all_values()).items()}
-    nodes = sorted({*(await store.members()).nodes, *maps})
+    nodes = typed.in_order({*(await store.members()).nodes, *maps})
 
     async def disks(node: str) -> dict[str, _Disks]:
         # summarized at once: all disks of 64 nodes with 4,000 paths each would need hundreds of megabytes
@@ -184,15 +185,34 @@ def _holds(disk: Disk) -> Iterator[str]:
 
 
 async def wwid_of(store: Store, name: str) -> str:
-    """Return the WWID of the LUN whose map has this name on a node. Return a WWID or an unknown name unchanged.
+    """Return the WWID of the LUN that a typed WWID, name or device path stands for, or an unknown name unchanged.
 
     Raises BadRequest if several LUNs have the name, StoreError.
     """
+    return typed.lun(name, await known_names(store))
+
+
+async def spelled(store: Store, wwid: str) -> str:
+    """Return a WWID as the cluster spells it. Raises Refused for the name of a LUN, which is too easy to confuse."""
+    known = await wwid_of(store, wwid)
+    if typed.lun(wwid, [(known, None)]) != known:
+        raise Refused(f"{wwid} is the name of LUN {known}; to remove it from all nodes, enter its WWID")
+    return known
+
+
+async def hint(store: Store, name: str) -> str:
+    """Return the nearest match for an unknown LUN, nothing for a known one. Raises StoreError."""
+    known = await known_names(store)
+    return "" if name in dict(known) else typed.lun_hint(name, known)
+
+
+async def known_names(store: Store) -> list[tuple[str, str | None]]:
+    """Return each LUN with the names of its maps, and with its alias unless a map has that name. Raises StoreError."""
     columns = (await live.look(store)).columns.values()
-    found = {wwid for each in columns for wwid in (*each.maps, *each.had) if name in (wwid, each.name_of(wwid))}
-    if len(found) > 1 and name not in found:
-        raise BadRequest({"wwid": f"several LUNs have the name {name}: {', '.join(sorted(found))}; give the WWID"})
-    return name if name in found or not found else found.pop()
+    maps = {(wwid, each.name_of(wwid)) for each in columns for wwid in (*each.maps, *each.had)}
+    taken = {name for _, name in maps}
+    aliases = ((wwid, values.get("alias")) for wwid, values in (await config.read(store)).configuration.wwids.items())
+    return [*maps, *((wwid, None if alias in taken else alias) for wwid, alias in aliases)]
 
 
 def map_names(values: Mapping[str, bytes]) -> dict[str, str]:

@@ -8,13 +8,16 @@ can run again, so an interrupted run continues when it is repeated. Proxmox VE 9
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from shlex import quote
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, live, locks, proxmox
+from pathfleet.cluster import config, live, locks, luns, proxmox
+from pathfleet.cluster.config_record import noted, recorded
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, names, stop, users_by_node
+from pathfleet.core.config.configuration import remove_wwid
 from pathfleet.core.matrix.column import reported_luns
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
@@ -47,7 +50,15 @@ async def retire(
     if errors:
         raise stop("checking whether the LUN is in use", errors, tell)
     refuse_used(wwid, uses, await storages_on(store, uses), force=force)
-    by_proxmox = (await config.read(store)).by_proxmox
+    alias = (await config.read(store)).configuration.aliases.get(wwid)
+    async with noted(store, f"retired LUN {f'{alias} ({wwid})' if alias else wwid}", rejections=(NotFound,)):
+        return await _remove(store, nodes, wwid, uses, tell, without=without)
+
+
+async def _remove(
+    store: Store, nodes: Nodes, wwid: str, uses: Mapping[str, MapUse], tell: Tell, *, without: Collection[str]
+) -> Retired:
+    where, by_proxmox = [*uses], (await config.read(store)).by_proxmox
     for node, use in uses.items():
         tell(Step(node, "does not use the LUN" if use.device else "has no map of the LUN"))
     was_allowed = by_proxmox and await _unlist(store, nodes, wwid, where, tell)
@@ -60,9 +71,10 @@ async def retire(
         was_allowed = await _disallow(store, wwid, tell)
     returning = await _managed(store, wwid)
     was_expected, remarks = await _expect_no_more(nodes, wwid, where, tell)
-    remarks += [f"node {node}: {_ACCEPT.format(wwid)} there when it is back" for node in without]
+    remarks += [f"node {node}: {_ACCEPT.format(quote(wwid))} there when it is back" for node in without]
     if not (paths or was_allowed or retired.paths or was_expected):
-        raise NotFound(f"nothing to retire: LUN {wwid} is not on the allowlist, and no node has it or misses it")
+        hint = await luns.hint(store, wwid)
+        raise NotFound(f"nothing to retire: LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
     return replace(retired, remarks=(*retired.remarks, *remarks, *returning))
 
 
@@ -71,14 +83,14 @@ async def refuse_storages(store: Store, wwid: str) -> None:
     if storages := (await config.consumers(store)).get(wwid):
         raise InUse(
             f"LUN {wwid} is the base of storage {', '.join(storages)}; free its volumes, remove its group with"
-            f" `vgremove`, then run `pathfleet storage remove {storages[0]}`"
+            f" `vgremove`, then run `pathfleet storage remove {quote(storages[0])}`"
         )
 
 
 async def _managed(store: Store, wwid: str) -> list[str]:
     """Return a remark for each storage of Proxmox VE that maps all LUNs of its target."""
     columns = (await live.look(store)).columns.values()
-    found = {name for luns in reported_luns(columns) for lun in luns if lun.wwid == wwid for name in lun.storages}
+    found = {name for each in reported_luns(columns) for lun in each if lun.wwid == wwid for name in lun.storages}
     return [
         f"storage {name} has `managed-multipath`, so Proxmox VE maps the LUN again until you unmap it on the array"
         for name in sorted(found)
@@ -112,7 +124,8 @@ def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...]
     if storages:
         raise InUse(
             f"LUN {wwid} has the volume group of storage {', '.join(storages)} on it, nothing was changed; free its"
-            f" volumes, remove the group with `vgremove`, then run `pathfleet storage remove {storages[0]}`, {keep}"
+            f" volumes, remove the group with `vgremove`, then run `pathfleet storage remove {quote(storages[0])}`,"
+            f" {keep}"
         )
     groups = [holder.name for use in uses.values() for holder in use.holders if holder.kind == "group"]
     if groups:
@@ -147,7 +160,9 @@ async def _unlist(store: Store, nodes: Nodes, wwid: str, where: list[str], tell:
     current = await config.read(store)
     if wwid not in current.configuration.wwids:
         return False
-    await nodes.do(await proxmox.able_node(store), ChangeProxmox("wwid", "delete", wwid, digest=current.digest))
+    after = replace(current.files, content=remove_wwid(current.text, wwid).encode(errors="surrogateescape"))
+    async with recorded(store, current.files, after, by_proxmox=True):
+        await nodes.do(await proxmox.able_node(store), ChangeProxmox("wwid", "delete", wwid, digest=current.digest))
     tell(Step(None, "removed the entry of Proxmox VE"))
     _, errors = await ask(nodes, where, Unlist(wwid))
     if errors:
@@ -176,10 +191,10 @@ async def _disallow(store: Store, wwid: str, tell: Tell) -> bool:
 async def _expect_no_more(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> tuple[bool, list[str]]:
     """End the expectation on all nodes. Return whether one of them expected the LUN, and the remaining steps."""
     answers, errors = await asked(where, lambda node: nodes.accept(node, wwid))
-    for node in [node for node, luns in answers.items() if luns]:
+    for node in [node for node, expected in answers.items() if expected]:
         tell(Step(node, "no longer expects the LUN"))
     remarks = [
-        f"node {node}: it may still expect the LUN: {error}; {_ACCEPT.format(wwid)} there"
+        f"node {node}: it may still expect the LUN: {error}; {_ACCEPT.format(quote(wwid))} there"
         for node, error in errors.items()
     ]
     return any(answers.values()), remarks

@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
+from shlex import quote
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster import config, locks, luns, proxmox
-from pathfleet.cluster.nodes import InUse, Nodes, Stopped, ask, names, refuse_silent, users_by_node
+from pathfleet.cluster.config_record import noted
+from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, ask, names, refuse_silent, users_by_node
+from pathfleet.core import typed
 from pathfleet.core.config import configuration, properties
+from pathfleet.core.config.record import changed_values
+from pathfleet.core.fabric.naming import listed
 from pathfleet.core.storage import proxmox_tasks, storagecfg, tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage, Storages, Unfit
 from pathfleet.core.storage.tasks import MadeGroup
@@ -54,18 +59,22 @@ async def change(store: Store, nodes: Nodes, edit: Callable[[str], str], *, dige
         return await _changed_by_proxmox(store, nodes, edit, digest)
     async with store.lock(storagecfg.FILE):
         before = await _unchanged(store, digest)
-        content = _edited(store, before, edit).encode(errors="surrogateescape")
+        text = _edited(store, before, edit)
+        content = text.encode(errors="surrogateescape")
         if content == before.content:
             return before
-        return Current(content, await store.swap(storagecfg.FILE, content or None, before.revision))
+        async with noted(store, _summary(before, text)):
+            return Current(content, await store.swap(storagecfg.FILE, content or None, before.revision))
 
 
 async def _changed_by_proxmox(store: Store, nodes: Nodes, edit: Callable[[str], str], digest: str | None) -> Current:
     before = await _unchanged(store, digest)
-    changes = _changes(before, _edited(store, before, edit))
+    text = _edited(store, before, edit)
     node = await proxmox.able_node(store)
-    for each in changes:
-        await nodes.do(node, replace(each, digest=before.digest if each.takes_digest else None))
+    if changes := _changes(before, text):
+        async with noted(store, _summary(before, text)):
+            for each in changes:
+                await nodes.do(node, replace(each, digest=before.digest if each.takes_digest else None))
     return await read(store)
 
 
@@ -81,6 +90,19 @@ def _edited(store: Store, before: Current, edit: Callable[[str], str]) -> str:
 def _changes(before: Current, text: str) -> list[proxmox_tasks.ChangeProxmox]:
     old, new = before.storages.storages, storagecfg.parse(text).storages
     return [*proxmox_tasks.changes("storage", _properties(old), _properties(new))]
+
+
+def _summary(before: Current, text: str) -> str:
+    """Return a change for the record. A removed storage has its properties there, so that it can be added again."""
+    old, new = _properties(before.storages.storages), _properties(storagecfg.parse(text).storages)
+    found = []
+    for name, values in (old | new).items():
+        if name not in old or name not in new:
+            shown = ", ".join(f"{key} {value}" for key, value in values.items())
+            found.append(f"{'added' if name in new else 'removed'} storage {name} ({shown})")
+        elif old[name] != values:
+            found.append(f"storage {name}: {', '.join(changed_values(old[name], values))}")
+    return "; ".join(found) or f"edited {storagecfg.FILE}"
 
 
 def _properties(storages: Mapping[str, Storage]) -> dict[str, dict[str, str]]:
@@ -110,8 +132,31 @@ async def add(
     return await change(store, nodes, lambda text: storagecfg.add(text, kind, name, properties), digest=digest)
 
 
+async def removal(store: Store, nodes: Nodes, name: str, *, digest: str | None = None) -> list[Step]:
+    """Return the effects of removing a storage, with its active volumes. Raises what the removal would."""
+    current = await _unchanged(store, digest)
+    storagecfg.remove(current.text, name)
+    storage = current.storages.storages[name]
+    what = (
+        f"remove storage {name}{' and its permissions' if proxmox.is_active(store, await store.all_values()) else ''}"
+    )
+    steps = [Step(None, f"{what}; its data stays, but guests with a disk in it can no longer start or migrate")]
+    if storage.kind != "lvm":
+        return steps
+    members = (await store.members()).nodes
+    online = [node for node, member in members.items() if member.online]
+    answers, errors = await ask(nodes, online, tasks.Volumes(group_of(storage)))
+    for node in typed.in_order(members):
+        if node in answers:
+            if active := [each.name for each in answers[node].volumes if each.active]:
+                steps.append(Step(node, f"{listed(active, 10)} {'is' if len(active) == 1 else 'are'} active"))
+        elif storage.nodes is None or node in storage.nodes:
+            steps.append(Step(node, f"active volumes are unknown: {errors.get(node, 'the node is offline')}"))
+    return steps
+
+
 class Plan(Struct, frozen=True):
-    """A new lvm storage on a LUN. `node` creates its group. `base` is `STORAGE:WWID`, on Proxmox VE only `WWID`."""
+    """A new lvm storage on a LUN. `node` creates its group. `base` is `LUN` or `STORAGE:LUN`."""
 
     name: str
     base: str
@@ -140,6 +185,7 @@ async def make(
     Checks all nodes except those `without`. Raises Refused, Unreachable, Conflict, StoreError or the executor's error
     before any change, and Stopped if the group exists but the storage could not be added.
     """
+    plan = replace(plan, base=await _base(store, plan))
     wwid = await _fitting(store, plan, digest)
     await _refuse_users(store, nodes, plan.vgname, wwid, without)
     async with locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname):
@@ -156,6 +202,28 @@ async def make(
         return made
 
 
+async def _base(store: Store, plan: Plan) -> str:
+    """Return a typed base as `STORAGE:WWID`, or on Proxmox VE as `WWID`."""
+    known = (await read(store)).storages.storages
+    below, colon, lun = plan.base.partition(":")
+    if colon and below in known:
+        return f"{below}:{await luns.wwid_of(store, lun)}"
+    wwid = await luns.wwid_of(store, plan.base)
+    if store.is_proxmox or storagecfg.volume(wwid):
+        return wwid
+    fitting = [
+        each.id
+        for each in known.values()
+        if each.kind == "multipath" and not each.disabled and plan.node in (each.nodes or [plan.node])
+    ]
+    if not fitting:
+        why = f"node {plan.node} has no multipath storage; add one with `pathfleet storage add multipath luns`"
+        raise Unfit({"base": why})
+    if len(fitting) > 1:
+        raise Unfit({"base": f"name the storage of the LUN: {' or '.join(f'{each}:{wwid}' for each in fitting)}"})
+    return f"{fitting[0]}:{wwid}"
+
+
 async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     """Check that the storage can be added, and return the WWID of its base."""
     current = await _unchanged(store, digest)
@@ -169,7 +237,10 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
         _refuse_elsewhere(plan.name, known[below].nodes, plan.node)
     _refuse_elsewhere(plan.name, frozenset(plan.nodes.split(",")) if plan.nodes else None, plan.node)
     if wwid not in (await config.read(store)).configuration.wwids:
-        raise Refused(f"LUN {wwid} is not on the allowlist; add it with `pathfleet config lun add {wwid}`")
+        hint = await luns.hint(store, wwid)
+        raise Refused(
+            f"LUN {wwid} is not on the allowlist{hint}; add it with `pathfleet config lun add {quote(wwid)}`"
+        )
     return wwid
 
 
@@ -193,14 +264,18 @@ async def on_node(store: Store, name: str, node: str) -> Storage:
     """Return a storage that is available on a node. Raises NotFound, BadRequest, StoreError."""
     storage = storagecfg.found((await read(store)).storages.storages, name)
     if storage.disabled:
-        raise BadRequest({"storage": f"{name} is disabled; enable it with `pathfleet storage set {name} disable=0`"})
+        raise BadRequest(
+            {"storage": f"{name} is disabled; enable it with `pathfleet storage set {quote(name)} disable=0`"}
+        )
     _refuse_elsewhere(name, storage.nodes, node)
     return storage
 
 
 def _refuse_elsewhere(name: str, nodes: frozenset[str] | None, node: str) -> None:
     if nodes is not None and node not in nodes:
-        raise BadRequest({"storage": f"{name} is not available on node {node}, only on {', '.join(sorted(nodes))}"})
+        raise BadRequest(
+            {"storage": f"{name} is not available on node {node}, only on {', '.join(typed.in_order(nodes))}"}
+        )
 
 
 async def luns_below(nodes: Nodes, storages: Mapping[str, Storage], storage: Storage, node: str) -> tuple[str, ...]:
@@ -228,6 +303,12 @@ async def lun_named(store: Store, nodes: Nodes, name: str, node: str) -> str:
     if len(below) != 1:
         raise Refused(f"storage {name} has several LUNs or none ({', '.join(below) or 'none'}); give the WWID instead")
     return below[0]
+
+
+async def volume_named(store: Store, volid: str) -> str:
+    """Return a volume id in which a typed LUN is its WWID. Raises BadRequest, NotFound, StoreError."""
+    storage, name = split((await read(store)).storages.storages, volid)
+    return f"{storage.id}:{await luns.wwid_of(store, name)}" if storage.kind == "multipath" else volid
 
 
 def path_of(storages: Mapping[str, Storage], volid: str) -> str:

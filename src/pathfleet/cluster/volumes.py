@@ -6,14 +6,18 @@ Changes of a volume group run under its locks, see `cluster.locks`.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
+from contextlib import AsyncExitStack
+from shlex import quote
 from typing import Literal
 
 from msgspec import Struct
 
 from pathfleet.cluster import config, locks, storage
+from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.core import typed
 from pathfleet.core.paths.listing import MapRow
+from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage, Unfit
 from pathfleet.core.storage.tasks import Zeroed
@@ -148,8 +152,9 @@ class Volumes:
         async with locks.of_group(self._store, group) as held:
             chosen, tags = wanted.named(await self._listed(group))
             volumes.check_names(group, chosen)
-            held.begin()
-            return await self._nodes.do(self._here, tasks.CreateVolume(group, chosen, wanted.size, tags))
+            async with noted(self._store, f"allocated volume {name}:{chosen} of {size_text(wanted.size)}"):
+                held.begin()
+                return await self._nodes.do(self._here, tasks.CreateVolume(group, chosen, wanted.size, tags))
 
     async def resize(self, volid: str, size: int, *, without: tuple[str, ...] = ()) -> LogicalVolume:
         """Grow a volume on a node where it is active, and refresh it on the others."""
@@ -158,13 +163,34 @@ class Volumes:
         async with locks.of_group(self._store, group) as held:
             await self._changeable(group, name)
             active = await self._active_on(group, name, without)
-            held.begin()
             there = self._here if self._here in active or not active else active[0]
-            grown = await self._nodes.do(there, tasks.ResizeVolume(group, name, size))
+            async with noted(self._store, f"resized volume {volid} to {size_text(size)}"):
+                held.begin()
+                grown = await self._nodes.do(there, tasks.ResizeVolume(group, name, size))
             for node in active:
                 if node != there:
                     await self._nodes.do(node, tasks.RefreshVolume(group, name))
             return grown
+
+    async def freeing(self, volid: str, *, without: tuple[str, ...] = ()) -> list[Step]:
+        """Return the effect of `free` after the same checks, and change nothing."""
+        place, name = await self._found(volid)
+        volume = await self._unused(place, name, without)
+        if volume.open:
+            raise InUse(f"volume {volid} is in use on node {self._here}, nothing was changed; stop that first")
+        verb = "overwrite and free" if place.properties.get("saferemove") == "1" else "free"
+        whose = f", a disk of guest {guest}" if (guest := volumes.owner_in(name)) else ""
+        return [Step(self._here, f"{verb} volume {volid} of {size_text(volume.size)}{whose}; its data is lost")]
+
+    async def _unused(self, place: Storage, name: str, without: tuple[str, ...]) -> LogicalVolume:
+        group = storage.group_of(place)
+        volume = await self._changeable(group, name)
+        if active := [node for node in await self._active_on(group, name, without) if node != self._here]:
+            raise InUse(
+                f"volume {place.id}:{name} is active on node {', '.join(active)}, nothing was changed; deactivate it"
+                " there"
+            )
+        return volume
 
     async def free(self, volid: str, tell: Tell, *, without: tuple[str, ...] = ()) -> None:
         """Free an inactive volume. With `saferemove`, rename it to `del-NAME` and overwrite it first.
@@ -173,27 +199,28 @@ class Volumes:
         """
         place, name = await self._found(volid)
         group = storage.group_of(place)
-        async with locks.of_group(self._store, group) as held:
-            await self._changeable(group, name)
-            if active := [node for node in await self._active_on(group, name, without) if node != self._here]:
-                raise InUse(
-                    f"volume {volid} is active on node {', '.join(active)}, nothing was changed; deactivate it there"
+        async with AsyncExitStack() as record:
+            async with locks.of_group(self._store, group) as held:
+                volume = await self._unused(place, name, without)
+                await record.enter_async_context(
+                    noted(self._store, f"freed volume {volid} of {size_text(volume.size)}")
                 )
-            held.begin()
-            if place.properties.get("saferemove") != "1":
-                await self._nodes.do(self._here, tasks.RemoveVolume(group, name))
-                tell(Step(self._here, f"freed volume {name}"))
-                return
-            doomed = name if name.startswith(DOOMED) else f"{DOOMED}{name}"
-            if doomed != name:
-                await self._nodes.do(self._here, tasks.RenameVolume(group, name, doomed))
-                tell(Step(self._here, f"renamed volume {name} to {doomed} while it is overwritten"))
-        try:
-            await self._overwrite(group, doomed, tell)
-            async with locks.of_group(self._store, group):
-                await self._nodes.do(self._here, tasks.RemoveVolume(group, doomed))
-        except PathfleetError as error:
-            raise Stopped(f"{error}; continue with `pathfleet storage free {place.id}:{doomed}`") from error
+                held.begin()
+                if place.properties.get("saferemove") != "1":
+                    await self._nodes.do(self._here, tasks.RemoveVolume(group, name))
+                    tell(Step(self._here, f"freed volume {name}"))
+                    return
+                doomed = name if name.startswith(DOOMED) else f"{DOOMED}{name}"
+                if doomed != name:
+                    await self._nodes.do(self._here, tasks.RenameVolume(group, name, doomed))
+                    tell(Step(self._here, f"renamed volume {name} to {doomed} while it is overwritten"))
+            try:
+                await self._overwrite(group, doomed, tell)
+                async with locks.of_group(self._store, group):
+                    await self._nodes.do(self._here, tasks.RemoveVolume(group, doomed))
+            except PathfleetError as error:
+                rest = f"{place.id}:{doomed}"
+                raise Stopped(f"{error}; continue with `pathfleet storage free {quote(rest)}`") from error
         tell(Step(self._here, f"overwrote and freed volume {name}"))
 
     async def _overwrite(self, group: str, name: str, tell: Tell) -> None:
@@ -215,7 +242,9 @@ class Volumes:
             await self._nodes.do(self._here, tasks.ActivateMap(name))
             return volumes.map_path(name)
         if name.startswith(DOOMED):
-            raise Refused(f"volume {volid} is being overwritten; finish that with `pathfleet storage free {volid}`")
+            raise Refused(
+                f"volume {volid} is being overwritten; finish that with `pathfleet storage free {quote(volid)}`"
+            )
         group = storage.group_of(place)
         known = (await storage.read(self._store)).storages.storages
         for wwid in await storage.luns_below(self._nodes, known, place, self._here):
@@ -256,7 +285,7 @@ class Volumes:
 
     async def _found(self, volid: str) -> tuple[Storage, str]:
         known = (await storage.read(self._store)).storages.storages
-        place, name = storage.split(known, volid)
+        place, name = storage.split(known, await storage.volume_named(self._store, volid))
         return await storage.on_node(self._store, place.id, self._here), name
 
     async def _active_on(self, group: str, name: str, without: tuple[str, ...]) -> list[str]:
@@ -274,7 +303,7 @@ class Volumes:
             for node, use in answers.items():
                 if any((holder.kind, holder.name) == ("volume", f"{group}/{name}") for holder in use.holders):
                     active.add(node)
-        return sorted(active)
+        return typed.in_order(active)
 
 
 def _all_luns(group: Group, node: str) -> list[str]:
