@@ -19,6 +19,7 @@ from pathfleet.api.service import Service
 from pathfleet.cluster import drift, luns
 from pathfleet.cluster.access import Access, new_secret
 from pathfleet.cluster.alerts import Alerts
+from pathfleet.cluster.fabric_notes import keep_ids
 from pathfleet.cluster.live import Live
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
@@ -88,7 +89,7 @@ class Member:
             collector,
             uevents=uevents,
             notifier=notifier,
-            on_store={"live": live.run, "alerts": alerts.run},
+            on_store={"live": live.run, "alerts": alerts.run, "fabric-ids": partial(keep_ids, store, live)},
             beside={
                 "api-socket": self._server.serve_socket,
                 "api": self._server.serve_network,

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.api.site import site
+from pathfleet.cluster.access import Role
+from pathfleet.cluster.fabric_notes import keep_ids
+from tests.api.site import running, site, until
 from tests.core.fabric.san import Fault, stored
+from tests.fakes import MemoryStore
 
 
 async def test_one_broken_switch_is_one_cause_and_answers_what_else_can_go() -> None:
@@ -20,3 +23,13 @@ async def test_one_broken_switch_is_one_cause_and_answers_what_else_can_go() -> 
     assert states == {"switch:B/2": "up", "switch:A/1": "down"}
     assert answer["answer"] == "no"
     assert refused.status_code == 404
+
+
+async def test_an_agent_stores_the_letters_and_an_admin_changes_them() -> None:
+    async with site(name="pve1", memory=await stored()) as pve1, MemoryStore("pve1", pve1.memory) as store:
+        assert pve1.live.fabric.has_new_ids
+        async with running(lambda: keep_ids(store, pve1.live, wait_seconds=0.01)), pve1.connected(Role.ADMIN) as admin:
+            await until(lambda: not pve1.live.fabric.has_new_ids)
+            reply = await admin.post("/cluster/multipath/fabric/letter", json={"fabric": "A", "letter": "X"})
+            assert reply.is_success
+            await until(lambda: "switch:X/1" in pve1.live.fabric.parts)

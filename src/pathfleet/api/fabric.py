@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from typing import Annotated
 
 from msgspec import Meta, Struct
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
+from pathfleet.cluster import fabric_notes
 from pathfleet.cluster.access import Role
+from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CausesDocument
+from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.impact import Impact
+from pathfleet.core.fabric.notes import Notes
 
 
 class FabricQuery(Struct, frozen=True):
@@ -25,6 +30,25 @@ class ImpactQuery(Struct, frozen=True):
     """The parts to take out: ids of `GET …/fabric`, or names of ports. Repeat the parameter for several parts."""
 
     component: Annotated[list[str], Meta(min_length=1, max_length=100)]
+
+
+class FabricLetter(Struct, frozen=True, forbid_unknown_fields=True):
+    """A fabric, by its id, letter, WWN or IP network, and its new letter."""
+
+    fabric: str
+    letter: Annotated[str, Meta(extra_json_schema={"pattern": "^[A-Za-z]{1,2}$"})]
+
+
+class JoinedArrays(Struct, frozen=True, forbid_unknown_fields=True):
+    """Arrays on the same hardware. They get the id of the first."""
+
+    arrays: Annotated[list[str], Meta(min_length=2, max_length=100)]
+
+
+class OneComponent(Struct, frozen=True, forbid_unknown_fields=True):
+    """A part, by its id or name."""
+
+    component: str
 
 
 @operation(
@@ -60,4 +84,39 @@ async def impact(call: Call, query: ImpactQuery) -> Impact:
     return call.service.live.fabric.impact(query.component)
 
 
-OPERATIONS = (fabric, causes, impact)
+@operation(
+    "POST", "/cluster/multipath/fabric/letter", needs=Role.ADMIN, summary="Set a fabric's letter", tag="cluster"
+)
+async def letter(call: Call, body: FabricLetter) -> None:
+    """Give a fabric a letter. If another fabric has it, the two swap letters."""
+    await _change(call, lambda graph: edits.lettered(graph, body.fabric, body.letter))
+
+
+@operation("POST", "/cluster/multipath/fabric/join", needs=Role.ADMIN, summary="Join arrays", tag="cluster")
+async def join(call: Call, body: JoinedArrays) -> None:
+    """Treat virtual arrays as one. Their port groups with the same number become one controller."""
+    await _change(call, lambda graph: edits.joined(graph, body.arrays))
+
+
+@operation(
+    "POST", "/cluster/multipath/fabric/split", needs=Role.ADMIN, summary="Separate joined arrays", tag="cluster"
+)
+async def split(call: Call, body: OneComponent) -> None:
+    """Separate all arrays that were joined with this one."""
+    await _change(call, lambda graph: edits.split(graph, body.component))
+
+
+@operation(
+    "POST", "/cluster/multipath/fabric/replaced", needs=Role.OPERATOR, summary="Mark a part as replaced", tag="cluster"
+)
+async def replaced(call: Call, body: OneComponent) -> None:
+    """Stop counting the past losses of a part, so that it no longer comes and goes."""
+    await _change(call, lambda graph: edits.replaced(graph, body.component, int(time.time())))
+
+
+async def _change(call: Call, edit: Callable[[Graph], Notes]) -> None:
+    ready(call.service.live)
+    await fabric_notes.change(call.service.store, call.service.live.fabric, edit)
+
+
+OPERATIONS = (fabric, causes, impact, letter, join, split, replaced)

@@ -39,6 +39,7 @@ COMMANDS = {
     "Configure": {
         "config": "Show, check and change the multipath configuration.",
         "baseline": "Show or accept the LUNs and paths expected on a node.",
+        "fabric": "Set fabric letters, join arrays, or mark a part as replaced.",
     },
     "Alert": {
         "alerts": "Show alerts, and choose where they are sent.",

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+import time
+from collections.abc import Iterable, Iterator
 
 import click
 from click.shell_completion import CompletionItem
@@ -12,23 +13,25 @@ from pathfleet.cli import local, render
 from pathfleet.cli.causes import fabric
 from pathfleet.cli.render import Line
 from pathfleet.core.fabric.impact import Impact, Loss
-from pathfleet.core.fabric.naming import Names, count, listed
+from pathfleet.core.fabric.naming import Names, count, disk_use, listed
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.typed import in_order
 from pathfleet.errors import PathfleetError
+from pathfleet.settings import Settings
 
 _EXIT = {"yes": 0, "without-spare": 1, "no": 2, "cannot-tell": 3}
 _ANSWERS = {
-    "yes": ("yes", "green", "every LUN that loses a path keeps others that share no part"),
-    "without-spare": (
-        "yes, without a spare",
-        "yellow",
-        "every LUN that loses a path keeps another, but some depend on one part",
-    ),
-    "no": ("no", "bold red", "LUNs would lose their last path"),
-    "cannot-tell": ("cannot tell", "magenta", "some nodes do not report"),
+    "yes": ("yes", "green"),
+    "without-spare": ("yes, without a spare", "yellow"),
+    "no": ("no", "bold red"),
+    "cannot-tell": ("cannot tell", "magenta"),
 }
+#: The answer for a node does not depend on what uses its LUNs, so it waits no longer than this for the list.
+_USERS_SECONDS = 5.0
 
 
-def _components(ctx: click.Context, _parameter: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def complete_component(ctx: click.Context, _parameter: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    """Return the ids of parts for the shell."""
     try:
         parts = asyncio.run(fabric(local.settings(ctx))).parts
     except PathfleetError:
@@ -37,7 +40,7 @@ def _components(ctx: click.Context, _parameter: click.Parameter, incomplete: str
 
 
 @click.command()
-@click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=_components)
+@click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=complete_component)
 @render.output_option()
 @click.pass_context
 def impact(ctx: click.Context, components: tuple[str, ...], output: str) -> None:
@@ -47,35 +50,71 @@ def impact(ctx: click.Context, components: tuple[str, ...], output: str) -> None
     Without COMPONENT, list all parts.
 
     Exit code: 0 every LUN that loses a path keeps two independent ones; 1 it keeps another one; 2 a LUN would lose its
-    last path; 3 none is known to, but a node does not report. With two ports in each host, a switch always gives 1.
+    last reliable path, or has none; 3 not everything that may depend on the part is known. With two ports in each
+    host, a switch gives 1 at best.
     """
-    found = asyncio.run(fabric(local.settings(ctx)))
+    current = local.settings(ctx)
+    found = asyncio.run(fabric(current))
     if not components:
-        rows = [(part.kind, part.id) for part in found.parts.values() if part.kind not in ("connection", "access")]
+        parts = (found.parts[name] for name in in_order(found.parts))
+        rows = [(part.kind, part.id) for part in parts if part.kind not in ("connection", "access")]
         render.show(found.document(), output, lambda: render.print_table(None, ("KIND", "COMPONENT"), rows))
         return
     answer = found.impact(components)
-    render.show(answer, output, lambda: render.print_lines(_lines(answer, found.names)))
+    render.show(answer, output, lambda: render.print_lines(_lines(answer, found, current)))
     ctx.exit(_EXIT[answer.answer])
 
 
-def _lines(found: Impact, names: Names) -> Iterator[Line]:
-    word, style, why = _ANSWERS[found.answer]
-    yield [(word, style), (f": {why}", "")]
-    for title, losses in (("lose their last path", found.lost), ("depend on one part", found.single)):
-        for loss in losses:
-            yield [(f"  {_luns(loss, names)} on {listed(loss.nodes)} {title}", "")]
-            if loss.through:
-                yield [(f"    {listed(loss.through)}", "dim")]
-    for loss in found.reduced:
-        yield [(f"  {_luns(loss, names)} on {listed(loss.nodes)} keep fewer paths", "")]
+def _lines(found: Impact, san: Fabric, current: Settings) -> Iterator[Line]:
+    yield [_ANSWERS[found.answer], (f": {found.reason}", "")]
+    yield from _losses(found, san.names)
+    if found.leaving:
+        yield from ([(f"    {text}", "")] for text in asyncio.run(_users(found.leaving, san.names, current)))
+    yield from ([(f"  {disk_use(disk)}, without a map", "")] for disk in found.disks)
     if found.repair_first:
         yield [(f"repair first: {listed(found.repair_first)}", "yellow")]
+        causes = (each for each in san.causes(time.time()).causes if each.id in found.repair_first)
+        yield from ([(f"  {cause.title}", "")] for cause in causes)
     if found.unknown:
-        yield [
-            (f"unknown: {listed(found.unknown)} {'do' if len(found.unknown) > 1 else 'does'} not report", "magenta")
-        ]
+        verb = "do" if len(found.unknown) > 1 else "does"
+        yield [(f"unknown: {listed(found.unknown)} {verb} not report", "magenta")]
+    yield from ([(f"unknown: on {listed(doubt.nodes)}, {doubt.reason}", "magenta")] for doubt in found.doubts)
+    parts = (san.parts[name] for name in found.components if name in san.parts)
+    fabrics = {f"Fabric {part.of or part.name} is {listed(names)}." for part in parts if (names := san.known_as(part))}
+    for note in (*sorted(fabrics), *found.limits):
+        yield from ([(line, "dim")] for line in render.wrapped(note, render.terminal_width(), 0))
 
 
-def _luns(loss: Loss, names: Names) -> str:
-    return f"{count(len(loss.luns), 'LUN')} ({names.luns(loss.luns)})"
+def _losses(found: Impact, names: Names) -> Iterator[Line]:
+    for losses, one, several in (
+        (found.lost, "loses its last path", "lose their last path"),
+        (found.standby, "keeps only standby paths", "keep only standby paths"),
+        (found.unsteady, "keeps only unreliable paths", "keep only unreliable paths"),
+        (found.pathless, "has no path now", "have no path now"),
+        (found.single, "depends on one part", "depend on one part"),
+        (found.reduced, "keeps fewer paths", "keep fewer paths"),
+        (found.leaving, "goes offline there", "go offline there"),
+    ):
+        for loss in losses:
+            luns = f"{count(len(loss.luns), 'LUN')} ({names.luns(loss.luns)})"
+            yield [(f"  {luns} on {listed(loss.nodes)} {several if len(loss.luns) > 1 else one}", "")]
+            if loss.through:
+                yield [(f"    {listed(loss.through)}", "dim")]
+
+
+async def _users(leaving: Iterable[Loss], names: Names, current: Settings) -> list[str]:
+    """Return what uses the LUNs of nodes that are taken out, as their executors find it."""
+    from pathfleet.cli.peers import Peers  # noqa: PLC0415 - only a question about a node needs them
+    from pathfleet.core.storage.tasks import Holders  # noqa: PLC0415
+
+    peers, found = Peers(current), list[str]()
+    try:
+        async with asyncio.timeout(_USERS_SECONDS):
+            for node, wwid in ((node, wwid) for loss in leaving for node in loss.nodes for wwid in loss.luns):
+                if users := (await peers.do(node, Holders(wwid))).users:
+                    found.append(
+                        f"{names.lun(wwid)} on {node}: {listed(f'{each.kind} {each.name}' for each in users)}"
+                    )
+    except (PathfleetError, TimeoutError) as error:
+        found.append(f"cannot list all that uses them: {str(error) or f'it takes more than {_USERS_SECONDS:g} s'}")
+    return found or ["nothing uses them"]

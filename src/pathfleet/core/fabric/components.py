@@ -14,6 +14,7 @@ from pathfleet.core.fabric.impact import Answer
 from pathfleet.core.fabric.membership import DIRECT
 from pathfleet.core.fabric.naming import Names
 from pathfleet.core.fabric.parts import DIRECT_CABLES
+from pathfleet.core.typed import in_order
 
 PartState = Literal["up", "partly", "down", "isolated", "unsteady", "unknown"]
 
@@ -128,7 +129,7 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
         tuple(_host_port(part, graph, states) for part in by_kind.get("host-port", ())),
         tuple(_array_port(part, graph, states, controllers) for part in by_kind.get("array-port", ())),
         tuple(_connections(graph, states)),
-        tuple(sorted(unknown)),
+        tuple(in_order(unknown)),
     )
 
 

@@ -11,6 +11,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Disk, Gap, Graph, LunGroup
 from pathfleet.core.fabric.report import NAMESPACES
+from pathfleet.core.typed import in_order
 
 Effect = Literal["no-path", "fewer-paths", "marginal", "unknown"]
 #: What a LUN has left on a node, the worst first.
@@ -86,10 +87,10 @@ def affected(
     cut_off = any(disk.users for disk in disks) or any(_is_cut_off(gap, graph) for gap in gaps)
     lost = left.get("none", {})
     return Affected(
-        _sorted(nodes, (disk.node for disk in disks), (gap.node for gap in gaps)),
+        tuple(in_order({*nodes, *(disk.node for disk in disks), *(gap.node for gap in gaps)})),
         _sorted(luns),
         _sorted(*lost.values()),
-        _sorted(lost),
+        tuple(in_order(lost)),
         halves == {True},
         dict(left),
         disks,
@@ -116,7 +117,7 @@ def _cells(effect: Effect, by_node: Mapping[str, set[str]]) -> Iterator[Cells]:
     alike: dict[frozenset[str], list[str]] = defaultdict(list)
     for node, luns in by_node.items():
         alike[frozenset(luns)].append(node)
-    return (Cells(effect, _sorted(nodes), _sorted(luns)) for luns, nodes in alike.items())
+    return (Cells(effect, tuple(in_order(nodes)), _sorted(luns)) for luns, nodes in alike.items())
 
 
 def _sorted(*words: Iterable[str]) -> tuple[str, ...]:

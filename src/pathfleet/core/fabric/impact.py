@@ -12,6 +12,7 @@ from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Disk, Graph, LunGroup, Part, members, union
 from pathfleet.core.fabric.naming import disk_use, gap_name, listed
 from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
+from pathfleet.core.typed import in_order
 
 #: From the narrowest part to the widest: the first that all remaining paths run through is named.
 _NARROWEST: Final = ("host-port", "interface", "array-port", "adapter", "controller", "switch", "fabric")
@@ -104,7 +105,7 @@ def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), un
         leaving=_merged(found.of["leaving"]),
         disks=tuple(found.disks),
         already_down=found.already_down,
-        doubts=tuple(Doubt(tuple(sorted(nodes)), why) for why, nodes in found.doubts.items()),
+        doubts=tuple(Doubt(tuple(in_order(nodes)), why) for why, nodes in found.doubts.items()),
         limits=tuple(_limits(graph, parts, found.removed)),
     )
 
@@ -132,6 +133,13 @@ class _Paths:
         beside = union(over for needed, over in self._addresses if needed <= interfaces) if interfaces else 0
         return beside | union(part.through for part in parts)
 
+    def weakened(self, parts: Sequence[Part]) -> Iterator[tuple[str, int]]:
+        """Yield the interfaces that are the last of a bond without these parts, by id, each with its connections."""
+        interfaces = {each for part in parts for each in part.interfaces}
+        for needed, over in self._addresses if interfaces else ():
+            if len(left := needed - interfaces) == 1 and left != needed:
+                yield "interface:{}/{}".format(*left.pop()), over
+
     def sound(self, group: LunGroup) -> int:
         """Return the paths of LUNs that can be relied on."""
         return group.usable & ~(self.graph.down | self.shaky | group.standby | group.marginal)
@@ -149,16 +157,21 @@ class _Removal:
         self._leaving = {part.name for part in parts if part.kind == "node"}
         self.removed = paths.through(parts)
         self._at_worst = self.removed | union(part.maybe for part in parts)
-        self.silent = tuple(sorted({*unknown} - self._leaving))
+        self.silent = tuple(in_order({*unknown} - self._leaving))
         self.already_down = tuple(
             part.id for part in parts if part.through & graph.down and not part.through & graph.current & ~graph.down
         )
         self.of: dict[str, list[tuple[LunGroup, str]]] = defaultdict(list)
         self.disks: list[Disk] = []
         self.doubts: dict[str, set[str]] = defaultdict(set)
+        last: dict[str, int] = defaultdict(int)
+        for interface, over in paths.weakened(parts):
+            last[interface] |= over
         for group in graph.luns:
             if group.paths & self._at_worst:
                 self._judge(group)
+            elif last and (sound := paths.sound(group)):
+                self.of["single"] += [(group, interface) for interface, over in last.items() if not sound & ~over]
         self._judge_others()
 
     def _judge(self, group: LunGroup) -> None:
@@ -242,7 +255,7 @@ def _limits(graph: Graph, parts: Sequence[Part], removed: int) -> Iterator[str]:
     if removed & ~union(part.through for part in parts):
         yield "All addresses and VLANs on the same cables count as taken out."
     nodes = {graph.connections[number].node for number in members(removed & graph.current)}
-    if earlier := sorted(nodes - graph.watched.keys() - {part.name for part in parts if part.kind == "node"}):
+    if earlier := in_order(nodes - graph.watched.keys() - {part.name for part in parts if part.kind == "node"}):
         yield f"The release of pathfleet on {listed(earlier)} does not report disks that are used without a map."
 
 
@@ -257,7 +270,11 @@ def _merged(found: Iterable[tuple[LunGroup, str]]) -> tuple[Loss, ...]:
     for wwid, each in places.items():
         alike[tuple(each)].append(wwid)
     losses = [
-        Loss(tuple(node for node, _ in each), tuple(sorted(luns)), tuple(sorted({part for _, part in each if part})))
+        Loss(
+            tuple(in_order(node for node, _ in each)),
+            tuple(sorted(luns)),
+            tuple(in_order({part for _, part in each if part})),
+        )
         for each, luns in alike.items()
     ]
     return tuple(sorted(losses, key=lambda loss: (-len(loss.luns), loss.nodes)))

@@ -2,48 +2,41 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection
 from typing import Final
 
+from pathfleet.core import typed
 from pathfleet.core.fabric.components import known_as
 from pathfleet.core.fabric.graph import Graph, Part
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.errors import NotFound
 
 _NAMED: Final = ("host-port", "array-port", "node", "array")
-_WWN: Final = re.compile(r"(0x)?[0-9a-f]{2}([:-]?[0-9a-f]{2}){7}")
 
 
-def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> Part:
-    """Return a part by its id, by a former id, or by the name of a port, node, array or fabric. Raises NotFound.
+def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
+    """Return the part with an id, a former id or a name, or all array ports at an IP address. Raises NotFound.
 
     `nodes`: all nodes, because those without connections are not in the graph.
     """
+    parts = {**{f"node:{node}": Part(f"node:{node}", "node", node, None, 0, 0) for node in nodes}, **graph.parts}
+    names = {part.id: part.name if part.kind in _NAMED else None for part in parts.values()}
     text = name.strip()
-    if part := graph.parts.get(text) or graph.parts.get(_current_id(graph, text)):
-        return part
-    if found := _named(graph, text):
+    node = typed.node(text.removeprefix("node:"), nodes)
+    for spelling in (name, _current_id(graph, text), f"node:{node}", _current_id(graph, f"array:{text}")):
+        found = typed.parts(spelling, names)
         if len(found) > 1:
-            raise NotFound(f"{name!r} names {len(found)} parts: use one of {', '.join(part.id for part in found)}")
-        return found[0]
-    if part := graph.parts.get(f"array:{graph.aliases.get(text)}"):
-        return part
-    if (node := text.removeprefix("node:")) in nodes:
-        return Part(f"node:{node}", "node", node, None, 0, 0)
-    raise NotFound(f"the SAN has no part {name!r}: `pathfleet impact` lists all parts")
-
-
-def _named(graph: Graph, text: str) -> list[Part]:
-    spellings = {text, _port(graph, text)}
-    if _WWN.fullmatch(text.lower()):  # as switches print it
-        spellings.add("0x" + re.sub("^0x|[:-]", "", text.lower()))
-    return [
-        part
-        for part in graph.parts.values()
-        if (part.kind in _NAMED and part.name in spellings)
-        or (part.kind == "fabric" and spellings.intersection(known_as(part, graph)))
+            raise NotFound(f"{name!r} names {len(found)} parts: use one of {', '.join(found)}")
+        if found:
+            return [parts[found[0]]]
+    ports = {part.id: part.name for part in parts.values() if part.kind == "array-port"}
+    fabrics = [
+        part.id for part in parts.values() if part.kind == "fabric" and typed.part_key(text) in known_as(part, graph)
     ]
+    if found := fabrics or typed.behind_portal(portal_of(text), ports):
+        return [parts[each] for each in found]
+    hint = typed.hint(name, (*names, *names.values()))
+    raise NotFound(f"the SAN has no part {name!r}{hint}: `pathfleet impact` lists all parts")
 
 
 def _current_id(graph: Graph, former: str) -> str:

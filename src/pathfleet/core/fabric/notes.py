@@ -39,7 +39,10 @@ def decode(content: bytes | None) -> Notes:
     try:
         return msgspec.json.decode(content, type=Notes) if content else NO_NOTES
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise Malformed(f"cannot read {FILE}, so fabrics may have other letters than before: {error}") from error
+        raise Malformed(
+            f"cannot read {FILE}, so fabrics may have other letters than before: {error};"
+            " `pathfleet store repair` moves it aside"
+        ) from error
 
 
 def encode(notes: Notes) -> bytes:

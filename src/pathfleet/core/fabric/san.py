@@ -19,6 +19,7 @@ from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
 
@@ -127,7 +128,7 @@ class Fabric:
 
     def impact(self, components: Iterable[str]) -> Impact:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
-        parts = [*dict.fromkeys(find(self._graph, name, self._columns) for name in components)]
+        parts = [*dict.fromkeys(part for name in components for part in find(self._graph, name, self._columns))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
         return replace(found, limits=(*found.limits, f"pathfleet {self.trouble}")) if self.trouble else found
 
@@ -143,7 +144,7 @@ class Fabric:
     @property
     def unknown(self) -> tuple[str, ...]:
         """The nodes of whose connections nothing is known now."""
-        return tuple(sorted(name for name in self._columns if not self._tells(name)))
+        return tuple(in_order(name for name in self._columns if not self._tells(name)))
 
     def _tells(self, node: str) -> bool:
         found = self._known.get(node)

@@ -1,0 +1,97 @@
+"""`pathfleet fabric`: what hosts cannot see of the SAN, and an admin knows."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+
+import click
+
+from pathfleet.cli import causes, local, render
+from pathfleet.cli.impact import complete_component
+from pathfleet.cluster import fabric_notes, live
+from pathfleet.core.fabric import edits
+from pathfleet.core.fabric.components import FabricDocument
+from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.notes import Notes
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.store import Store
+
+
+@click.group()
+def fabric() -> None:
+    """Set fabric letters, join arrays, or mark a part as replaced."""
+
+
+@fabric.command("list")
+@render.output_option()
+@click.pass_context
+def list_(ctx: click.Context, output: str) -> None:
+    """Show fabrics with their WWN or network, and arrays."""
+    found = asyncio.run(causes.fabric(local.settings(ctx))).document()
+    render.show({"fabrics": found.fabrics, "arrays": found.arrays}, output, lambda: _print(found))
+
+
+@fabric.command("letter")
+@click.argument("name", metavar="FABRIC", shell_complete=complete_component)
+@click.argument("letter")
+@click.pass_context
+def letter_(ctx: click.Context, name: str, letter: str) -> None:
+    """Give a fabric the letter that your site uses.
+
+    FABRIC is its current letter, its WWN or its IP network. If another fabric has LETTER, the two swap letters. The
+    ids of their switches change too.
+    """
+    _print(_change(ctx, lambda graph: edits.lettered(graph, name, letter)).document())
+
+
+@fabric.command()
+@click.argument("array", shell_complete=complete_component)
+@click.argument("others", metavar="OTHER...", nargs=-1, required=True, shell_complete=complete_component)
+@click.pass_context
+def join(ctx: click.Context, array: str, others: tuple[str, ...]) -> None:
+    """Treat virtual arrays on the same hardware as one.
+
+    They get the id of ARRAY. Their port groups with the same number become one controller.
+    """
+    _print(_change(ctx, lambda graph: edits.joined(graph, (array, *others))).document())
+
+
+@fabric.command()
+@click.argument("array", shell_complete=complete_component)
+@click.pass_context
+def split(ctx: click.Context, array: str) -> None:
+    """Separate the arrays that were joined with ARRAY."""
+    _print(_change(ctx, lambda graph: edits.split(graph, array)).document())
+
+
+@fabric.command()
+@click.argument("component", shell_complete=complete_component)
+@click.pass_context
+def replaced(ctx: click.Context, component: str) -> None:
+    """Stop counting the past losses of a part that was replaced or repaired.
+
+    The part no longer "comes and goes", and counts as a spare again. The history keeps its losses.
+    """
+    after = _change(ctx, lambda graph: edits.replaced(graph, component, int(time.time())))
+    render.print_line(f"the past losses of {component} no longer count")
+    for cause in after.causes(time.time()).causes:
+        if cause.state == "unsteady":
+            render.print_line(f"still reported: {cause.title}")
+
+
+def _change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:
+    """Change the notes, and return the SAN with them."""
+
+    async def work(store: Store) -> Fabric:
+        await fabric_notes.change(store, (await live.look(store)).fabric, edit)
+        return (await live.look(store)).fabric
+
+    return local.in_store(ctx, work)
+
+
+def _print(found: FabricDocument) -> None:
+    rows = [(each.id, each.state, ", ".join(each.known_as) or "-") for each in found.fabrics]
+    rows += [(each.id, each.state, each.name) for each in found.arrays]
+    render.print_table(None, ("COMPONENT", "STATE", "KNOWN AS"), rows)

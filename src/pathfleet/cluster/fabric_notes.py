@@ -1,0 +1,41 @@
+"""Write the notes about the SAN to the store: the ids of new parts, and what admins say."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import random
+from collections.abc import Callable
+from typing import Final
+
+from pathfleet.cluster.live import Live
+from pathfleet.core.fabric import notes
+from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.notes import Notes
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.errors import PathfleetError
+from pathfleet.store import Store, change_file
+
+log = logging.getLogger(__name__)
+
+#: Nodes that start together have reported by then. Each waits up to twice as long, so that only one writes.
+_WAIT_SECONDS: Final = 30.0
+
+
+async def change(store: Store, fabric: Fabric, edit: Callable[[Graph], Notes] = lambda graph: graph.notes) -> None:
+    """Store all current ids and the result of `edit`. Raises StoreError, Malformed, and what `edit` raises."""
+    await change_file(store, notes.FILE, lambda content: notes.encode(edit(fabric.graph(notes.decode(content)))))
+
+
+async def keep_ids(store: Store, live: Live, *, wait_seconds: float = _WAIT_SECONDS) -> None:
+    """Store the ids of new fabrics, arrays and ports until cancelled. An error is logged once."""
+    logged = ""
+    while True:
+        await asyncio.sleep(wait_seconds * random.uniform(1, 2))  # noqa: S311 - no secret
+        if live.ready and not live.outage and live.fabric.has_new_ids:
+            try:
+                await change(store, live.fabric)
+            except PathfleetError as error:
+                if str(error) != logged:
+                    log.warning("fabric-ids-not-stored error=%s", error)
+                logged = str(error)

@@ -1,0 +1,57 @@
+"""Reports of nodes, written out port by port."""
+
+from pathfleet.core.fabric import document, graph, watch
+from pathfleet.core.fabric.causes import causes
+from pathfleet.core.fabric.impact import impact
+from pathfleet.core.fabric.lookup import find
+from pathfleet.core.fabric.naming import Names
+from pathfleet.core.fabric.report import FabricReport, Initiator, Target
+
+NOW = 1_751_546_766
+
+
+def node(name, pairs, luns=None, *, down=(), started=0, **fields):
+    """Return a node with these (initiator, target) pairs. `luns` has profiles by WWID, `down` places of pairs."""
+    if luns is None:
+        luns = {"lun": "".join("d" if place in down else "u" for place in range(len(pairs)))}
+    near, far = (tuple(dict.fromkeys(pair[end] for pair in pairs)) for end in (0, 1))
+    nexuses = tuple((near.index(a), far.index(b), "down" if n in down else "up") for n, (a, b) in enumerate(pairs))
+    runs = tuple((place, 1) for place in range(len(luns)))
+    report = FabricReport(
+        NOW, near, far, nexuses, profiles=tuple(luns.values()), luns=runs, **{"watched": 0, **fields}
+    )
+    return graph.Testimony(name, report, tuple(luns), started=started)
+
+
+def fc(link_a="up", array="array", groups=(1, 2)):
+    """Return the pairs a>a1, a>a2, b>b1, b>b2 of two fabrics, both with domain 1, and two controllers."""
+    return [
+        (Initiator(side, "fc", link, f"wwn-{side}", 1), Target(f"{array}-{side}{number}", array, group, 1))
+        for side, link in (("a", link_a), ("b", "up"))
+        for number, group in enumerate(groups, 1)
+    ]
+
+
+def iscsi(iqn="iqn.x", physical=(None, None), link="up"):
+    """Return one pair in each of two networks."""
+    return [
+        (
+            Initiator(f"10.{net}.0.9", "iscsi", link, f"10.{net}.0.0/24", physical=below),
+            Target(f"{iqn}@10.{net}.0.1:3260", iqn, net),
+        )
+        for net, below in enumerate(physical, 1)
+    ]
+
+
+def asked(nodes, *names, **options):
+    san = graph.build(nodes, **options)
+    return impact(san, [part for name in names for part in find(san, name)], causes(san, NOW))
+
+
+def told(*moments, now=NOW, **options):
+    """Return the causes by id after these lists of nodes, a minute apart, the last one at `now`."""
+    seen = watch.Seen()
+    for before, nodes in enumerate(moments, 1 - len(moments)):
+        san = graph.build(nodes, **options)
+        seen = watch.follow(seen, san, now + 60 * before)
+    return {each.id: each for each in document.entries(seen, san, Names({}.get, {}), now)}

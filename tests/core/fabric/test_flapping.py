@@ -1,0 +1,94 @@
+"""A loss counts only against the part that caused it."""
+
+import shlex
+
+import pytest
+
+from pathfleet.core.fabric import edits
+from pathfleet.core.fabric.graph import build
+from pathfleet.core.fabric.report import Outage, Target
+from tests.core.fabric.reports import NOW, asked, fc, iscsi, node, told
+
+DAY, THRICE = 86400, (500, 400, 300)
+SIDE_A, CONTROLLER, PORT = (0, 1), (0, 2), "unsteady:host-port:n1/a"
+
+
+def lost(over, *ago, seconds=5):
+    return tuple(Outage(over, NOW - each, NOW - each + seconds, unlinked=over == SIDE_A) for each in ago)
+
+
+def cluster(everywhere=(), first=(), **options):
+    return [node(f"n{n}", fc(**options), outages=everywhere + (first if n == 1 else ())) for n in (1, 2, 3)]
+
+
+@pytest.mark.parametrize("step", [10, 100, 5000])
+def test_losses_by_different_parts_do_not_add_up(step):
+    assert not told(cluster(lost(SIDE_A, 3 * step, step) + lost(CONTROLLER, 2 * step)))
+
+
+def test_a_port_is_not_worn_out_by_its_switch():
+    assert not told(cluster(lost(SIDE_A, 500, 400), lost(SIDE_A, 300)))
+
+
+def test_a_switch_is_blamed_once_though_clocks_differ_and_a_node_was_off():
+    early, late = lost(SIDE_A, *THRICE), lost(SIDE_A, 480, 380, 280)
+    nodes = [node("n1", fc(), outages=early), node("n2", fc(), outages=late), node("n3", fc(), started=NOW - 9)]
+    (cause,) = told(nodes).values()
+    assert (cause.id, cause.losses) == ("unsteady:switch:A/1", tuple(NOW - each for each in THRICE))
+    assert "Replace" not in cause.remedy
+
+
+def test_a_port_that_comes_and_goes_is_no_spare_until_it_is_replaced():
+    nodes = cluster(first=lost(SIDE_A, 50, 40, 30))
+    found = asked(nodes, "switch:B/1")
+    assert (found.answer, found.repair_first, found.unsteady[0].nodes) == ("no", (PORT,), ("n1",))
+    assert asked(nodes, "switch:A/1").answer == "without-spare"
+    notes = edits.replaced(build(nodes), PORT, NOW - 25)
+    assert asked(nodes, "switch:B/1", notes=notes).answer == "without-spare"
+    assert [*told(cluster(first=lost(SIDE_A, 50, 40, 30, 24, 16, 8)), notes=notes)] == [PORT]
+
+
+def test_a_failure_of_the_switch_does_not_restart_the_cause_of_a_port():
+    port = lost(SIDE_A, *THRICE)
+    outage = (Outage(SIDE_A, NOW - 60, unlinked=True),)
+    dead = [node(f"n{n}", fc("down"), down=SIDE_A, outages=(port if n == 1 else ()) + outage) for n in (1, 2, 3)]
+    found = told(cluster(first=port), dead, cluster(lost(SIDE_A, 60), port))
+    assert {name: each.since for name, each in found.items()} == {PORT: NOW - 120}
+
+
+@pytest.mark.parametrize(
+    ("ago", "lasts"), [((20, 10, 0), 600), ((3 * DAY, DAY, 0), 2 * DAY), ((6 * DAY, DAY, 0), DAY)]
+)
+def test_it_ends_after_a_quiet_time(ago, lasts):
+    nodes = cluster(first=lost(SIDE_A, *ago))
+    assert [*told(nodes, now=NOW + lasts - 1)] == [PORT]
+    assert not told(nodes, now=NOW + lasts)
+
+
+def test_restarts_of_target_ports_are_not_blamed_on_the_host():
+    pairs = iscsi()
+    pairs.append((pairs[0][0], Target("10.1.0.1:4420", "nqn.x")))
+    found = told([node("n1", pairs, {"lun": "uu-"}, outages=lost((0,), *THRICE) + lost((2,), 450, 350, 250))])
+    assert [each.kind for each in found.values()] == ["array-port", "array-port"]
+    assert all("target service" in each.remedy for each in found.values())
+
+
+def test_ports_of_an_unseen_controller_are_not_blamed():
+    (cause,) = told(cluster(lost(CONTROLLER, *THRICE), groups=(None, None))).values()
+    assert cause.title == "Several connections of array array come and go together"
+
+
+def test_no_replacement_is_advised_if_no_other_node_watched():
+    (cause,) = told([node("n1", fc(), outages=lost(SIDE_A, *THRICE)), node("n2", fc(), started=NOW)]).values()
+    assert "It can also be switch 1 of fabric A" in cause.remedy
+    assert "Replace" not in cause.remedy
+
+
+def test_the_commands_of_a_remedy_can_be_pasted():
+    (cause,) = told(cluster(first=lost((0,), *THRICE))).values()
+    commands = [[*shlex.shlex(each, posix=True, punctuation_chars=True)] for each in cause.remedy.split("`")[1::2]]
+    assert [words[-1] for words in commands] == ["connection:n1/a>array-a1"] * 2
+
+
+def test_a_node_of_an_earlier_release_counts_its_losses_itself():
+    assert [*told([node("n1", fc(), watched=None, unsteady=SIDE_A), node("n2", fc())])] == [PORT]

@@ -1,0 +1,118 @@
+"""Parts in SANs of different shapes, and their ids when a SAN changes."""
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.core.fabric import edits, notes
+from pathfleet.core.fabric.graph import build
+from pathfleet.core.fabric.report import Initiator, PhysicalPort, Target
+from pathfleet.errors import Malformed
+from tests.core.fabric.reports import asked, fc, iscsi, node, told
+
+
+def ids(nodes, kind, **options):
+    return [part.id for part in build(nodes, **options).parts.values() if part.kind == kind]
+
+
+def test_one_port_that_claims_link_does_not_outweigh_the_dead_links_of_a_switch():
+    assert [*told([node(f"n{n}", fc("down" if n else "up"), down=[0, 1]) for n in range(4)])] == ["switch:A/1"]
+
+
+@pytest.mark.parametrize(("transport", "link"), [("fc", "down"), ("sas", None), ("iscsi", "down")])
+def test_a_controller_at_the_end_of_direct_cables_is_one_cause(transport, link):
+    def pairs(n):
+        return [
+            (
+                Initiator(f"p{c}", transport, link if c == 1 else "up", direct=transport != "iscsi"),
+                Target(f"t{n}{c}", None, c),
+            )
+            for c in (1, 2)
+        ]
+
+    nodes = [node(f"n{n}", pairs(n), down=[0]) for n in range(3)]
+    assert [*told(nodes)] == ["controller:t01/1"]
+    assert asked(nodes, "array:t21").lost[0].nodes == ("n0", "n1", "n2")
+    assert len(ids(nodes, "fabric")) == (6 if transport == "iscsi" else 1)
+
+
+@pytest.mark.parametrize("name", ["a", "z"])
+def test_a_node_without_luns_takes_no_port_out_of_its_controller(name):
+    nodes = [node("n1", fc(), down=[1, 3]), node(name, fc(groups=(None, None)), {}, down=[1, 3])]
+    assert asked(nodes, "controller:array/1").answer == "no"
+
+
+def test_a_port_of_an_unknown_controller_is_no_proof():
+    nodes = [node("n1", fc(groups=(1, 2, None)), {"lun": "u-u---"})]
+    assert asked(nodes, "controller:array/1").answer == "cannot-tell"
+
+
+def test_traffic_between_edge_switches_may_cross_the_core():
+    def pairs(domain, link="up"):
+        return [(replace(near, switch=domain), far) for near, far in fc(link)]
+
+    core = node("n1", pairs(2))
+    assert asked([core, node("n2", pairs(3))], "switch:A/2").answer == "without-spare"
+    assert asked([core, node("n2", pairs(3), down=[2, 3])], "switch:A/2").answer == "cannot-tell"
+    dead = [node("n1", pairs(2, "down"), down=[0, 1]), node("n2", pairs(3), down=[0, 1]), node("n3", pairs(1))]
+    assert [*told(dead)] == ["switch:A/2"]
+
+
+def test_the_other_adapter_is_a_shared_part():
+    pairs = [(replace(near, name=near.name + slot, adapter=slot), far) for slot in "12" for near, far in fc()]
+    assert asked([node("n1", pairs)], "adapter:n1/1").single[0].through == ("adapter:n1/2",)
+
+
+def test_vlans_on_one_cable_go_together():
+    nodes = [node("n1", iscsi(physical=[(PhysicalPort("eth0", "up"),)] * 2))]
+    assert {asked(nodes, name).answer for name in ("interface:n1/eth0", "10.1.0.9", "fabric:A")} == {"no"}
+    dead = node("n1", iscsi(physical=[(PhysicalPort("eth0", "down"),)] * 2, link="down"), down=[0, 1])
+    assert [*told([dead])] == ["interface:n1/eth0"]
+
+
+@pytest.mark.parametrize(("link", "answer"), [("up", "without-spare"), ("down", "no")])
+def test_a_bond_needs_one_interface_with_link(link, answer):
+    nodes = [node("n1", iscsi(physical=[(PhysicalPort("eth0", "up"), PhysicalPort("eth1", link))] * 2))]
+    assert asked(nodes, "interface:n1/eth0").answer == answer
+    assert asked(nodes, "interface:n1/eth0", "interface:n1/eth1").answer == "no"
+
+
+def test_iqns_at_one_portal_are_one_port_whose_id_stays():
+    first = [node("n1", iscsi("iqn.m"))]
+    stored, grown = build(first).notes, [*first, node("n2", iscsi("iqn.a"), {"other": "uu"})]
+    for kind in ("array", "array-port", "controller"):
+        assert ids(grown, kind, notes=stored) == ids(first, kind)
+    found = asked(grown, "array:iqn.a", "array-port:iqn.a@10.1.0.1:3260", "10.2.0.1", notes=stored)
+    assert [*found.components] == ["array:iqn.m", *ids(first, "array-port")]
+
+
+def test_letters_stay_when_a_port_is_zoned_or_a_fabric_is_absent():
+    stored = notes.decode(notes.encode(build([node("n1", fc())]).notes))
+    grown = [node("n1", [*fc(), (fc()[2][0], Target("aaa", "array", 1, 1))])]
+    assert build(grown).fabric_of["n1/b"] == "A"
+    after = build(grown, stored)
+    assert (after.fabric_of["n1/b"], build(grown, after.notes).notes) == ("B", after.notes)
+    assert ids([node("n1", fc()[2:] + iscsi())], "fabric", notes=stored) == ["fabric:B", "fabric:C", "fabric:D"]
+
+
+def test_the_letters_of_an_admin_outlast_a_wrong_cable():
+    nodes = [node("n1", fc())]
+    stored = edits.lettered(build(nodes), "wwn-b", "a")
+    crossed = build([node("n1", [*fc(), (fc()[0][0], fc()[2][1])])], stored)
+    assert [build(nodes, crossed.notes).fabric_of[port] for port in ("n1/a", "n1/b")] == ["B", "A"]
+
+
+def test_joined_arrays_share_their_controllers():
+    nodes = [node("n1", fc(array="svm1") + fc(array="svm2"), {"a": "uuuu----", "b": "----u-u-"})]
+    apart = asked(nodes, "controller:svm1/1")
+    assert (apart.answer, "fabric join" in apart.limits[1]) == ("without-spare", True)
+    joined = edits.joined(build(nodes), ["svm1", "array:svm2"])
+    assert {asked(nodes, f"controller:{name}/1", notes=joined).answer for name in ("svm1", "svm2")} == {"no"}
+    assert asked(nodes, "controller:svm1/1", notes=edits.split(build(nodes, joined), "svm2")) == apart
+
+
+def test_notes_of_a_later_release_are_read_and_not_overwritten():
+    later = notes.decode(b'{"version": 2, "letters": {"array-a1": "X"}, "more": 1}')
+    san = build([node("n1", fc())], later)
+    assert san.fabric_of["n1/a"] == "X"
+    with pytest.raises(Malformed, match="later release"):
+        notes.encode(san.notes)
