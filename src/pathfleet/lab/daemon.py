@@ -140,6 +140,9 @@ class Daemon:
         for wwid in dict.fromkeys(path.lun.wwid for path in paths):
             map_ = self.kernel.maps.get(wwid)
             had_path = map_ is not None and map_.usable > 0
+            # the map also takes devices whose uevents follow, and groups them by their priorities
+            for path in {*self.kernel.by_wwid.get(wwid, ())}.difference(paths, map_.paths if map_ else ()):
+                self.checker.look(path)
             self.assembly.assemble_one(wwid, self.kernel.by_wwid.get(wwid, []))
             if map_ is not None and map_.usable and not had_path:
                 self.queueing.regained_path(map_)
