@@ -7,8 +7,9 @@ PYTEST_WORKERS ?= $(shell expr $$(nproc) + 1)
 FUZZ_EXAMPLES ?= 20000
 FAULT_SECONDS ?= 240
 TRUTH_PAIRS ?= 400
+HISTORIES ?= 2000
 
-.PHONY: demo test test-cluster test-verdicts lint check fuzz truth fault causes bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-cluster test-verdicts lint check fuzz truth truth-pairs fault causes bench dist deb test-deb apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -18,7 +19,8 @@ help:
 	@echo "make test-cluster    run the tests that need a cluster of virtual machines"
 	@echo "make test-verdicts   break real iSCSI in a virtual machine and check what the package says"
 	@echo "make fuzz            test the parsers and the API with many generated inputs"
-	@echo "make truth           break the simulated SAN in many ways and compare every output with the real state"
+	@echo "make truth           run generated histories of SANs and compare every output with the real state"
+	@echo "make truth-pairs     do the same for pairs of faults, through the commands and the API of a running demo"
 	@echo "make causes          break every part of several simulated SANs and count the causes found"
 	@echo "make fault           kill agents at random while a simulated SAN fails and recovers"
 	@echo "make bench           measure the numbers in docs/benchmarks.md"
@@ -73,6 +75,9 @@ fuzz: .venv/ready
 	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/test_schemathesis.py
 
 truth: .venv/ready
+	$(RUN)python -m tests.truth.histories $(HISTORIES) --jobs $$(nproc)
+
+truth-pairs: .venv/ready
 	PATHFLEET_TRUTH_PAIRS=$(TRUTH_PAIRS) $(RUN)pytest -n $(PYTEST_WORKERS) tests/truth
 
 causes: .venv/ready

@@ -1,0 +1,89 @@
+"""What is true in the lab: which paths carry I/O, and which hardware an admin takes out for a part of pathfleet."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from pathfleet.lab.connections import pair_of
+from pathfleet.lab.fabric import Access
+
+
+def reports(node):
+    """Return whether a host can read and publish its maps."""
+    return node.powered and node.agent_runs and node.daemon.works
+
+
+def paths(san):
+    """Return by host and LUN the paths that respond. A disk without a map has only the one that is mounted."""
+    return {
+        (name, live.lun): [
+            path
+            for path in (node.kernel.mounts if live.lun.mount else node.kernel.paths.values())
+            if node.powered and path.lun is live and node.kernel.paths.get(path.name) is path
+            if node.kernel.carries(path)
+        ]
+        for name, node in san.nodes.items()
+        for live in san.fabric.luns.values()
+        if name in live.lun.hosts
+    }
+
+
+def serving(san):
+    """Return by host and LUN the connections over which I/O succeeds now."""
+    return {
+        cell: [path.nexus for path in found if san.fabric.access(path.nexus, path.lun) is not Access.STANDBY]
+        for cell, found in paths(san).items()
+    }
+
+
+def connected(san):
+    """Return the ids of the working connections that an agent sees."""
+    return {
+        connection_of(nexus)
+        for name, node in san.nodes.items()
+        for nexus in san.fabric.nexuses[name]
+        if node.powered and node.agent_runs and san.fabric.reachable(nexus)
+        if nexus.transport != "sas" or _shows_in_paths(node, nexus)
+    }
+
+
+def _shows_in_paths(node, nexus):
+    """SAS has no sessions, so only a working path shows that a cable works."""
+    kernel = node.kernel
+    return reports(node) and any(path.nexus is nexus and kernel.carries(path) for path in kernel.paths.values())
+
+
+def connection_of(nexus):
+    return f"connection:{nexus.host}/{'>'.join(pair_of(nexus))}"
+
+
+def components(san, document):
+    """Return the lab's components for the id of each part: the whole box to which any of its ports belongs."""
+    nexuses = [nexus for of_host in san.fabric.nexuses.values() for nexus in of_host]
+    fabric_of = san.topology.fabric_of()
+    found = defaultdict(set)
+
+    def add(port, end):
+        found[port.id].add(end.name)
+        found[port.switch].add(end.switch)
+        switches = {name for name, fabric in fabric_of.items() if fabric == fabric_of.get(end.switch)}
+        found[port.fabric] |= switches or {end.name}
+
+    for nexus in nexuses:
+        near, far = pair_of(nexus)
+        for port in document.host_ports:
+            if (port.node, port.name) == (nexus.host, near):
+                add(port, nexus.initiator)
+                found[port.adapter].add(nexus.initiator.adapter or nexus.initiator.name)
+        for port in document.array_ports:
+            if far in (port.name, port.name.rpartition("@")[2]):
+                add(port, nexus.target)
+                found[port.controller].add(nexus.controller)
+                found[port.array].add(nexus.array.name)
+    return {part: names for part, names in found.items() if part in document.answers}
+
+
+def plain(connection):
+    """Return the id of a connection without the IQN of its portal."""
+    near, _, far = connection.partition(">")
+    return f"{near}>{far.rpartition('@')[2]}"

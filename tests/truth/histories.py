@@ -1,0 +1,196 @@
+"""Generated histories: a drawn SAN, and a drawn sequence of breaks, repairs, reboots, restarts and waits.
+
+`python -m tests.truth.histories 2000` runs the first 2,000, and `--seed N` shows one step by step.
+"""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import sys
+import tempfile
+from collections import Counter
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
+from random import Random
+
+import msgspec
+
+from pathfleet.lab import san_file
+from pathfleet.lab.fabric import Change
+from pathfleet.lab.faults import PARTS, inflict, relieve
+from tests.truth import hardware, timelapse
+from tests.truth.invariants import Watcher
+from tests.truth.shapes import SHAPES, drawn
+from tests.truth.stepped import stepped
+
+_STEPS = 10
+#: Pauses between the readings after a step: at once, after the path checkers, and after all grace periods.
+_SETTLE = (1, 25, 35)
+_WAITS = (120, 700, 3600, 86400, 4 * 86400)
+#: A part that came and went is forgotten after two quiet days.
+_QUIET_SECONDS = 2 * 86400 + 60
+_MEMORY = Path("/dev/shm")
+
+
+class History:
+    """The steps of one history. After each, `watcher` compares the outputs with the lab."""
+
+    def __init__(self, cluster, random):
+        self.watcher = Watcher(cluster)
+        self._cluster, self._san, self._random = cluster, cluster.san, random
+        parts = [name for name, kind in self._san.fabric.kinds.items() if kind in PARTS]
+        kinds = Counter(self._san.kind(name) for name in parts)
+        # each kind is equally likely, and a few parts fail again and again
+        self._parts = random.choices(parts, [1 / kinds[self._san.kind(name)] for name in parts], k=4)
+
+    async def run(self):
+        await self._settled("start")
+        steps = {self._break: 6, self._outage: 3, self._flap: 1, self._other_fault: 3, self._take_out: 1}
+        steps |= {self._reboot: 2, self._restart: 1, self._wait: 3}
+        for _ in range(_STEPS):
+            (step,) = self._random.choices([*steps, self._repair], [*steps.values(), 5 * len(self._san.applied)])
+            await step()
+        for fault in self._san.applied[::-1]:
+            self._end(fault.fault, fault.component, fault.value)
+        await self._settled("repair everything", is_repair=True)
+        await self._cluster.after(_QUIET_SECONDS)
+        self.watcher.look("wait two days", is_repair=True, is_quiet=True)
+
+    async def _settled(self, step, *, is_repair=False):
+        await self._cluster.after(*_SETTLE)
+        self.watcher.look(step, is_repair=is_repair)
+
+    def _begin(self, fault, *names, value=""):
+        before = hardware.connected(self._san)
+        for name in names:
+            inflict(self._san, fault, name, value)
+        if names[0] not in self._san.nodes:
+            self.watcher.losses.append((before, hardware.connected(self._san)))
+
+    def _end(self, fault, name, value=""):
+        relieve(self._san, fault, name, value)
+        if fault == "unmap":  # as on real hosts, a LUN that is presented again needs a scan
+            for node in self._san.nodes.values():
+                node.kernel._find_again(Change("back"))
+
+    def _part(self):
+        return self._random.choice(self._parts)
+
+    def _host(self):
+        return self._random.choice([*self._san.nodes])
+
+    async def _break(self):
+        self._begin("break", part := self._part())
+        await self._settled(f"break {part}")
+        return part
+
+    async def _outage(self):
+        self._end("break", part := await self._break())
+        await self._settled(f"repair {part}", is_repair=True)
+
+    async def _flap(self):
+        part = self._part()
+        for _ in range(4):
+            self._begin("break", part)
+            await self._cluster.after(1, 24)
+            self._end("break", part)
+            await self._cluster.after(1, 9)
+        self.watcher.has_flapped()
+        await self._settled(f"flap {part}", is_repair=True)
+
+    async def _other_fault(self):
+        lun = self._random.choice([lun for lun in self._san.topology.luns if not lun.mount])
+        array = next(array for array in self._san.topology.arrays if array.name == lun.array)
+        where = self._random.choice([array, *array.controllers]).name
+        faults = [
+            *((fault, self._host(), "") for fault in ("break", "agent", "dead")),
+            *((fault, self._part(), "") for fault in ("marginal", "logout")),
+            ("unmap", lun.name, self._random.choice(("", *lun.hosts))),
+            ("alua", lun.name, f"{where}={self._random.choice(('standby', 'unavailable'))}"),
+        ]
+        fault, name, value = self._random.choice(faults)
+        self._begin(fault, name, value=value)
+        await self._settled(f"{fault} {name} {value}".strip())
+
+    async def _take_out(self):
+        """Follow an answer of `impact`."""
+        if self.watcher.allowed:
+            part, names = self._random.choice(sorted(self.watcher.allowed.items()))
+            before = hardware.serving(self._san)
+            self._begin("break", *sorted(names))
+            await self._settled(f"take out {part}: break {' '.join(sorted(names))}")
+            self.watcher.keeps(before)
+
+    async def _repair(self):
+        fault = self._random.choice(self._san.applied)
+        self._end(fault.fault, fault.component, fault.value)
+        await self._settled(f"repair {fault.fault} {fault.component} {fault.value}".strip(), is_repair=True)
+
+    async def _reboot(self):
+        await self._off_and_on("break", "reboot")
+
+    async def _restart(self):
+        await self._off_and_on("agent", "restart the agent of")
+
+    async def _off_and_on(self, fault, step):
+        self._begin(fault, host := self._host())
+        await self._cluster.after(self._random.choice((2, 200)))
+        self._end(fault, host)
+        await self._settled(f"{step} {host}")
+
+    async def _wait(self):
+        await self._cluster.after(seconds := self._random.choice(_WAITS))
+        await self._settled(f"wait {seconds} s")
+
+
+def outcome(seed):
+    """Run the history with this number."""
+    random, shape = Random(seed), [*SHAPES][seed % len(SHAPES)]
+    content = drawn(shape, random)
+
+    async def run(directory):
+        topology = san_file.expand(msgspec.convert(content, san_file.TopologyFile))
+        async with stepped(topology, directory) as cluster:
+            history = History(cluster, random)
+            history.watcher.outcome.log.append(f"history {seed}, {shape}: {content}")
+            await history.run()
+            return history.watcher.outcome
+
+    with tempfile.TemporaryDirectory(dir=_MEMORY if _MEMORY.is_dir() else None) as directory:
+        try:
+            return timelapse.run(run(Path(directory)))
+        except Exception as error:
+            error.add_note(f"in history {seed}, {shape}")
+            raise
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("count", type=int, nargs="?", default=100)
+    parser.add_argument("--first", type=int, default=0)
+    parser.add_argument("--seed", type=int)
+    parser.add_argument("--jobs", type=int, default=1)
+    options = parser.parse_args()
+    logging.disable(logging.CRITICAL)
+    if options.seed is not None:
+        found = outcome(options.seed)
+        print("\n".join(found.log))
+        return bool(found.violations)
+    seeds, rules, answers = range(options.first, options.first + options.count), Counter(), Counter()
+    with ProcessPoolExecutor(options.jobs) as pool:
+        for seed, found in zip(seeds, pool.map(outcome, seeds), strict=True):
+            answers += found.answers
+            rules.update(found.violations.keys())
+            for rule, text in found.violations.items():
+                print(f"{seed} ({[*SHAPES][seed % len(SHAPES)]}): {rule}: {text}", flush=True)
+    print(
+        f"{len(seeds)} histories, {rules.total()} violations", *(f"{n} {rule}" for rule, n in rules.items()), sep="; "
+    )
+    print(f"answers while all nodes reported: {dict(answers)}")
+    print(f"cannot-tell: {answers['cannot-tell'] / answers.total():.1%}")
+    return bool(rules)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,169 @@
+"""What must hold after each step of a generated history. The lab's hardware is the judge."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from dataclasses import dataclass, field
+
+from pathfleet.cli.one_line import CRITICAL, OK, verdict
+from tests.truth import hardware
+from tests.truth.agreement import disagreements
+
+#: As in docs/fabric.md: so many losses make a part come and go, for at least this time.
+_LOSSES, _UNSTEADY_SECONDS = 3, 500
+
+
+@dataclass
+class Outcome:
+    """`violations`: the first of each rule. `answers`: those of `impact` while all nodes reported."""
+
+    violations: dict = field(default_factory=dict)
+    answers: Counter = field(default_factory=Counter)
+    log: list = field(default_factory=list)
+
+
+class Watcher:
+    """`losses`: the working connections before and after each fault. `allowed`: hardware that can go, by part."""
+
+    def __init__(self, cluster):
+        self.outcome = Outcome()
+        self.losses = []
+        self.allowed = {}
+        self._cluster, self._san = cluster, cluster.san
+        self._wired = {cell: len(paths) for cell, paths in hardware.paths(self._san).items()}
+        self._flapped = {}
+        self._step = ""
+        self._lost_in_error = set()
+        self._ids = None
+
+    def has_flapped(self):
+        """Note that the last loss was one of a series."""
+        before, after = self.losses[-1]
+        self._flapped |= dict.fromkeys(before - after, time.time())
+
+    def keeps(self, before):
+        """Check that the LUNs that were usable still are."""
+        for (host, lun), left in hardware.serving(self._san).items():
+            if before[host, lun] and not left:
+                self._violated("unsafe answer", f"{lun.name} on {host} has no path")
+
+    def look(self, step, *, is_repair, is_quiet=False):
+        live, self._step = self._cluster.live, step
+        status, fabric = live.document(), live.fabric.document(with_answers=True)
+        line = verdict(status)
+        self.outcome.log += [f"{step}: {line.line.partition('|')[0]}"]
+        self.outcome.log += [f"    {cause.severity} {cause.id} {cause.state}" for cause in status.causes]
+        checks = (
+            self._cells(status, line.code),
+            self._errors_stay(line.code, is_repair=is_repair),
+            self._answers(fabric),
+            self._blame(status.causes, fabric),
+            self._one_cause(status.causes),
+            self._recovery(status, fabric, line, is_quiet=is_quiet),
+            (("outputs disagree", text) for text in disagreements(live, status, fabric, line)),
+        )
+        for check in checks:
+            for rule, text in check:
+                self._violated(rule, text)
+
+    def _violated(self, rule, text):
+        self.outcome.violations.setdefault(rule, f"after '{self._step}': {text}")
+        self.outcome.log.append(f"    VIOLATION {rule}: {text}")
+
+    @property
+    def _all_report(self):
+        return all(map(hardware.reports, self._san.nodes.values()))
+
+    def _cells(self, status, code):
+        rows, serving = {row.wwid: row.nodes for row in status.luns}, hardware.serving(self._san)
+        for (host, lun), paths in hardware.paths(self._san).items():
+            if lun.mount:
+                continue
+            cell, wired = rows.get(lun.wwid, {}).get(host), self._wired[host, lun]
+            shown = cell.state.value if cell else "absent"
+            if not hardware.reports(self._san.nodes[host]):
+                right = ("unknown",)
+            elif not paths:
+                right = ("failed", "missing")
+            elif not serving[host, lun]:
+                right = ("degraded", "failed")
+            else:
+                right = ("degraded",) if len(paths) < wired else ("optimal",)
+            text = f"{lun.name} on {host} is {shown} with {len(paths)} of {wired} paths, exit code {code}"
+            if shown not in right:
+                yield "looks healthy" if shown in ("optimal", "absent") else "wrong state", text
+            elif shown == "degraded" and (cell.paths_active, cell.paths_total) != (len(paths), wired):
+                yield "wrong count", f"{text}, shown as {cell.paths_active}/{cell.paths_total}"
+            if code == OK and "optimal" not in right:
+                yield "cluster looks healthy", text
+            if code != CRITICAL and "missing" in right:
+                yield "no error", text
+
+    def _errors_stay(self, code, *, is_repair):
+        """While all LUNs that were unusable at an error still are, only a repair can end it."""
+        lost = {cell for cell, left in hardware.serving(self._san).items() if not left}
+        mounted = {(host, path.lun.lun) for host, node in self._san.nodes.items() for path in node.kernel.mounts}
+        lost = {cell for cell in lost if not cell[1].mount or cell in mounted}
+        if self._lost_in_error and self._lost_in_error <= lost and code != CRITICAL and not is_repair:
+            yield "error lowered", f"exit code {code}"
+        self._lost_in_error = lost if code == CRITICAL else set()
+
+    def _answers(self, fabric):
+        if self._all_report:
+            self.outcome.answers.update(fabric.answers.values())
+        parts = hardware.components(self._san, fabric)
+        self.allowed = {part: parts[part] for part in parts if fabric.answers[part] in ("yes", "without-spare")}
+        for (host, lun), nexuses in hardware.serving(self._san).items():
+            for part, names in self.allowed.items():
+                left = [nexus for nexus in nexuses if names.isdisjoint(nexus.parts)]
+                text = f"{part} is '{fabric.answers[part]}' for {lun.name} on {host}"
+                if nexuses and not left:
+                    yield "unsafe answer", text
+                elif any(map(self._is_sound, nexuses)) and not any(map(self._is_sound, left)):
+                    yield "unsound spare", text
+
+    def _is_sound(self, nexus):
+        flaps = time.time() - self._flapped.get(hardware.connection_of(nexus), 0) < _UNSTEADY_SECONDS
+        return not flaps and not self._san.fabric.is_marginal(nexus)
+
+    def _blame(self, causes, fabric):
+        """A loss can count against a part only if it took all working connections of that part, and no others."""
+        for cause in causes:
+            part = self._cluster.live.fabric.parts.get(cause.id.removeprefix("unsteady:"))
+            if part is None:
+                continue
+            own = {hardware.plain(each.id) for n, each in enumerate(fabric.connections) if part.through >> n & 1}
+            if cause.state == "unsteady":
+                losses = sum(before > after and before - after == before & own for before, after in self.losses)
+                if losses < _LOSSES and not self._is_marginal(own):
+                    yield "wrong blame", f"{cause.id} after {losses} losses of its own"
+            elif cause.kind != "scattered" and own & hardware.connected(self._san):
+                yield "working part named", cause.id
+            elif "eplace" in cause.remedy and not cause.also_possible and not self._has_fault(own):
+                yield "wrong blame", f"{cause.id}: {cause.remedy}"
+
+    def _is_marginal(self, connections):
+        nexuses = (nexus for name in self._san.fabric.marginal for nexus in self._san.fabric.through(name))
+        return not connections.isdisjoint(map(hardware.connection_of, nexuses))
+
+    def _has_fault(self, connections):
+        through = (self._san.fabric.through(fault.component) for fault in self._san.applied)
+        return any(nexuses and {*map(hardware.connection_of, nexuses)} <= connections for nexuses in through)
+
+    def _one_cause(self, causes):
+        named = [cause.id for cause in causes if cause.state != "unsteady" and cause.severity != "info"]
+        if [fault.fault for fault in self._san.applied] == ["break"] and self._all_report and len(named) > 1:
+            yield "split cause", f"{self._san.applied[0].component} is {named}"
+
+    def _recovery(self, status, fabric, line, *, is_quiet):
+        if self._san.applied:
+            return
+        self._ids = self._ids or set(fabric.answers)
+        if self._ids != set(fabric.answers):
+            yield "ids changed", str(sorted(self._ids ^ set(fabric.answers)))
+        is_unsteady = any(cause.state == "unsteady" for cause in status.causes) and not is_quiet
+        if any(cause.state != "unsteady" for cause in status.causes) or (line.code != OK and not is_unsteady):
+            yield "not healthy again", line.line
+        if (is_quiet or not self.losses) and "cannot-tell" in (fabric.answers[each.id] for each in fabric.fabrics):
+            yield "no definite answer", str(fabric.answers)

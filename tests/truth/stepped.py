@@ -1,0 +1,57 @@
+"""A lab whose agents read and publish only when time is moved, so that days cost no more than seconds."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager
+
+from pathfleet.agent.loop import Agent
+from pathfleet.cluster.live import Live
+from pathfleet.lab.demo import collector_of
+from pathfleet.lab.san import San
+from pathfleet.system.notify import Notifier
+from pathfleet.system.uevents import LOST
+from tests.fakes import Memory, MemoryStore
+
+
+class Stepped:
+    """A SAN, the real agent of each running host, and `live`, which follows their store."""
+
+    def __init__(self, san, directory, store):
+        self.san = san
+        self.store = store
+        self.live = Live(store)
+        self._directory = directory
+        self._agents = {}
+
+    async def after(self, *pauses):
+        """After each pause (seconds), let all agents publish once."""
+        for seconds in pauses:
+            self._follow_power()
+            await asyncio.sleep(seconds)
+            self.san.clock.catch_up()
+            for agent, collector in self._agents.values():
+                await collector.connections_changed()
+                await agent.once()
+            await self.live.read()
+
+    def _follow_power(self):
+        for name, node in self.san.nodes.items():
+            if not (node.powered and node.agent_runs):
+                self._agents.pop(name, None)
+                node.channel.listeners.clear()
+            elif name not in self._agents:
+                (self._directory / name).mkdir(exist_ok=True)
+                collector = collector_of(node, self._directory / name)
+                collector.hear(LOST)
+                node.channel.listeners.append(collector)
+                store = MemoryStore(name, self.store.memory)
+                self._agents[name] = Agent(store, collector, uevents=node.uevents, notifier=Notifier(None)), collector
+
+
+@asynccontextmanager
+async def stepped(topology, directory):
+    """Run a cluster on this SAN. It needs the loop of `timelapse`."""
+    san = San(topology, sockets=lambda host: str(directory / f"{host}.socket"))
+    async with san.running(), MemoryStore(None, Memory()) as store:
+        yield Stepped(san, directory, store)
