@@ -136,7 +136,11 @@ async def test_a_storage_grows_with_its_lun_on_all_hosts(demo: Demo) -> None:
     inflict(demo.san, "break", "switch-a")
     assert "cannot rescan path" in (await on(demo, "pve1", "storage", "grow", "vm1")).err
     relieve(demo.san, "break", "switch-a")
-    assert "has 20 GiB on pve1, pve2" in await done(demo, "pve1", "storage", "grow", "vm1")
+    grown = await done(demo, "pve1", "storage", "grow", "vm1")
+    assert "\npve1, pve2: the map grew to 20 GiB\n" in grown
+    assert grown.endswith("has 20 GiB on pve1, pve2\n")
+    relieve(demo.san, "resize", "vm1")
+    assert demo.san.fabric.lun("vm1").size == 20 << 30
     assert demo.san.node("pve2").kernel.maps[wwid(demo, "vm1")].size == 20 << 30
 
 
@@ -152,10 +156,14 @@ async def test_a_storage_on_a_new_lun_can_be_removed_and_its_lun_retired(demo: D
     for node in demo.san.nodes.values():
         assert lun not in node.kernel.maps
         assert not node.kernel.by_wwid[lun]
+    assert f"retired LUN {lun}" in await done(demo, "pve1", "config", "history")
+    assert f"LUN {lun} of 10 GiB is on pve1, pve2" in await done(demo, "pve1", "storage", "rescan")
+    for node in demo.san.nodes.values():
+        assert len(node.kernel.by_wwid[lun]) == len(node.kernel.by_wwid[wwid(demo, "vm1")])
 
 
 async def test_a_lun_in_use_is_not_retired(demo: Demo) -> None:
-    await done(demo, "pve1", "storage", "remove", "vm1")
+    assert "pve2: vm-102-disk-0 is active" in (await on(demo, "pve1", "storage", "remove", "vm1")).err
     ran = await on(demo, "pve1", "storage", "retire", wwid(demo, "vm1"), "--force")
     assert "node pve1: volume vm1/vm-101-disk-0" in ran.err
     assert all(wwid(demo, "vm1") in node.kernel.maps for node in demo.san.nodes.values())

@@ -43,7 +43,8 @@ _DM_MAJOR: Final = "252"
 class LabLun(Lun):
     """The LUNs in a simulated kernel. `blank` is an empty file that stands for each device node.
 
-    The executor calls the methods in threads. Only `delete` changes the kernel, so it does that in the event loop.
+    The executor calls the methods in threads. `scan` and `delete` change the kernel, so they do that in the event
+    loop.
     """
 
     def __init__(self, kernel: Kernel, groups: Groups, tools: Tools, blank: Path) -> None:
@@ -86,11 +87,14 @@ class LabLun(Lun):
         return {wwid: MapDevice(f"dm-{map_.minor}", map_.name, None) for wwid, map_ in [*self._kernel.maps.items()]}
 
     def adapters(self) -> dict[str, str]:
-        scsi = (path for path in [*self._kernel.paths.values()] if not path.name.startswith("nvme"))
-        return {f"host{path.hctl.partition(':')[0]}": path.nexus.transport for path in scsi}
+        nexuses = self._kernel.fabric.nexuses[self._kernel.host]
+        return {f"host{each.instance}": each.transport for each in nexuses if not each.transport.startswith("nvme")}
 
     def scan(self, adapter: str) -> None:
-        """Find nothing new, because the kernel of a host sees a new LUN of the lab immediately."""
+        async def scan() -> None:
+            self._kernel.scan(adapter)
+
+        asyncio.run_coroutine_threadsafe(scan(), self._loop).result()
 
     def users(self, device: str) -> tuple[Holder, ...]:
         map_ = self._kernel.by_minor.get(int(device.removeprefix("dm-")))

@@ -46,7 +46,10 @@ def _daemon(san: San, host: str, *, hangs: bool, there: bool) -> None:
 
 
 def _resize(san: San, name: str, value: str, there: bool) -> None:
-    san.fabric.resize(name, identity.size_bytes(value) if there else san.fabric.lun(name).lun.size)
+    live = san.fabric.lun(name)
+    # a repair must not shrink a LUN under a map that has grown
+    used = [map_.size for node in san.nodes.values() if (map_ := node.kernel.maps.get(live.wwid))]
+    san.fabric.resize(name, identity.size_bytes(value) if there else max([live.lun.size, *used]))
 
 
 def _clone(san: San, name: str, value: str, there: bool) -> None:
