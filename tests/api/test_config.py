@@ -211,8 +211,9 @@ async def test_dry_run_returns_the_diff_and_writes_nothing(client: httpx2.AsyncC
     assert (await said(client))["digest"] == DIGEST
 
 
-async def test_no_canary_applies_to_one_change(served: Site, client: httpx2.AsyncClient) -> None:
-    sent: dict[str, object] = {"digest": DIGEST, "failback": "manual", "no-canary": 1}
+@pytest.mark.parametrize("name", ["no-canary", "at-once"])
+async def test_no_canary_applies_to_one_change(served: Site, client: httpx2.AsyncClient, name: str) -> None:
+    sent: dict[str, object] = {"digest": DIGEST, "failback": "manual", name: 1}
     digest = (await client.put(f"{ROOT}/defaults", data=sent)).json()["data"]["digest"]
     files = served.store.memory.files
     assert rollout.decode(files[rollout.FILE].content) == rollout.Roll(digest, no_canary=True)

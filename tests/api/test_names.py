@@ -56,7 +56,9 @@ async def test_map_is_renamed_only_after_confirmation(host: Host, tmp_path: Path
             "used-by": ["opened by a guest on dm-0"],
         }
         assert review["renames"] == [rename]
-        assert (await post())["written"]
+        unconfirmed = await post()
+        assert unconfirmed["written"]
+        assert "maps keep their names" in unconfirmed["warnings"][-1]
         assert await confirmed(here) == {}
         body["digest"] = (await config.read(here.store)).digest
         assert (await post(renames=[f"pve1/{lun}/mpatha/db"]))["written"]

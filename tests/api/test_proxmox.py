@@ -46,6 +46,7 @@ async def test_defaults_are_written_to_the_overrides_of_proxmox_ve(tmp_path: Pat
 
 async def test_a_rename_needs_a_confirmation_because_proxmox_ve_renames_every_map(tmp_path: Path) -> None:
     san = San()
+    san.hosts["b"].active.add("vm-100-disk-0")
     async with served(tmp_path, san) as here:
         on_proxmox(here, san)
         digest = configuration.digest(here.memory.files["multipath.cfg"].content)
