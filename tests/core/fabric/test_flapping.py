@@ -30,6 +30,12 @@ def test_a_port_is_not_worn_out_by_its_switch():
     assert not told(cluster(lost(SIDE_A, 500, 400), lost(SIDE_A, 300)))
 
 
+def test_a_switch_does_not_get_the_losses_of_a_port_around_its_own():
+    (cause,) = told(cluster(lost(SIDE_A, 50, seconds=3), lost(SIDE_A, 74, 66, 58, 42, seconds=3))).values()
+    assert (cause.id, len(cause.losses)) == (PORT, 4)
+    assert cause.remedy.startswith("Replace the cable")
+
+
 def test_a_switch_is_blamed_once_though_clocks_differ_and_a_node_was_off():
     early, late = lost(SIDE_A, *THRICE), lost(SIDE_A, 480, 380, 280)
     nodes = [node("n1", fc(), outages=early), node("n2", fc(), outages=late), node("n3", fc(), started=NOW - 9)]

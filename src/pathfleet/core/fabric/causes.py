@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from typing import Final, Literal
 
@@ -101,10 +101,11 @@ def _of_luns(graph: Graph, served: Mapping[str, int]) -> Iterator[Cause]:
     alike: dict[tuple[int, int], list[str]] = defaultdict(list)
     for wwid, (fails, works) in failing_alone(graph).items():
         alike[fails, works | served.get(wwid, 0)].append(wwid)
+    sharing = Counter(fails for (fails, _), luns in alike.items() for _ in luns)
     found: dict[str, list[str]] = defaultdict(list)
     parts: dict[str, tuple[Part | None, int]] = {}
     for (fails, works), luns in alike.items():
-        likely = _SHARED_WEIGHTS if sum(len(of) for key, of in alike.items() if key[0] == fails) > 1 else _LUN_WEIGHTS
+        likely = _SHARED_WEIGHTS if sharing[fails] > 1 else _LUN_WEIGHTS
         for part in _where(graph, fails, works, _ALUA_WEIGHTS if _access(graph, luns, fails) else likely):
             place = part.id if part else ""
             found[place] += luns

@@ -51,8 +51,10 @@ def suspect(part: Part, covers: int, *, isolated: bool = False) -> Suspect:
 
 def smallest(troubled: int, suspects: Iterable[Suspect]) -> list[Suspect]:
     """Return the most likely of the smallest sets of suspects that cover all failed connections."""
+    likely = sorted(suspects, key=lambda each: each.order)
     found: list[Suspect] = []
-    for trouble, concerned in _apart(troubled, sorted(suspects, key=lambda each: each.order)):
+    is_one = troubled and any(not troubled & ~each.covers for each in likely)
+    for trouble, concerned in [(troubled, likely)] if is_one else _apart(troubled, likely):
         alone = next((each for each in concerned if each.covers & trouble == trouble), None)
         found += [alone] if alone else _Search(trouble, concerned).best
     return found

@@ -24,6 +24,9 @@ _QUIET_SECONDS: Final = 2 * 86400
 #: Nodes notice one failure within this time: timeouts of sessions, path checkers and clocks differ.
 _TOGETHER_SECONDS: Final = 30
 
+#: A time between the earliest and the latest that counts as the same.
+_Window = tuple[float, int, float]
+
 
 class Blame(Struct, frozen=True):
     """The part that explains a loss, and `others` that would too.
@@ -110,27 +113,38 @@ class _Past:
 
     def __init__(self, graph: Graph, concerned: int) -> None:
         self._graph = graph
-        self._parts = [part for part in graph.parts.values() if part.through & concerned]
+        self._parts: dict[str | None, list[Part]] = defaultdict(list)
+        for part in graph.parts.values():
+            if (part.through | part.maybe) & concerned:
+                self._parts[part.node].append(part)
         self._starts = [each.start for each in graph.outages]
         self._of_node: dict[str, list[Outage]] = defaultdict(list)
         for each in graph.outages:
             self._of_node[each.node].append(each)
+        self._windows = {each: self._window(each) for each in graph.outages if each.over & concerned}
         self._moments = dict(self._replayed())
         self._blames: dict[tuple[int, Evidence], list[Blame]] = {}
 
-    def _replayed(self) -> Iterator[tuple[int, _Moment]]:
-        graph, lasting, taken = self._graph, list[Outage](), 0
-        for time in dict.fromkeys(self._starts):
-            early, late = time - _TOGETHER_SECONDS, time + _TOGETHER_SECONDS
+    def _window(self, outage: Outage) -> _Window:
+        """Return when failures on other nodes belong to an outage, and not to the one before or after it."""
+        time = outage.start
+        halfway = [(each.start + time) / 2 for each in self._of_node[outage.node] if each.over & outage.over]
+        early = max([time - _TOGETHER_SECONDS, *(each for each in halfway if each < time)])
+        return early, time, min([time + _TOGETHER_SECONDS, *(each for each in halfway if each > time)])
+
+    def _replayed(self) -> Iterator[tuple[_Window, _Moment]]:
+        graph, older, taken = self._graph, list[Outage](), 0
+        for early, time, late in sorted({*self._windows.values()}):
             first, last = bisect_left(self._starts, early), bisect_right(self._starts, late)
-            lasting, taken = [each for each in (*lasting, *graph.outages[taken:last]) if each.end >= early], last
+            older, taken = [each for each in (*older, *graph.outages[taken:first]) if each.end >= early], first
+            lasting = [*(each for each in older if each.end >= time), *graph.outages[first:last]]
             fresh = [each for each in graph.outages[first:last] if not each.found]
-            watched = {node for node, (start, end) in graph.watched.items() if start <= early and late <= end}
-            yield time, _moment(lasting, fresh, union(map(graph.of_node, watched)))
+            watched = (node for node, (start, end) in graph.watched.items() if start <= time and late <= end)
+            yield (early, time, late), _moment(lasting, fresh, union(map(graph.of_node, watched)))
 
     def blames(self, outage: Outage) -> list[Blame]:
         """Return the parts that caused an outage. Those of its own node belong to it only if they overlap."""
-        all_, own = self._moments[outage.start], self._graph.of_node(outage.node)
+        all_, own = self._moments[self._windows[outage]], self._graph.of_node(outage.node)
         late = min(outage.end, outage.start + _TOGETHER_SECONDS)
         lasting = [outage, *(e for e in self._of_node[outage.node] if e.start < late and e.end > outage.start)]
         fresh = [each for each in lasting if not each.found and each.start >= outage.start - _TOGETHER_SECONDS]
@@ -144,7 +158,8 @@ class _Past:
         return self._blames[key]
 
     def _explain(self, lost: int, evidence: Evidence) -> Iterator[Blame]:
-        parts = (part for part in self._parts if (part.through | part.maybe) & lost)
+        near = self._parts[self._graph.first_of(lost).node]
+        parts = (part for part in (*near, *self._parts[None]) if (part.through | part.maybe) & lost)
         possible = [each for each in suspects(self._graph, parts, evidence) if each.covers & lost]
         for each, others in explained(union(each.covers for each in possible), possible):
             whole = self._hiding(each.part)

@@ -95,7 +95,8 @@ def parts_of(
         bit = 1 << number
         port, target = initiators[connection.node, connection.initiator], targets[connection.target]
         letter, array = fabrics[target.name], arrays[target.name]
-        near = [*_near(connection.node, port, letter), *shared.intersection(_below(connection.node, port))]
+        below = shared.intersection(_below(connection.node, port)) if shared else ()
+        near = [*_near(connection.node, port, letter), *below]
         for key in near:
             first[key] |= bit
         group = target.group if len(groups[array]) > 1 else None
@@ -109,7 +110,14 @@ def parts_of(
             unseen["switch-link", letter] |= bit
     interfaces = _interfaces(initiators, fabrics)
     parts = [
-        Part(_id(*key), *key, bits, first[key], unseen[key[0], key[2]] & ~bits, frozenset(interfaces.get(key, ())))
+        Part(
+            _id(*key),
+            *key,
+            bits,
+            first[key],
+            unseen.get((key[0], key[2]), 0) & ~bits,
+            frozenset(interfaces.get(key, ())),
+        )
         for key, bits in through.items()
     ]
     return {part.id: part for part in sorted(parts, key=lambda part: part.id)}
