@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from pathfleet.core.config.keywords import KEYWORDS, SECTION_SINCE, Keyword, Place, canonical
+from pathfleet.core.config import reservations
+from pathfleet.core.config.keywords import KEYWORDS, SECTION_SINCE, WITH_BACKPORTS, Keyword, Place, canonical
 from pathfleet.core.config.releases import Release, release
 from pathfleet.core.config.syntax import Assignment, Diagnostic, Section, error, warning
 
@@ -36,6 +37,7 @@ def queues_indefinitely(keyword: str, value: str) -> bool:
 def advice(section: Section, place: Place, cluster: Cluster) -> Iterator[Diagnostic]:
     """Yield the findings about a section and its keywords, but not those about its subsections."""
     yield from _section_since(section, place, cluster)
+    yield from _timeouts(section)
     for entry in section.assignments:
         keyword = KEYWORDS[place].get(entry.keyword)
         if keyword is None:
@@ -45,11 +47,32 @@ def advice(section: Section, place: Place, cluster: Cluster) -> Iterator[Diagnos
         yield from _fixed(entry, place, value)
         if queues_indefinitely(keyword.name, value):
             yield warning(entry, "queues-for-ever", QUEUEING)
-        if entry.keyword == "reservation_key" and value != "file":
+        if entry.value.startswith("'") and entry.value.endswith("'"):
+            message = "single quotes are a part of the value, so a pattern never matches; write double quotes"
+            yield warning(entry, "single-quotes", message)
+        if reservations.is_key(entry.keyword, value):
+            yield warning(entry, "key-shared", reservations.SHARED)
             message = (
                 "every local user can read this key, here and from multipathd; `file` stores it in the prkeys file"
             )
             yield warning(entry, "key-visible", message)
+
+
+def _timeouts(section: Section) -> Iterator[Diagnostic]:
+    """Warn as sysfs_set_scsi_tmo in libmultipath/discovery.c decides. Queueing raises dev_loss_tmo first."""
+    fast, loss = (_number(section.value(keyword)) for keyword in ("fast_io_fail_tmo", "dev_loss_tmo"))
+    retry = section.value("no_path_retry")
+    if 0 < loss <= fast and retry != "queue" and _number(retry) <= fast:
+        unless = "" if retry in ("fail", "0") else ", unless no_path_retry raises that"
+        message = (
+            f"multipathd turns fast_io_fail_tmo off, because it is not less than dev_loss_tmo {loss}{unless}; lower it"
+        )
+        entry = next(each for each in reversed(section.assignments) if each.keyword == "fast_io_fail_tmo")
+        yield warning(entry, "fast-io-fail-off", message)
+
+
+def _number(value: str | None) -> int:
+    return int(value) if value and value.isdecimal() and len(value) <= 10 else 0
 
 
 def _section_since(section: Section, place: Place, cluster: Cluster) -> Iterator[Diagnostic]:
@@ -57,10 +80,10 @@ def _section_since(section: Section, place: Place, cluster: Cluster) -> Iterator
     if since is None or (cluster.oldest is not None and cluster.oldest >= release(since)):
         return
     message = (
-        f"multipath-tools before {since} read the content of {section.name} as a part of {place[0]}; "
+        f"multipath-tools before {since} read the content of {section.name} as a part of {place[0]}, except on RHEL; "
         "set it for all protocols, or upgrade these nodes"
     )
-    yield (warning if cluster.oldest is None else error)(section, "section-too-new", message)
+    yield (warning if cluster.oldest in (None, *WITH_BACKPORTS) else error)(section, "section-too-new", message)
 
 
 def _by_release(entry: Assignment, keyword: Keyword, cluster: Cluster) -> Iterator[Diagnostic]:
@@ -69,7 +92,8 @@ def _by_release(entry: Assignment, keyword: Keyword, cluster: Cluster) -> Iterat
         ("value-too-new", keyword.newer.get(entry.value), f"{keyword.name} {entry.value}"),
     ):
         if since is not None and cluster.oldest is not None and cluster.oldest < release(since):
-            yield warning(entry, code, f"some nodes have multipath-tools before {since}, which ignore {what}")
+            verb = "may ignore" if cluster.oldest in WITH_BACKPORTS else "ignore"
+            yield warning(entry, code, f"some nodes have multipath-tools before {since}, which {verb} {what}")
     ignored = keyword.ignored
     if ignored is not None and (cluster.newest is None or cluster.newest >= release(ignored)):
         message = f"multipath-tools {ignored} and later ignore {keyword.name}; remove it"
@@ -83,7 +107,3 @@ def _fixed(entry: Assignment, place: Place, value: str) -> Iterator[Diagnostic]:
             yield warning(entry, "user-friendly-names", message)
         else:
             yield error(entry, "fixed-value", message)
-    if entry.keyword == "find_multipaths" and value != "strict":
-        yield error(
-            entry, "fixed-value", "find_multipaths must be strict, because the allowlist decides which LUNs get maps"
-        )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from string import ascii_lowercase
 from typing import Literal
 
 from msgspec import Struct
@@ -35,6 +36,7 @@ _KINDS: Mapping[str, Mapping[str, Sequence[str]]] = {
 _PROPERTIES = ("DEVNAME", "DEVPATH", "DEVTYPE", "ID_SERIAL")
 #: Arrays with nothing in common: a pattern that matches all of them matches every array.
 _ARRAYS = ("ACME Disk", "IBM 2145", "NETAPP LUN C-Mode", "3PARdata VV", "dell MD36xxf")
+_DISKS = tuple(f"sd{first}{last}" for first in ("", "a", "b") for last in ascii_lowercase)
 
 _Verdict = Literal["yes", "no", "unsure"]
 
@@ -123,6 +125,15 @@ def too_broad(tree: Tree, wwids: Collection[str]) -> Iterator[Broad]:
             inverted = any(line.value.startswith("!") for line in device.assignments)
             if not inverted and set(search.of_arrays(device, _ARRAYS)) == {"yes"}:
                 yield Broad(device.assignments[0], EVERYTHING, "device")
+
+
+def by_name(tree: Tree) -> Iterator[tuple[Assignment, list[str]]]:
+    """Yield each `devnode` of the blacklist that hides some SCSI disks but not all, with examples."""
+    search = _Search()
+    for line in _lines(tree, "blacklist", "devnode"):
+        verdicts = search.verdicts(line, _DISKS)
+        if {"yes", "no"} <= {*verdicts}:
+            yield line, [disk for disk, verdict in zip(_DISKS, verdicts, strict=True) if verdict == "yes"]
 
 
 def _kind(wwid: str) -> str:

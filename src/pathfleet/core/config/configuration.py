@@ -14,7 +14,7 @@ from functools import lru_cache
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core import sections
+from pathfleet.core import sections, typed
 from pathfleet.core.config.properties import check, check_together, check_wwid, settable, unknown
 from pathfleet.core.sections import Problem, Section, Sections
 from pathfleet.errors import BadValue, NotFound
@@ -55,8 +55,14 @@ class Configuration(Struct, frozen=True):
         return {wwid: values["alias"] for wwid, values in self.wwids.items() if "alias" in values}
 
     def wwid_of(self, name: str) -> str:
-        """Return the WWID of the LUN with this alias, or else the name itself."""
-        return next((wwid for wwid, alias in self.aliases.items() if alias == name), name)
+        """Return the WWID of the LUN with this alias or any spelling of its WWID, or else the name itself."""
+        exact = next((wwid for wwid, alias in self.aliases.items() if alias == name), None)
+        return exact or typed.lun(name, self.names)
+
+    @property
+    def names(self) -> list[tuple[str, str | None]]:
+        """WWID and alias of each LUN."""
+        return [(wwid, values.get("alias")) for wwid, values in self.wwids.items()]
 
 
 #: One command needs each text several times.
@@ -136,9 +142,10 @@ def _repeated_aliases(counting: Collection[Section], wwids: Mapping[str, dict[st
 
 def set_defaults(text: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the text with changed defaults, and without their section if it becomes empty. Raises BadValue."""
+    delete = [*map(_name, delete)]
     checked = _checked(changes, delete, None)
     merged = {name: value for name, value in {**parse(text).defaults, **checked}.items() if name not in delete}
-    check_together(merged, {*changes, *delete})
+    check_together(merged, {*checked, *delete})
     found = _read(text)
     if found.find(_DEFAULTS, _DEFAULTS) is None:
         return found.add(_DEFAULTS, _DEFAULTS, checked).render() if checked else text
@@ -168,6 +175,7 @@ def add_wwid(text: str, wwid: str, properties: Mapping[str, str] | None = None) 
 def set_wwid(text: str, name: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the text with changed properties of a LUN. `name` is its WWID or its alias. Raises BadValue, NotFound."""
     found, wwid = _with_lun(text, name)
+    delete = [*map(_name, delete)]
     checked = _checked(changes, delete, wwid)
     _refuse_taken_alias(text, wwid, checked)
     return _changed(found, _WWID, wwid, checked, delete).render()
@@ -182,11 +190,18 @@ def remove_wwid(text: str, name: str) -> str:
 def _with_lun(text: str, name: str) -> tuple[Sections, str]:
     found, wwid = _read(text), parse(text).wwid_of(name)
     if found.find(_WWID, wwid) is None:
-        raise NotFound(f"no LUN in the configuration has the WWID or alias {name[:127]!r}; add the LUN first")
+        hint = typed.lun_hint(name, parse(text).names)
+        raise NotFound(f"no LUN in the configuration has the WWID or alias {name[:127]!r}{hint}; add the LUN first")
     return found, wwid
 
 
+def _name(text: str) -> str:
+    """Return the name of a property, also for its keyword in multipath.conf."""
+    return text.replace("_", "-")
+
+
 def _checked(changes: Mapping[str, str], delete: Collection[str], wwid: str | None) -> dict[str, str]:
+    changes = {_name(name): value for name, value in changes.items()}
     for name in delete:
         settable(name, per_lun=wwid is not None)
         if name in changes:

@@ -11,7 +11,7 @@ from collections.abc import Collection
 
 from msgspec import Struct
 
-from pathfleet.core.config import syntax
+from pathfleet.core.config import reading
 from pathfleet.core.config.effective import LISTED, Settings, merged, outranked, settings
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.syntax import Tree
@@ -62,14 +62,14 @@ def differences(drop_ins: DropIns, effective: str) -> list[Difference]:
 
     Ignores `devices`, which multipathd merges with its hardware table, and LUNs without a map.
     """
-    wanted, tree = _wanted(drop_ins), syntax.parse(effective)
+    wanted, tree = _wanted(drop_ins), reading.of_output(effective)
     there = settings(tree)
     return _not_taken(wanted, there, _maps(tree)) + _outranking(wanted, there)
 
 
 def not_taken(drop_ins: DropIns, effective: str) -> list[Difference]:
     """Return the settings that multipathd has not taken from the drop-ins: the same section has another value."""
-    tree = syntax.parse(effective)
+    tree = reading.of_output(effective)
     return _not_taken(_wanted(drop_ins), settings(tree), _maps(tree))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 
-from pathfleet.core.config import syntax
+from pathfleet.core.config import reading
 from pathfleet.core.config.keywords import ALIASES, IDENTITY, REPEATABLE, Place, canonical
 from pathfleet.core.config.syntax import Section, Tree
 
@@ -30,13 +30,19 @@ def settings(tree: Tree) -> dict[tuple[str, ...], str]:
 
 def merged(texts: Iterable[str | None]) -> dict[tuple[str, ...], str]:
     """Return the settings of several files in the order in which multipathd reads them."""
-    return {key: value for text in texts if text for key, value in of_text(text).items()}
+    return {key: value for text in texts if text for key, value in of_file(text).items()}
 
 
 @lru_cache(maxsize=8)
 def of_text(text: str) -> Settings:
+    """Return the settings in the output of `show config`."""
+    return settings(reading.of_output(text))
+
+
+@lru_cache(maxsize=8)
+def of_file(text: str) -> Settings:
     """Return the settings of one file. Many nodes have the same files, so each is parsed once."""
-    return settings(syntax.parse(text))
+    return settings(reading.of_file(text))
 
 
 def outranked(key: tuple[str, ...], wanted: Settings) -> tuple[str, str] | None:

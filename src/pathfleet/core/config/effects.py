@@ -8,15 +8,17 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import names, proxmox
-from pathfleet.core.config.effective import Settings, merged
+from pathfleet.core.config import names, proxmox, reservations
+from pathfleet.core.config.effective import Settings, merged, of_text
 from pathfleet.core.config.ere import BadPatternError
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
+from pathfleet.core.config.properties import STRICT
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.search import Searcher
 
 _RETRY, _FEATURES = "no_path_retry", "features"
+_POLICY = ("defaults", "find_multipaths")
 _POLLING_SECONDS = 5
 
 
@@ -73,6 +75,7 @@ def of(
     known = names.after(setup.names, before.drop_ins, confirmed=confirmed).kept
     fresh = [kept for kept in then.kept if kept not in known or kept.wwid == naming]
     effects = (*_names(setup, then), *_queueing(setup, before, after), *_luns(setup, before, after))
+    effects += tuple(_left_out(setup, before, after))
     return Effects(
         effects, tuple(kept for kept in fresh if kept.taken is None), tuple(kept for kept in fresh if kept.taken)
     )
@@ -113,7 +116,7 @@ def _settings(setup: Setup, before: Configured, after: Configured) -> tuple[Sett
     """Return the effective settings before and after the change."""
     own = merged((*setup.names.earlier, *setup.names.later))
     old, new = (merged((each.drop_ins.baseline, each.drop_ins.overrides)) for each in (before, after))
-    now = {**own, **old} if setup.effective is None else merged((setup.effective,))
+    now = {**own, **old} if setup.effective is None else of_text(setup.effective)
     kept = {key: value for key, value in now.items() if key not in old or key in new}
     back = {key: own[key] for key in old if key not in new and key in own}
     return now, {**kept, **back, **new, **merged(setup.names.later)}
@@ -157,7 +160,7 @@ def _meaning(retry: str | None, polling: int) -> str:
 
 
 def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
-    maps, key = setup.names.maps, ("defaults", "find_multipaths")
+    maps = setup.names.maps
     now, then = _settings(setup, before, after)
     added, removed = after.wwids - before.wwids, before.wwids - after.wwids
     if fresh := sorted(added - {*maps}):
@@ -167,14 +170,48 @@ def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effec
         if len(seen) < len(fresh):
             unseen = [wwid for wwid in fresh if wwid not in seen]
             yield Effect("luns", f"gets a map of {some(unseen)} when it sees the LUN")
+    returning = "" if then.get(_POLICY, STRICT) == STRICT else ", but return unless a blacklist hides them"
     for word, owned in (
-        ("removed when they are not in use", True),
+        (f"removed when they are not in use{returning}", True),
         ("kept, because local files allow them", False),
     ):
         if going := sorted(maps[wwid] for wwid in removed if wwid in maps and (wwid in setup.owned) is owned):
             yield Effect("luns", f"maps that are {word}: {some(going)}")
-    if now.get(key, "strict") != "strict" and then.get(key) == "strict":
-        yield Effect("luns", f"new LUNs get a map only if they are on the allowlist (find_multipaths was {now[key]})")
+    if _POLICY in then:
+        yield from _policy(setup, now.get(_POLICY, STRICT), then[_POLICY], after)
+    yield from _keys(setup, before, after)
+
+
+def _keys(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
+    """Yield the maps whose key from a local file the cluster configuration starts to outrank."""
+    seen = setup.names
+    own, old, new = (
+        reservations.of_luns(merged((*seen.earlier, ours.baseline, ours.overrides, *seen.later)), seen.maps)
+        for ours in (DropIns(), before.drop_ins, after.drop_ins)
+    )
+    if lost := sorted(seen.maps[wwid] for wwid, key in own.items() if key == old.get(wwid) != new.get(wwid)):
+        yield Effect("luns", f"maps that lose the node's own reservation key, which fencing may need: {some(lost)}")
+
+
+def _left_out(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
+    """Yield the maps that the first entries of the allowlist leave out."""
+    if before.wwids or not after.wwids or _settings(setup, before, after)[1].get(_POLICY, STRICT) != STRICT:
+        return
+    if others := sorted(name for wwid, name in setup.names.maps.items() if wwid not in after.wwids):
+        what = f"the new allowlist leaves out {some(others)}, whose maps depend on local files"
+        yield Effect("luns", f"{what}; `pathfleet config import` adds the LUNs of a node")
+
+
+def _policy(setup: Setup, now: str, then: str, after: Configured) -> Iterator[Effect]:
+    maps = setup.names.maps
+    if then not in (now, STRICT):
+        which = "all disks with several paths" if then in ("on", "smart") else "all disks, even local ones,"
+        others = sorted({*setup.luns} - {*maps, *after.wwids})
+        affected = f"; this can affect {some(others)}" if others else ""
+        yield Effect("luns", f"{which} get a map unless a blacklist hides them (find_multipaths was {now}){affected}")
+    elif then != now:
+        what = f"new LUNs get a map only if they are on the allowlist (find_multipaths was {now})"
+        yield Effect("luns", f"{what}; if LUNs appear on demand, run `pathfleet config set find-multipaths={now}`")
         if lost := sorted(name for wwid, name in maps.items() if wwid not in {*setup.listed, *after.wwids}):
             what = "maps that disappear after a restart, because their LUNs are not on the allowlist"
             yield Effect("luns", f"{what}: {some(lost)}; add them with `pathfleet config lun add WWID`")

@@ -14,6 +14,7 @@ Place = tuple[str, ...]
 
 DEFAULTS: Place = ("defaults",)
 LUN: Place = ("multipaths", "multipath")
+DEVICE: Place = ("devices", "device")
 #: The letters that stand for places in the table.
 PLACES: Mapping[str, Place] = {
     "D": DEFAULTS,
@@ -22,7 +23,7 @@ PLACES: Mapping[str, Place] = {
     "E": ("blacklist_exceptions",),
     "e": ("blacklist_exceptions", "device"),
     "-": ("devices",),
-    "H": ("devices", "device"),
+    "H": DEVICE,
     "O": ("overrides",),
     "P": ("overrides", "protocol"),
     "=": ("multipaths",),
@@ -30,6 +31,8 @@ PLACES: Mapping[str, Place] = {
 }
 #: Sections that are newer than the oldest supported release.
 SECTION_SINCE: Mapping[Place, str] = {("overrides", "protocol"): "0.9.0"}
+#: The releases of RHEL 8 and 9, which have keywords and sections of later ones.
+WITH_BACKPORTS = ((0, 8, 4), (0, 8, 7))
 #: Places where a keyword may occur more than once.
 REPEATABLE = frozenset({("blacklist",), ("blacklist_exceptions",)})
 #: The keywords that select the LUNs or devices of a section.
@@ -64,7 +67,8 @@ class Keyword(Struct, frozen=True):
 
     The cluster configuration can set a keyword that has a `help`. `settable` is what it accepts where that is less
     than `kind`, `fixed` the only value that works in a cluster. `since` is the release that added the keyword,
-    `ignored` the first that ignores it, `newer` has words that are newer than the keyword.
+    `ignored` the first that ignores it, `newer` has words that are newer than the keyword, and `instead` what
+    older releases get for them.
     """
 
     name: str
@@ -78,6 +82,7 @@ class Keyword(Struct, frozen=True):
     ignored: str | None = None
     newer: Mapping[str, str] = {}
     deprecated: str | None = None
+    instead: Mapping[str, str] = {}
 
 
 _POLLING = Kind((), 1, 60, "seconds", harm="0 stops multipathd, and a value that is not a number makes it loop")
@@ -176,10 +181,12 @@ _ROWS = (
     Keyword("eh_deadline", "DHOP", OFF_OR_SECONDS, since="0.8.6",
             settable=whole(0, values.INT_MAX // 1000, "off", unit="seconds"),
             help="How long SCSI error handling may take before the kernel resets the host adapter."),
-    Keyword("max_retries", "D", whole(0, 5, unit="times"), since="0.9.7",
-            help="How often the kernel retries a SCSI command."),
-    Keyword("flush_on_last_del", "DHOM", _FLUSH, settable=YES_NO, newer=_FLUSH_WORDS,
-            help="Fail queued I/O when the last path is removed, even if the map is in use."),
+    Keyword("max_retries", "D", whole(0, 5, "off", unit="times"), since="0.9.7",
+            help="How often the kernel retries a SCSI command. `off` removes the limit."),
+    Keyword("flush_on_last_del", "DHOM", _FLUSH, settable=words("yes", "no", "never"), newer=_FLUSH_WORDS,
+            instead={"never": "no"},
+            help="Fail queued I/O when the last path is removed: `yes` (or `always`) even if the map is in use, "
+                 "`no` (or `unused`) only if it is not."),
     Keyword("queue_without_daemon", "D", YES_NO, help="Keep queuing I/O while multipathd is stopped."),
     Keyword("deferred_remove", "DHOM", YES_NO, help="Remove a map without paths as soon as it is not in use."),
     Keyword("reassign_maps", "D", YES_NO, help="Replace single paths with maps in the tables of other devices."),
@@ -187,8 +194,9 @@ _ROWS = (
             help="Keep the hardware handler that the kernel chose."),
     Keyword("user_friendly_names", "DHOM", YES_NO, fixed="no",
             help="Use names such as mpatha, which differ between nodes."),
-    Keyword("find_multipaths", "D", _FIND, default="strict", fixed="strict",
-            help="Which devices get maps. `strict` means only LUNs on the allowlist."),
+    Keyword("find_multipaths", "D", _FIND, settable=words("strict", "yes", "no", "greedy", "smart"), default="strict",
+            help="Which devices get maps. `strict`: only LUNs on the allowlist. `yes`, `smart`: also all with "
+                 "several paths. `no`, `greedy`: all that no blacklist hides."),
     Keyword("allow_usb_devices", "D", YES_NO, help="Use USB devices as paths."),
     Keyword("recheck_wwid", "DHO", YES_NO, since="0.8.6", help="Remove a returning path if its WWID has changed."),
     Keyword("purge_disconnected", "DHOM", YES_NO, since="0.14.0",

@@ -7,8 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
+from msgspec.structs import replace
+
+from pathfleet.core.config import reading
 from pathfleet.core.config.advice import Cluster, advice
-from pathfleet.core.config.blacklist import EVERYTHING, Hidden, hidden, hidden_arrays, too_broad
+from pathfleet.core.config.blacklist import EVERYTHING, Hidden, by_name, hidden, hidden_arrays, too_broad
 from pathfleet.core.config.keywords import (
     ALIASES,
     IDENTITY,
@@ -31,6 +34,11 @@ SIZE_LIMIT = 256 * 1024
 #: The number of findings that are reported, errors first.
 FINDINGS_LIMIT = 500
 
+#: Findings that concern only a text for all nodes.
+_VALID_LOCALLY = frozenset(("fixed-value", "user-friendly-names", "key-shared", "key-visible"))
+#: Errors in the overrides with which the file of a node can work.
+_WORKS_LOCALLY = frozenset(("duplicate-keyword", "runs-program", "section-too-new"))
+
 
 def lint(
     text: str,
@@ -40,22 +48,40 @@ def lint(
     aliases: Mapping[str, str] = {},
     arrays: Mapping[str, str] = {},
     has_defaults: bool = False,
+    is_local: bool = False,
 ) -> tuple[Diagnostic, ...]:
     """Return the findings in any text, by line.
 
     `versions` are the multipath-tools releases of the cluster, `allow_listed` the LUNs of its allowlist. `aliases` and
     `arrays` are by WWID; `core.paths.arrays` names the arrays. `has_defaults`: the text may have `defaults`, because
-    the cluster has no others.
+    the cluster has no others. `is_local`: the text is a node's own file.
     """
     if len(text) > SIZE_LIMIT or len(text.encode("utf-8", "surrogatepass")) > SIZE_LIMIT:
         return (Diagnostic("too-big", "error", 1, 1, f"the text has more than {SIZE_LIMIT // 1024} KiB; shorten it"),)
-    tree = parse(text)
-    found = [*tree.problems, *_trailing_blanks(text)]
-    found += _until_enough(_outermost(tree, Cluster(*releases(versions)), has_defaults=has_defaults))
+    tree, cluster = reading.of_file(text) if is_local else parse(text), Cluster(*releases(versions))
+    found = [*tree.problems, *(() if is_local else _trailing_blanks(text))]
+    findings = _outermost(tree, cluster, has_defaults=has_defaults or is_local)
+    found += _until_enough(_locally(tree, findings) if is_local else findings)
     found += _repeated_aliases(tree, aliases)
     found += _blacklisted(tree, allow_listed, arrays)
     reported = sorted(found, key=lambda each: (each.severity, each.line))[:FINDINGS_LIMIT]
     return tuple(sorted(reported, key=lambda each: (each.line, each.column, each.severity)))
+
+
+def _locally(tree: Tree, findings: Iterator[Diagnostic]) -> Iterator[Diagnostic]:
+    """Yield the findings as they apply to a node's own file, which may have partial devices and WWIDs with spaces."""
+    valid = set()
+    for outer in tree.sections:
+        for inner in outer.sections:
+            if (outer.name,) in REPEATABLE and inner.assignments:
+                valid.add(inner.line)
+            elif outer.name == "multipaths":
+                valid |= {
+                    each.line for each in inner.assignments if each.keyword == "wwid" and " " in each.value.strip()
+                }
+    for each in findings:
+        if each.code not in _VALID_LOCALLY and each.line not in valid:
+            yield replace(each, severity="warning") if each.code in _WORKS_LOCALLY else each
 
 
 def _until_enough(findings: Iterator[Diagnostic]) -> Iterator[Diagnostic]:
@@ -81,6 +107,7 @@ def _outermost(tree: Tree, cluster: Cluster, *, has_defaults: bool) -> Iterator[
             ways = {entry.keyword: ways_to_set(entry.keyword) for entry in section.assignments}
             hints = "".join(f"; set {name} {way}" for name, way in ways.items() if way)
             message = "the cluster configuration has its own defaults section, and this one would change it unnoticed"
+            hints += "; for a node's own file, use `pathfleet config lint --local` or `pathfleet config import`"
             yield error(section, "defaults-not-here", message + hints)
         if section.name in seen and section.name:
             message = (
@@ -155,7 +182,8 @@ def _unknown_keyword(entry: Assignment, place: Place) -> Diagnostic:
     if any(inner[-1] == name for inner in KEYWORDS):
         return error(entry, "unknown-keyword", f"{name} is a section, so multipathd ignores this; write {name} {{")
     if homes and place != homes[0]:
-        return error(entry, "wrong-section", f"multipathd ignores {name} in {here}; set it {ways_to_set(name)}")
+        hint = f"set it {ways}" if (ways := ways_to_set(name)) else "remove it"
+        return error(entry, "wrong-section", f"multipathd ignores {name} in {here}; {hint}")
     new = RENAMED.get(name)
     hint = f"its new name is {new}" if new in KEYWORDS[place] else near(name, tuple(KEYWORDS[place])) or "remove it"
     message = f"there is no keyword {name!r} in {here}, so multipathd ignores it; {hint}"
@@ -210,6 +238,10 @@ def _blacklisted(tree: Tree, allow_listed: Collection[str], arrays: Mapping[str,
         yield _hides(each, "wwid")
     for each in hidden_arrays(tree, arrays):
         yield _hides(each, "device")
+    for line, disks in by_name(tree):
+        names = ", ".join(disks[:3]) + (" and more" if disks[3:] else "")
+        message = f"this hides {names}, which can be a SAN path on another node or after a restart; use a wwid instead"
+        yield warning(line, "hides-by-name", message)
     for broad in too_broad(tree, allow_listed):
         code = "hides-everything" if broad.what == EVERYTHING else "hides-all-of-a-kind"
         message = f"this hides {broad.what}, and they get no maps; add a {broad.exception} to blacklist_exceptions"

@@ -10,11 +10,13 @@ from msgspec import Struct
 
 from pathfleet.core.config.keywords import DEFAULTS, LUN, SETTABLE, Keyword, places_of
 from pathfleet.core.config.releases import release, releases
-from pathfleet.core.config.values import YES_NO, Kind, near, words
+from pathfleet.core.config.values import Kind, near, words
 from pathfleet.errors import BadValue
 
 #: The oldest multipath-tools that pathfleet renders files for.
 OLDEST = "0.8.5"
+#: The property that decides whether LUNs outside of the allowlist get maps, and its default.
+POLICY, STRICT = "find-multipaths", "strict"
 
 _WWID = re.compile(r"[!#-.0-~]{1,127}")
 _LIKE_A_WWID = re.compile(r"(?:[0-9]?[0-9a-fA-F]{16}|[0-9]?[0-9a-fA-F]{32}|(?:eui|naa|nvme|uuid)\..*)")
@@ -99,7 +101,7 @@ def _kind(row: Keyword) -> Literal["boolean", "words", "number", "features", "te
             return row.name
         case _ if kind.least is not None:
             return "number"
-        case _ if "yes" in kind.words:
+        case _ if "yes" in kind.words and STRICT not in kind.words:
             return "boolean"
     return "text" if kind.form else "words"
 
@@ -112,12 +114,12 @@ BY_NAME = {row.name: row for row in PROPERTIES}
 def check(name: str, value: str, *, wwid: str | None = None) -> str:
     """Return a value as the file has it, for the LUN `wwid` or, without one, for the defaults. Raises BadValue."""
     row = settable(name, value, per_lun=wwid is not None)
-    written = value
-    if row.kind == "boolean":
-        written = YES_NO.canonical(value)
+    keyword, written = _KEYWORDS[row.keyword], value
+    if row.kind in ("boolean", "words"):
+        same = keyword.kind.canonical
+        written = next((word for word in row.words if same(word) == same(value)), value)
     elif row.kind == "nodes":
         written = ",".join(sorted({*re.findall(r"[^,;\s]+", value)}))
-    keyword = _KEYWORDS[row.keyword]
     is_other_lun = name == "alias" and written != wwid and _LIKE_A_WWID.fullmatch(written)
     if is_other_lun or _accepted(keyword).why_not(written, exact=True) or keyword.kind.why_not(written):
         raise BadValue(name, value, row.allowed)
@@ -135,9 +137,11 @@ def settable(name: str, value: str = "", *, per_lun: bool) -> Property:
 
 
 def ways_to_set(keyword: str) -> str:
-    """Return all ways to set a keyword of multipath.conf, "" for an unknown one."""
+    """Return all ways to set a keyword of multipath.conf, "" for an unknown or fixed one."""
     places = places_of(keyword)
     row = BY_NAME.get(keyword.replace("_", "-"))
+    if row is not None and row.fixed is not None:
+        return ""
     ways = [f"in `{' '.join(place)}` of the overrides" for place in places if place not in (DEFAULTS, LUN)]
     if row is not None and row.in_defaults:
         ways.insert(0, f"for all LUNs with `pathfleet config set {row.name}=VALUE`")
@@ -164,7 +168,7 @@ def unknown(name: str, value: str, *, per_lun: bool, has_hint: bool = True) -> s
         where = "a LUN" if per_lun else "the defaults"
         hint = _meant(name, per_lun=per_lun) if has_hint else ""
         return f"this release has no property `{name[:80]}` for {where}{hint}"
-    if row.kind == "words" and row.fixed is None and value not in row.words:
+    if row.kind == "words" and name != POLICY and value not in row.words:
         return f"this release does not support `{name} {value[:80]}`"
     return None
 
@@ -185,6 +189,11 @@ def check_together(values: Mapping[str, str], changed: Collection[str]) -> None:
         if touched and first.isdigit() and last.isdigit() and int(first) >= int(last) + equal:
             allowed = f"{'at least' if equal else 'more than'} {low}, which is {first} {BY_NAME[low].unit}"
             raise BadValue(high, last, allowed)
+
+
+def given_to(version: str | None, row: Property, value: str) -> str:
+    """Return a value in a word that multipath-tools of a version know, if there is one."""
+    return _KEYWORDS[row.keyword].instead.get(value, value) if unknown_to(version, row, value) else value
 
 
 def unknown_to(version: str | None, row: Property, value: str) -> str | None:
@@ -234,6 +243,7 @@ def _line(row: Property) -> str:
 
 def _purpose(row: Property) -> str:
     newer = "".join(f" `{word}` requires multipath-tools {version}." for word, version in row.newer_words.items())
+    newer += "".join(f" Older releases get `{word}`." for word in _KEYWORDS[row.keyword].instead.values())
     note = f" Deprecated: {row.deprecated}." if row.deprecated else ""
     fixed = " You cannot change it, because a cluster works with one value only." if row.fixed else ""
     return f"* `{row.name}`: {row.help}{newer}{note}{fixed}"

@@ -1,24 +1,27 @@
 """Convert the multipath files of a node into a cluster configuration.
 
 Defaults and multipaths become properties, bindings become aliases, and the rest becomes the overrides. Everything that
-cannot be imported is reported with its place and the reason.
+cannot be imported is reported with its place and the reason. The result outranks the files, which stay on the node.
+So of several values for one setting, it has the last one or none.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+import re
+from collections.abc import Collection, Iterator
 
 from msgspec import Struct
 
-from pathfleet.core.config import properties, syntax
-from pathfleet.core.config.keywords import ALIASES
-from pathfleet.core.config.lint import lint
+from pathfleet.core.config import properties, reading, sharing, syntax
+from pathfleet.core.config.keywords import ALIASES, DEFAULTS, DEVICE, IDENTITY, KEYWORDS, LUN, REPEATABLE, Place
+from pathfleet.core.config.sharing import STAYS
 from pathfleet.core.config.syntax import Assignment, Section, Tree
 from pathfleet.errors import BadValue
 
-#: Sections that become overrides unchanged, in the order of multipath.conf(5).
+#: Sections that become overrides, in the order of multipath.conf(5).
 _KEPT = ("blacklist", "blacklist_exceptions", "devices", "overrides")
-_STAYS = "it stays effective in the local file of this node"
+_LISTED = re.compile(r"/([^/]+)/")
+_FRIENDLY = "user_friendly_names"
 
 
 class Source(Struct, frozen=True):
@@ -34,6 +37,7 @@ class NodeFiles(Struct, frozen=True):
     sources: tuple[Source, ...] = ()
     wwids: Source | None = None
     bindings: Source | None = None
+    warnings: tuple[str, ...] = ()
 
 
 class Left(Struct, frozen=True, rename="kebab"):
@@ -52,6 +56,7 @@ class Proposal(Struct, frozen=True):
     wwids: dict[str, dict[str, str]]
     overrides: str
     left: tuple[Left, ...] = ()
+    warnings: tuple[str, ...] = ()
 
 
 def propose(files: NodeFiles, *, without: Collection[str] = ()) -> Proposal:
@@ -59,93 +64,129 @@ def propose(files: NodeFiles, *, without: Collection[str] = ()) -> Proposal:
     return _Reading(files, frozenset(without)).proposal()
 
 
+class _Merged(Struct):
+    """All sections with one place and identity: where the last one starts, and the last line of each keyword.
+
+    A line of a blacklist counts as a section of its own.
+    """
+
+    place: Place
+    source: Source
+    line: int
+    lines: dict[str, tuple[Source, Assignment]]
+
+    @property
+    def values(self) -> dict[str, str]:
+        return {keyword: entry.value for keyword, (_, entry) in self.lines.items()}
+
+
 class _Reading:
     def __init__(self, files: NodeFiles, without: frozenset[str]) -> None:
         self._files = files
         self._without = without
-        self._defaults: dict[str, str] = {}
+        self._merged: dict[tuple[str | None, ...], _Merged] = {}
         self._wwids: dict[str, dict[str, str]] = {}
-        self._kept: list[Section] = []
         self._left: list[Left] = []
-        self._friendly = False
-        #: LUNs with their own `user_friendly_names`.
-        self._friendly_of: dict[str, bool] = {}
+        self._warnings = list(files.warnings)
 
     def proposal(self) -> Proposal:
         for source in self._files.sources:
-            self._take(source)
+            tree = reading.of_file(source.text)
+            for problem in tree.problems:
+                self._leave(source, problem.line, "the line", problem.message)
+            for section in tree.sections:
+                self._merge(source, section, (section.name,))
+        defaults = self._properties(self._merged[DEFAULTS], None) if DEFAULTS in self._merged else {}
+        for lun in self._within("multipaths"):
+            self._take_lun(lun)
+        overrides = self._overrides()
+        order = {source.name: at for at, source in enumerate(self._files.sources)}
+        self._left.sort(key=lambda each: (order[each.file], each.line or 0))
         if self._files.wwids:
             self._take_wwids(self._files.wwids)
         if self._files.bindings:
             self._take_bindings(self._files.bindings)
         self._drop_double_aliases()
-        overrides = syntax.render(Tree(_in_order(self._kept)))
-        return Proposal(self._defaults, self._wwids, overrides, tuple(self._left))
+        return Proposal(defaults, self._wwids, overrides, tuple(self._left), tuple(dict.fromkeys(self._warnings)))
 
-    def _take(self, source: Source) -> None:
-        tree = syntax.parse(source.text)
-        for problem in tree.problems:
-            self._leave(source, problem.line, "the line", f"{problem.message}; check the result below")
-        for section in tree.sections:
-            match section.name:
-                case "defaults":
-                    self._take_defaults(source, section)
-                case "multipaths":
-                    self._take_multipaths(source, section)
-                case name if name in _KEPT:
-                    self._kept.append(Section(name, tuple(self._tolerable(source, section))))
-                case name:
-                    self._leave(source, section.line, f"section {name!r}", "multipath.conf has no such section")
+    def _merge(self, source: Source, section: Section, place: Place) -> None:
+        lines = {ALIASES.get(each.keyword, each.keyword): (source, each) for each in section.assignments}
+        missing = [key for key in IDENTITY.get(place, ()) if key != "revision" and key not in lines]
+        if place[:-1] in REPEATABLE and len(missing) == 1:
+            lines[missing[0]] = source, Assignment(missing[0], ".*", section.line, quoted=True)
+        elif missing:
+            self._leave(source, section.line, f"a section `{section.name}`", f"it has no {' and no '.join(missing)}")
+            return
+        if place in REPEATABLE:
+            for each in section.assignments:
+                single = _Merged(place, source, each.line, {each.keyword: (source, each)})
+                self._merged.setdefault((*place, each.keyword, each.value), single)
+        else:
+            key = (*place, *(lines[name][1].value if name in lines else None for name in IDENTITY.get(place, ())))
+            # a repeated device moves to the end, where it outranks others that match the same array
+            earlier = self._merged.pop(key).lines if key in self._merged else {}
+            self._merged[key] = _Merged(place, source, section.line, earlier | lines)
+            self._warn_of_queueing(self._merged[key])
+        for inner in section.sections:
+            self._merge(source, inner, (*place, inner.name))
 
-    def _tolerable(self, source: Source, section: Section) -> Iterator[Assignment | Section]:
-        """Yield the valid entries of a section, and report the others."""
-        for entry in section.entries:
-            errors = _errors(section.name, entry)
-            if errors and isinstance(entry, Section) and entry.entries == entry.assignments:
-                # each assignment has its own line, after the two lines that open the sections
-                bad = {line - 3: message for line, message in errors.items() if 3 <= line < 3 + len(entry.entries)}
-                for place, message in bad.items():
-                    self._leave_assignment(source, entry.assignments[place], message)
-                kept = tuple(each for place, each in enumerate(entry.entries) if place not in bad)
-                entry = Section(entry.name, kept, entry.line, entry.column)  # noqa: PLW2901 - what is left of it
-                errors = _errors(section.name, entry)
-            if not errors:
-                yield entry
-            elif isinstance(entry, Assignment):
-                self._leave_assignment(source, entry, next(iter(errors.values())))
+    def _warn_of_queueing(self, section: _Merged) -> None:
+        """Name what multipathd does when it merges a local device with its copy (merge_hwe, libmultipath/config.c)."""
+        values = section.values
+        if (
+            section.place == DEVICE
+            and "queue_if_no_path" in values.get("features", "")
+            and "no_path_retry" not in values
+        ):
+            source, entry = section.lines["features"]
+            self._warnings.append(
+                f"{source.name}, line {entry.line}: where two files have this device, multipathd turns queue_if_no_path"
+                " into `no_path_retry queue`, which outranks the defaults; set no_path_retry in the device first"
+            )
+
+    def _within(self, name: str) -> list[_Merged]:
+        return [each for each in self._merged.values() if each.place[0] == name]
+
+    def _shared(self, section: _Merged) -> Iterator[tuple[str, Source, Assignment]]:
+        """Yield the lines that all nodes can get, with their keywords, and report the others."""
+        values = section.values
+        for keyword, (source, entry) in section.lines.items():
+            if why := sharing.why_not(section.place, entry, values):
+                self._leave_assignment(source, entry, why)
             else:
-                self._leave(source, entry.line, f"section {entry.name!r}", next(iter(errors.values())))
+                yield keyword, source, entry
 
-    def _leave_assignment(self, source: Source, entry: Assignment, why: str) -> None:
-        self._leave(source, entry.line, f"{entry.keyword} {entry.value!r}", f"{why}; {_STAYS}")
+    def _overrides(self) -> str:
+        entries: dict[str, list[Assignment | Section]] = {name: [] for name in _KEPT}
+        lost_exceptions = set()
+        for name in reversed(_KEPT):  # exceptions before the blacklist
+            for section in self._within(name):
+                kind = section.place[1:] or tuple(section.lines)
+                found = self._entries(section)
+                if name == "blacklist_exceptions" and not found:
+                    lost_exceptions.add(kind)
+                elif name == "blacklist" and found and kind in lost_exceptions:
+                    why = f"an exception to it cannot be imported; {STAYS}"
+                    self._leave(section.source, section.line, f"a `{kind[0]}` of the blacklist", why)
+                else:
+                    entries[name] += found
+        return syntax.render(Tree(tuple(Section(name, tuple(found)) for name, found in entries.items() if found)))
 
-    def _take_defaults(self, source: Source, section: Section) -> None:
-        for entry in section.entries:
-            if isinstance(entry, Section):
-                self._leave(source, entry.line, f"section {entry.name!r}", "`defaults` has no sections")
-            elif (found := self._property(source, entry, None)) is not None:
-                self._defaults[found[0]] = found[1]
-            if isinstance(entry, Assignment) and entry.keyword == "user_friendly_names":
-                self._friendly = entry.value in ("yes", "1")
+    def _entries(self, section: _Merged) -> tuple[Assignment | Section, ...]:
+        kept = {keyword: entry for keyword, _, entry in self._shared(section)}
+        if section.place not in IDENTITY:
+            return tuple(kept.values())
+        if lost := [key for key in IDENTITY[section.place] if key in section.lines and key not in kept]:
+            why = f"its {lost[0]} cannot be imported, so it stays local, and imported sections outrank it"
+            self._leave(section.source, section.line, f"section {section.place[-1]!r}", why)
+            return ()
+        return (Section(section.place[-1], tuple(kept.values())),)
 
-    def _take_multipaths(self, source: Source, section: Section) -> None:
-        for entry in section.entries:
-            if isinstance(entry, Section) and entry.name == "multipath":
-                self._take_multipath(source, entry)
-            else:
-                self._leave(source, entry.line, "the entry", "`multipaths` has only `multipath` sections")
-
-    def _take_multipath(self, source: Source, section: Section) -> None:
-        assignments = [entry for entry in section.entries if isinstance(entry, Assignment)]
-        wwid = next((entry.value for entry in reversed(assignments) if entry.keyword == "wwid"), None)
-        if wwid is None:
-            self._leave(source, section.line, "a section `multipath`", "it has no wwid")
-        elif self._is_taken(source, section.line, wwid):
-            for entry in assignments:
-                if entry.keyword == "user_friendly_names":
-                    self._friendly_of[wwid] = entry.value in ("yes", "1")
-                if entry.keyword != "wwid" and (found := self._property(source, entry, wwid)) is not None:
-                    self._wwids[wwid][found[0]] = found[1]
+    def _take_lun(self, section: _Merged) -> None:
+        if section.place != LUN:
+            self._entries(section)  # reports the lines between the sections
+        elif self._is_taken(section.source, section.line, wwid := section.values["wwid"]):
+            self._wwids[wwid] = self._properties(section, wwid)
 
     def _is_taken(self, source: Source, line: int, wwid: str) -> bool:
         """Add a LUN to the proposal and return True, or report why that is impossible."""
@@ -155,34 +196,41 @@ class _Reading:
         try:
             self._wwids.setdefault(properties.check_wwid(wwid), {})
         except BadValue as error:
-            self._leave(source, line, f"LUN {wwid!r}", str(error))
+            why = (
+                f"a WWID on the allowlist has {error.allowed}; the LUN keeps its map on each node that lists it in"
+                " /etc/multipath/wwids, and `multipath -a DEVICE` adds it there"
+            )
+            self._leave(source, line, f"LUN {wwid!r}", why)
             return False
         return True
 
-    def _property(self, source: Source, entry: Assignment, wwid: str | None) -> tuple[str, str] | None:
-        """Return an assignment as a property, or report why it has none and return None."""
-        name = ALIASES.get(entry.keyword, entry.keyword).replace("_", "-")
-        row = properties.BY_NAME.get(name)
-        if row is not None and not row.rendered:
-            self._leave_assignment(source, entry, "multipath.conf has no such keyword")
-            return None
-        if row is not None and row.fixed is not None:
-            if entry.value != row.fixed:
-                why = f"a cluster works with {row.allowed}, and the drop-in sets that"
-                self._leave(source, entry.line, f"{entry.keyword} {entry.value!r}", why)
-            return None
-        try:
-            return name, properties.check(name, entry.value, wwid=wwid)
-        except BadValue as error:
-            self._leave_assignment(source, entry, _why_not(error, known=row is not None))
-            return None
+    def _properties(self, section: _Merged, wwid: str | None) -> dict[str, str]:
+        found = {}
+        for keyword, source, entry in self._shared(section):
+            name, row = keyword.replace("_", "-"), KEYWORDS[section.place][keyword]
+            if keyword == "wwid" or (row.fixed and wwid is None):
+                continue
+            try:
+                found[name] = properties.check(name, entry.value, wwid=wwid)
+            except BadValue as error:
+                is_known = row.help and not row.fixed
+                why = f"allowed: {error.allowed}" if is_known else "the cluster configuration has no such property"
+                self._leave_assignment(source, entry, f"{why}; {STAYS}")
+                continue
+            older = row.instead.get(found[name], found[name])
+            if entry.value in row.newer and older != entry.value:
+                self._warnings.append(
+                    f"{source.name}, line {entry.line}: multipath-tools before {row.newer[entry.value]} do not know"
+                    f" `{keyword} {entry.value}`, and get `{older}` now"
+                )
+        return found
 
     def _take_wwids(self, source: Source) -> None:
         for number, line in _lines(source.text):
-            if line.startswith("/") and line.endswith("/") and len(line) > 2:
-                self._is_taken(source, number, line[1:-1])
+            if found := _LISTED.match(line):
+                self._is_taken(source, number, found[1])
             else:
-                self._leave(source, number, repr(line), "lines of this file have the form /WWID/")
+                self._leave(source, number, repr(line[:200]), "lines of this file have the form /WWID/")
 
     def _take_bindings(self, source: Source) -> None:
         for number, line in _lines(source.text):
@@ -193,11 +241,14 @@ class _Reading:
                     self._wwids[wwid]["alias"] = properties.check("alias", alias, wwid=wwid)
                 except BadValue as error:
                     self._leave(source, number, f"the name {alias!r} of {wwid}", str(error))
-            elif self._friendly and wwid not in self._wwids and wwid not in self._without:
+            elif self._is_friendly(wwid) and wwid not in self._wwids and wwid not in self._without:
                 self._leave(source, number, f"the name {alias!r}", f"no other file has LUN {wwid or '?'}")
 
     def _is_friendly(self, wwid: str) -> bool:
-        return self._friendly_of.get(wwid, self._friendly)
+        for key in ((*LUN, wwid), ("overrides",), DEFAULTS):
+            if key in self._merged and (line := self._merged[key].lines.get(_FRIENDLY)):
+                return line[1].value in ("yes", "1")
+        return False
 
     def _drop_double_aliases(self) -> None:
         owners = {wwid: wwid for wwid in self._wwids}
@@ -211,15 +262,8 @@ class _Reading:
     def _leave(self, source: Source, line: int | None, what: str, why: str) -> None:
         self._left.append(Left(source.name, line, what, why))
 
-
-def _why_not(error: BadValue, *, known: bool) -> str:
-    return f"allowed: {error.allowed}" if known else "the cluster configuration has no such property"
-
-
-def _errors(section: str, entry: Assignment | Section) -> dict[int, str]:
-    """Return the errors of an entry by line, as if it were the only one of its section."""
-    text = syntax.render(Tree((Section(section, (entry,)),)))
-    return {found.line: found.message for found in lint(text) if found.severity == "error"}
+    def _leave_assignment(self, source: Source, entry: Assignment, why: str) -> None:
+        self._leave(source, entry.line, f"{entry.keyword} {entry.value!r}", why)
 
 
 def _lines(text: str) -> Iterator[tuple[int, str]]:
@@ -227,27 +271,3 @@ def _lines(text: str) -> Iterator[tuple[int, str]]:
     for number, line in enumerate(text.splitlines(), start=1):
         if (stripped := line.strip()) and not stripped.startswith("#"):
             yield number, stripped
-
-
-def _in_order(sections: Sequence[Section]) -> tuple[Section, ...]:
-    """Merge the sections with the same name. Entries keep their order."""
-    merged: dict[str, list[Assignment | Section]] = {name: [] for name in _KEPT}
-    for section in sections:
-        merged[section.name] += section.entries
-    return tuple(Section(name, tuple(_without_doubles(entries))) for name, entries in merged.items() if entries)
-
-
-def _without_doubles(entries: Sequence[Assignment | Section]) -> Iterator[Assignment | Section]:
-    """Yield the entries without repetitions, which two files with the same lines cause."""
-    seen: set[object] = set()
-    for entry in entries:
-        key = _plain(entry)
-        if key not in seen:
-            seen.add(key)
-            yield entry
-
-
-def _plain(entry: Assignment | Section) -> object:
-    if isinstance(entry, Assignment):
-        return entry.keyword, entry.value
-    return entry.name, tuple(_plain(each) for each in entry.entries)

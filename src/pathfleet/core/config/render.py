@@ -11,7 +11,7 @@ from pathfleet.core.config import configuration
 from pathfleet.core.config.configuration import FILE, Configuration, combined_digest
 from pathfleet.core.config.configuration import OVERRIDES_FILE as OVERRIDES_SOURCE
 from pathfleet.core.config.lint import lint
-from pathfleet.core.config.properties import PROPERTIES, unknown_to
+from pathfleet.core.config.properties import POLICY, PROPERTIES, STRICT, given_to, unknown_to
 from pathfleet.core.config.syntax import quoted
 from pathfleet.errors import Refused
 
@@ -117,7 +117,7 @@ def _file(source: str, digest: str, *lines: str) -> str:
 
 def _baseline(configured: Configuration, version: str | None, left_out: list[str]) -> Iterator[str]:
     yield "defaults {"
-    yield from _assignments({**configured.defaults, **_FIXED}, version, left_out, "defaults", "\t")
+    yield from _assignments({POLICY: STRICT, **configured.defaults, **_FIXED}, version, left_out, "defaults", "\t")
     yield "}"
     names = {row.name for row in _RENDERED}
     luns = {wwid: values for wwid, values in configured.wwids.items() if values.keys() & names}
@@ -139,6 +139,7 @@ def _assignments(
     for row in _RENDERED:
         if (value := values.get(row.name)) is None:
             continue
+        value = given_to(version, row, value)
         if (why := unknown_to(version, row, value)) is None:
             yield f"{indent}{row.keyword} {quoted(value)}"
         else:

@@ -1,6 +1,6 @@
 """Parse and render the text of multipath.conf, and find what multipathd reads differently (libmpathutil/parser.c).
 
-The tree has what the author means. `core.config.keywords` and `core.config.lint` know what it means to multipathd.
+The tree has what the author means. `core.config.reading` has what multipathd reads.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class Tree(Struct, frozen=True):
 
 
 def parse(text: str) -> Tree:
-    """Return the tree of any text, including the output of `show config local`."""
+    """Return the tree of any text."""
     reader = _Reader()
     for number, line in enumerate(text.split("\n"), start=1):
         reader.take(number, line)

@@ -15,12 +15,11 @@ LINE_LIMIT = 1023
 #: Reports a problem: the column, counted in characters from 1, a code that never changes, and a message.
 Complain = Callable[[int, str, str], None]
 
-_TOKEN = re.compile(
-    r"""(?P<open>\{) | (?P<close>\}) | (?P<comment>[#!].*)
+_PATTERN = r"""(?P<open>\{) | (?P<close>\}) | (?P<comment>[#!].*)
     | "(?P<quoted>[^"]*(?:""[^"]*)*)(?P<end>"?)
-    | (?P<word>[^\x00\ \t\v\f\r"\#!{}]+)""",
-    re.VERBOSE | re.DOTALL,
-)
+    | (?P<word>[^\x00\ \t\v\f\r"\#!{}%s]+)"""
+_TOKEN = re.compile(_PATTERN % "", re.VERBOSE | re.DOTALL)
+_ASCII_TOKEN = re.compile(_PATTERN % r"\x80-\U0010ffff", re.VERBOSE | re.DOTALL)
 #: Characters that can end a line or a word early, and invalid ones.
 _CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f\ud800-\udfff]")
 _NOT_ASCII = re.compile(r"[^\x00-\x7f]")
@@ -34,13 +33,17 @@ class Token(Struct, frozen=True):
     column: int
 
 
-def tokens(line: str, complain: Complain) -> deque[Token]:
-    """Return the tokens of a line as its author means them, without the comment."""
+def tokens(line: str, complain: Complain, *, as_read: bool = False) -> deque[Token]:
+    """Return the tokens of a line as its author means them, without the comment.
+
+    `as_read`: like multipathd, take characters outside of quotes for spaces unless they are ASCII.
+    """
     line = line.removesuffix("\r")  # multipathd also ends a line here
-    _check_characters(line, complain)
+    if not as_read:
+        _check_characters(line, complain)
     found: deque[Token] = deque()
     word_end = -1
-    for match in _TOKEN.finditer(line):
+    for match in (_ASCII_TOKEN if as_read else _TOKEN).finditer(line):
         column = match.start() + 1
         if match["comment"] is not None:
             if match.start() == word_end:
