@@ -3,10 +3,11 @@ from __future__ import annotations
 import pytest
 
 from pathfleet import __version__
-from pathfleet.cluster import config, old_releases
+from pathfleet.cluster import config, config_import, old_releases
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.core import wire
 from pathfleet.core.config import applied, configuration
+from pathfleet.core.config.proposal import NodeFiles
 from pathfleet.core.report import node
 from pathfleet.store import File
 from tests.fakes import Memory, MemoryStore
@@ -88,3 +89,24 @@ async def test_existing_new_property_can_be_changed_and_removed(memory: Memory) 
     memory.files[configuration.FILE] = File(f"{CFG[:-1]}\tnodes a,b\n".encode(), "c2")
     assert (await planned(memory)).changes
     assert (await planned(memory, lambda text: configuration.set_wwid(text, LUN, {}, ["nodes"]))).changes
+
+
+@pytest.mark.parametrize(("name", "value"), sorted(old_releases.NEWEST))
+async def test_values_that_0_2_rejects_wait_for_its_upgrade(memory, name, value):
+    def edit(text):
+        return configuration.set_defaults(text, {name.replace("-", "_"): value})
+
+    assert (await planned(memory, edit)).after.defaults == {name: value}
+    await member(memory, "b", node.KEY, running("0.2.0"))
+    with pytest.raises(old_releases.Unread, match=r"before 0\.3 .* b has 0\.2\.0"):
+        await planned(memory, edit)
+
+
+async def test_import_keeps_a_built_in_policy_or_names_the_member_that_prevents_it(memory):
+    files = config_import.with_policy(NodeFiles(), 'defaults {\n\tfind_multipaths "off"\n}\n')
+    async with MemoryStore("a", memory) as store:
+        assert (await config_import.plan(store, files)).plan.after.defaults == {"find-multipaths": "no"}
+        await member(memory, "b", node.KEY, running("0.2.0"))
+        made = await config_import.plan(store, files)
+    assert made.plan.after.defaults == {}
+    assert "b has 0.2.0" in made.left[0].why

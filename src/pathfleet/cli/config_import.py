@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from pathlib import Path
 
 import click
@@ -24,9 +25,11 @@ from pathfleet.cluster import config, config_import, drift
 from pathfleet.cluster.config_effects import Review, review
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_write import write
+from pathfleet.core import typed
 from pathfleet.core.config.drift import Difference
 from pathfleet.core.config.proposal import Left
-from pathfleet.errors import Refused
+from pathfleet.core.config.renames import Rename
+from pathfleet.errors import PathfleetError, Refused
 from pathfleet.store import Store
 
 
@@ -47,24 +50,31 @@ class Imported(Struct, frozen=True, rename="kebab"):
     left: tuple[Left, ...]
     review: Review
     nodes: list[NodeChange]
+    renames: tuple[Rename, ...] = ()
 
 
 @click.command("import")
 @click.option(
     "--node-files",
     type=click.Path(path_type=Path, file_okay=False, exists=True),
-    default=Path("/"),
-    show_default=True,
-    help="Read this root directory, or a copy of /etc/multipath that includes multipath.conf.",
+    help="Read this root directory, or a copy of /etc/multipath that includes multipath.conf, instead of this node.",
 )
 @click.option("--without", multiple=True, metavar="WWID", help="Leave out a LUN, for example the node's boot disk.")
+@click.option("--dry-run", is_flag=True, help="Show the effects and write nothing.")
 @click.option("--yes", is_flag=True, help="Write without asking.")
 @no_canary_option
 @comment_option
 @render.output_option()
 @click.pass_context
 def import_(
-    ctx: click.Context, node_files: Path, without: tuple[str, ...], *, yes: bool, no_canary: bool, output: str
+    ctx: click.Context,
+    node_files: Path | None,
+    without: tuple[str, ...],
+    *,
+    yes: bool,
+    no_canary: bool,
+    output: str,
+    dry_run: bool = False,
 ) -> None:
     """Import the multipath files of this node for all nodes. Reads multipath.conf, conf.d, wwids and bindings.
 
@@ -72,21 +82,31 @@ def import_(
     question confirms new names for maps; with --yes, maps keep their names. Existing settings of the cluster and the
     files of the node stay. With --output json or yaml, it writes only with --yes.
     """
-    files = config_import.node_files(node_files)
+    current = local.settings(ctx)
+    is_copy = node_files not in (None, local_root(ctx))
+    files = config_import.node_files(node_files or local_root(ctx), is_copy=is_copy)
 
     async def planned(store: Store) -> tuple[Plan, Imported]:
-        return await _planned(ctx, store, await config_import.plan(store, files, without=without))
+        read = files
+        if not is_copy:
+            with suppress(PathfleetError):  # the preview tells that the effective values are unknown
+                read = config_import.with_policy(files, (await Peers(current).effective(current.node)).text)
+        return await _planned(ctx, store, await config_import.plan(store, read, without=without))
 
     plan, found = local.in_store(ctx, planned, writing=False)
     if output == "table":
         _print(found)
     if not plan.changes:
-        render.show(found, output, lambda: render.print_line("nothing to import: the cluster has all settings"))
+        rest = " that can be imported" if found.left else ""
+        render.show(found, output, lambda: render.print_line(f"nothing to import: the cluster has all settings{rest}"))
+        return
+    if dry_run:
+        render.show(found, output, lambda: render.print_line("dry run: nothing was written"))
         return
     if yes or (output == "table" and click.confirm("Write this for the whole cluster?", err=True)):
         renames = found.review.renames
         chosen = renames if renames and not yes and confirmed("Rename the listed maps?") else ()
-        nodes = Peers(local.settings(ctx))
+        nodes = Peers(current)
 
         async def written(store: Store) -> None:
             await write(store, nodes, plan, found.review, print_step, no_canary=no_canary, confirmed=chosen)
@@ -98,16 +118,24 @@ def import_(
     render.show(found, output, lambda: render.print_line("written; see `pathfleet config status`"))
 
 
+def local_root(ctx: click.Context) -> Path:
+    """Return the root directory of this node. As for the doctor, its files are next to its sysfs."""
+    root = Path(local.settings(ctx).sysfs).parent
+    return root if (root / "etc").is_dir() else Path("/")
+
+
 async def _planned(ctx: click.Context, store: Store, made: config_import.Import) -> tuple[Plan, Imported]:
     current, plan = local.settings(ctx), made.plan
     seen = await review(store, Peers(current), plan)
-    nodes = sorted({current.node, *(await store.members()).nodes, *await config.published(store)})
+    nodes = typed.in_order({current.node, *(await store.members()).nodes, *await config.published(store)})
     compared = await drift.compare(plan.after, nodes, Peers(current).effective)
     changes = [
         NodeChange(node, None, found) if isinstance(found := compared[node], str) else NodeChange(node, found)
         for node in nodes
     ]
-    return plan, Imported(False, await asyncio.to_thread(plan.diff), plan.warnings, made.left, seen, changes)
+    return plan, Imported(
+        False, await asyncio.to_thread(plan.diff), plan.warnings, made.left, seen, changes, seen.renames
+    )
 
 
 def _print(found: Imported) -> None:

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from pathfleet import saved
 from pathfleet.cli import local, render
 from pathfleet.cli.config_change import How, carry_out, change_options, confirmed, print_text, warn
+from pathfleet.cli.config_import import local_root
 from pathfleet.cluster import config
 from pathfleet.cluster.config_plan import BadOverrides, check
 from pathfleet.core.config import lint as linter
@@ -107,20 +108,31 @@ class Linted(Struct, frozen=True):
 
 @click.command()
 @click.argument("file", required=False, type=click.Path(path_type=Path, allow_dash=True, dir_okay=False))
+@click.option("--local", "is_local", is_flag=True, help="Check a node's own file, by default /etc/multipath.conf.")
 @render.output_option()
 @click.pass_context
-def lint(ctx: click.Context, file: Path | None, output: str) -> None:
+def lint(ctx: click.Context, file: Path | None, output: str, *, is_local: bool = False) -> None:
     """Check multipath.conf text for errors. Reads FILE, standard input (`-`) or the stored overrides.
 
     Exit code: 0 without errors, 2 with errors.
     """
     try:
-        findings = _linted(ctx, None if file is None else _text(file))
+        if is_local:
+            findings = _linted_locally(file or local_root(ctx) / "etc/multipath.conf")
+        else:
+            findings = _linted(ctx, None if file is None else _text(file))
     except BadOverrides as error:
         findings = error.findings
     render.show(Linted(findings), output, lambda: _print_findings(findings))
     if any(finding.severity == "error" for finding in findings):
         ctx.exit(_EXIT_ERRORS)
+
+
+def _linted_locally(file: Path) -> tuple[Diagnostic, ...]:
+    content = saved.read_bytes(file, linter.SIZE_LIMIT, dash=True)
+    if (encoding := saved.encoding_of(content)) != "UTF-8":
+        return (Diagnostic("not-utf-8", "error", 1, 1, f"multipathd reads nothing from {encoding}; save it as UTF-8"),)
+    return linter.lint(content.decode(errors="surrogateescape"), is_local=True)
 
 
 def _linted(ctx: click.Context, text: str | None) -> tuple[Diagnostic, ...]:

@@ -6,14 +6,20 @@ from collections.abc import Collection
 from pathlib import Path
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from pathfleet.cluster import config
+from pathfleet import saved
+from pathfleet.cluster import config, old_releases
 from pathfleet.cluster.config_plan import Plan
-from pathfleet.core.config import merge, proposal
+from pathfleet.core import typed
+from pathfleet.core.config import effective, merge, properties, proposal
 from pathfleet.core.config.proposal import Left, NodeFiles, Source
 from pathfleet.core.config.render import OUR_FILES
-from pathfleet.errors import NotFound, SettingsError
+from pathfleet.errors import NotFound
 from pathfleet.store import Store
+
+#: The largest file in bytes, enough for 5,000 LUNs with several properties each.
+FILE_LIMIT = 1024 * 1024
 
 
 class Import(Struct, frozen=True):
@@ -23,43 +29,69 @@ class Import(Struct, frozen=True):
     left: tuple[Left, ...]
 
 
-def node_files(root: Path) -> NodeFiles:
+def node_files(root: Path, *, is_copy: bool = True) -> NodeFiles:
     """Return the multipath files of a node without those of pathfleet, in the order in which multipathd reads them.
 
     `root` is its root directory, or a copy of /etc/multipath that includes multipath.conf. Raises NotFound if there is
-    no file, SettingsError if a file cannot be read.
+    no file, SettingsError if a file cannot be read. Only a copy can be UTF-16, which multipathd does not read.
     """
     if (root / "etc").is_dir():
         main, directory = root / "etc/multipath.conf", root / "etc/multipath"
     else:
         main, directory = root / "multipath.conf", root
     # multipathd reads them in the byte order of their names, including hidden files
-    drop_ins = [path for path in (directory / "conf.d").glob("*.conf") if path.name not in OUR_FILES]
-    found = [_source(path, root) for path in (main, *sorted(drop_ins, key=lambda path: path.name.encode()))]
-    files = NodeFiles(
-        tuple(source for source in found if source is not None),
-        _source(directory / "wwids", root),
-        _source(directory / "bindings", root),
-    )
+    drop_ins = [
+        path for path in (directory / "conf.d").glob("*.conf") if path.name not in OUR_FILES and path.is_file()
+    ]
+    warnings: list[str] = []
+
+    def source(path: Path) -> Source | None:
+        name = f"/{path.relative_to(root)}" if directory != root else path.name
+        try:
+            content = saved.read_bytes(path, FILE_LIMIT)
+        except saved.NoSuchFile:
+            return None
+        if (encoding := saved.encoding_of(content)) == "UTF-8":
+            return Source(name, content.decode("utf-8-sig", "surrogateescape"))
+        outcome = "its settings take effect through the import" if is_copy else "save it as UTF-8 to import it"
+        warnings.append(f"{name} is {encoding}, from which multipathd reads nothing; {outcome}")
+        return Source(name, saved.decoded(content, name) if is_copy else "")
+
+    found = tuple(filter(None, map(source, (main, *sorted(drop_ins, key=bytes)))))
+    files = NodeFiles(found, source(directory / "wwids"), source(directory / "bindings"), tuple(warnings))
     if files == NodeFiles():
         raise NotFound(f"there is nothing to import: {main} does not exist, and {directory} has no multipath files")
     return files
 
 
+def with_policy(files: NodeFiles, printed: str) -> NodeFiles:
+    """Return the files after the `find_multipaths` that multipathd prints, because distributions have own defaults."""
+    policy = effective.of_text(printed).get(("defaults", "find_multipaths"), properties.STRICT)
+    if policy == properties.STRICT:
+        return files
+    built_in = Source("multipathd", f"defaults {{\nfind_multipaths {policy}\n}}\n")
+    return replace(files, sources=(built_in, *files.sources))
+
+
 async def plan(store: Store, files: NodeFiles, *, without: Collection[str] = ()) -> Import:
     """Return the planned import of these files. Raises StoreError, BadOverrides."""
     current = await config.read(store)
-    made = proposal.propose(files, without=without)
-    merged = merge.merge(made, current.configuration, current.overrides)
-    text = merge.text(merged, current.text)
-    return Import(await config.plan_both(store, current, text, merged.overrides), merged.left)
+    merged = merge.merge(_proposal(files, without), current.configuration, current.overrides)
+    if not current.by_proxmox and (why := await old_releases.why_unread(store, "0.3")):
+        merged = merge.without(merged, old_releases.NEWEST, f"{why}, and import again")
+    planned = await config.plan_both(store, current, merge.text(merged, current.text), merged.overrides)
+    return Import(replace(planned, warnings=(*merged.warnings, *planned.warnings)), merged.left)
 
 
-def _source(path: Path, root: Path) -> Source | None:
-    try:
-        text = path.read_text("utf-8", errors="replace")
-    except FileNotFoundError:
-        return None
-    except OSError as error:
-        raise SettingsError(f"cannot read {path}: {error.strerror}; run this as root, or on a copy") from error
-    return Source(f"/{path.relative_to(root)}" if (root / "etc").is_dir() else path.name, text)
+def _proposal(files: NodeFiles, without: Collection[str]) -> proposal.Proposal:
+    whole = proposal.propose(files)
+    if not without:
+        return whole
+    known = [(wwid, values.get("alias")) for wwid, values in whole.wwids.items()]
+    wwids = typed.luns([*without], known, parameter="without")
+    unknown = [
+        f"--without: there is no LUN {wwid!r} to import{typed.lun_hint(wwid, known)}"
+        for wwid in wwids
+        if wwid not in whole.wwids
+    ]
+    return proposal.propose(replace(files, warnings=(*files.warnings, *unknown)), without=wwids)

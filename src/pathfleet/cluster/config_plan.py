@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import configuration, proxmox, render
+from pathfleet.core.config import configuration, properties, proxmox, render, reservations
 from pathfleet.core.config.advice import QUEUEING, queues_indefinitely
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
 from pathfleet.core.config.lint import lint
@@ -165,11 +165,16 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
         (configured.skipped, "nodes apply the rest"),
     ):
         warnings += [f"{FILE}, line {each.line}: {each.message}; {outcome}" for each in problems]
-    warnings += _queueing(before.configuration, configured)
+    warnings += [*_risky(before.configuration, configured), *_twins(before.configuration, configured)]
     versions = _versions(known)
     for version in sorted({*versions.values()}, key=lambda version: version or ""):
         names = ", ".join(name for name in versions if versions[name] == version)
         warnings += [f"{sentence} (on {names})" for sentence in after.drop_ins(version).left_out]
+        warnings += [
+            f"`{name}` works only if multipath-tools {version} have it as a backport; check `pathfleet config diff` (on {names})"
+            for name in sorted({*configured.defaults}.union(*configured.wwids.values()))
+            if properties.may_be_backported(version, properties.BY_NAME[name])
+        ]
     return Plan(before, after, tuple(warnings))
 
 
@@ -183,23 +188,32 @@ def _refuse_taken_alias(findings: Collection[Diagnostic], before: Current, known
             raise BadRequest({"alias": f"overrides, line {found.line}: {found.message}"})
 
 
-def _queueing(before: Configuration, after: Configuration) -> Iterator[str]:
-    """Yield a warning for each new setting that queues I/O indefinitely."""
+def _risky(before: Configuration, after: Configuration) -> Iterator[str]:
+    """Yield a warning for each new setting that queues I/O indefinitely, or gives all nodes one key."""
     places: dict[tuple[str, str], list[str]] = {}
-    for name, value, place in sorted(_queues(after) - _queues(before)):
+    for name, value, place in sorted(_settings(after) - _settings(before)):
         places.setdefault((name, value), []).append(place)
     for (name, value), where in places.items():
-        yield f"{FILE}, {name} {value} of {some(where)}: {QUEUEING}"
+        if queues_indefinitely(keyword := name.replace("-", "_"), value):
+            yield f"{FILE}, {name} {value} of {some(where)}: {QUEUEING}"
+        elif reservations.is_key(keyword, value):
+            yield f"{FILE}, {name} of {some(where)}: {reservations.SHARED}"
 
 
-def _queues(configured: Configuration) -> set[tuple[str, str, str]]:
-    """Return name, value and place of the properties that queue I/O indefinitely."""
-    return {
-        (name, value, place)
-        for place, properties in {"the defaults": configured.defaults, **configured.wwids}.items()
-        for name, value in properties.items()
-        if queues_indefinitely(name.replace("-", "_"), value)
-    }
+def _settings(configured: Configuration) -> set[tuple[str, str, str]]:
+    """Return name, value and place of all properties."""
+    places = {"the defaults": configured.defaults, **configured.wwids}
+    return {(name, value, place) for place, values in places.items() for name, value in values.items()}
+
+
+def _twins(before: Configuration, after: Configuration) -> Iterator[str]:
+    first: dict[str, str] = {}
+    for wwid in after.wwids:
+        if (other := first.setdefault(wwid.lower(), wwid)) != wwid and not {wwid, other} <= before.wwids.keys():
+            yield (
+                f"the WWIDs {other} and {wwid} differ only in letter case; multipathd uses only the settings of the"
+                " one that the disks have, see `pathfleet config lun list`"
+            )
 
 
 def check(current: Current, known: Published) -> tuple[Diagnostic, ...]:

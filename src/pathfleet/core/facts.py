@@ -106,7 +106,8 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     """All facts. `daemon` is a word of Daemon, and `reason` says why it is not `running`.
 
     A null value means that LVM is not installed, or that reading failed. `files` are in the order in which multipathd
-    reads them. `effective` is the reply to `show config local`.
+    reads them. `effective` is the reply to `show config local`. `key-checksums` has a checksum of the
+    reservation key of each map that has one.
     """
 
     node: str
@@ -121,11 +122,12 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     wwids: tuple[str, ...] | None = None
     effective: str | None = None
     unexamined: tuple[Unexamined, ...] = ()
+    key_checksums: dict[str, str] = {}
 
 
 #: The replacement for a reservation key.
 HIDDEN = "hidden"
-_KEY = re.compile(r'(\breservation_key[ \t]+)("[^"\n]*"?|[^\s"]+)')
+_KEY = re.compile(r'(\breservation_key(?:[ \t\x80-\U0010ffff]+|(?=")))("[^"\n]*"?|[^\s"]+)')
 
 
 def without_keys(text: str) -> str:

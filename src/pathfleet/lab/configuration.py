@@ -132,6 +132,20 @@ def write_wwids(file: Path, wwids: Iterable[str]) -> None:
         raise SettingsError(f"cannot write {file}: {error.strerror}") from error
 
 
+def main_file(defaults: Mapping[str, str], base: Configuration) -> str:
+    """Return a multipath.conf with these defaults, and the aliases and the blacklist of `base`."""
+    sections = {
+        "defaults": [f'\t{keyword} "{value}"\n' for keyword, value in defaults.items()],
+        "blacklist": [f'\twwid "{pattern}"\n' for pattern in base.blacklist],
+        "multipaths": [
+            f'\tmultipath {{\n\t\twwid "{wwid}"\n\t\talias "{values["alias"]}"\n\t}}\n'
+            for wwid, values in base.multipaths.items()
+            if '"' not in values["alias"] and values["alias"].isprintable()
+        ],
+    }
+    return "".join(f"{name} {{\n{''.join(lines)}}}\n" for name, lines in sections.items() if lines)
+
+
 def _files(directory: Path | None) -> list[Path]:
     if directory is None:
         return []

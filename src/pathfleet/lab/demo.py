@@ -132,7 +132,10 @@ class Demo:
         served = list(self.san.nodes)[: None if self._is_small else _SERVED_IN_LARGE]
         self._ports = dict(zip(served, _free_ports(len(served)), strict=True))
         for host in self.san.nodes:
-            (self._directory / host).mkdir()
+            etc = self._directory / host / "etc"  # commands find a node's files next to its sysfs
+            etc.mkdir(parents=True)
+            (etc / "multipath").symlink_to(f"../../etc/{host}/multipath")
+            (etc / "multipath.conf").symlink_to("multipath/multipath.conf")
             values = msgspec.to_builtins(self._settings(host))
             # strings in JSON are valid in TOML
             lines = [f"{name} = {msgspec.json.encode(value).decode()}\n" for name, value in values.items()]

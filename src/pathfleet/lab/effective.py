@@ -53,6 +53,7 @@ marginal_path_err_rate_threshold "no"
 marginal_path_err_recheck_gap_time "no"
 marginal_path_double_failed_time "no"
 find_multipaths "strict"
+reservation_key
 uxsock_timeout 4000
 retrigger_tries 3
 retrigger_delay 10

@@ -97,6 +97,8 @@ class Node:
         if directory is not None and not (directory / "wwids").exists():
             configuration.write_wwids(directory / "wwids", base.wwids or ())
             (directory / "conf.d").mkdir(exist_ok=True)
+            if not (main := directory / "multipath.conf").exists():
+                main.write_text(configuration.main_file(fabric.topology.defaults, base), "utf-8")
         self.channel = Channel()
         self.kernel = Kernel(fabric, host.name, clock, self.channel.send)
         self.daemon = Daemon(

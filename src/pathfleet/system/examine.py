@@ -15,6 +15,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.config import reservations
+from pathfleet.core.config.effective import of_text
 from pathfleet.core.facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined, without_keys
 from pathfleet.core.paths.health import Facts, KernelMap, flags, judge
 from pathfleet.core.paths.maps import Daemon, Map
@@ -65,6 +67,7 @@ async def examine(
     unexamined = [*daemon.unexamined, *files.unexamined]
     unexamined += [Unexamined("LVM", why_not)] if why_not else []
     unexamined += [Unexamined("disks", why) for why in why_no_disks]
+    checksums = await asyncio.to_thread(_key_checksums, daemon, sysfs.parent, unexamined)
     return NodeFacts(
         node,
         int(wall_clock()),
@@ -76,8 +79,9 @@ async def examine(
         found,
         files.files,
         files.wwids,
-        daemon.effective,
+        daemon.effective and without_keys(daemon.effective),
         tuple(replace(each, node=node) for each in unexamined),
+        key_checksums=checksums,
     )
 
 
@@ -108,11 +112,19 @@ async def _daemon(multipathd: Multipathd, seconds: float) -> _Reply:
     except CannotTell as error:
         return _Reply(Daemon.NOT_RESPONDING.value, str(error), unexamined=(Unexamined("multipathd", str(error)),))
     try:
-        effective = without_keys(await multipathd.effective(deadline_seconds=left()))
+        effective = await multipathd.effective(deadline_seconds=left())
     except (CannotTell, NotRunning) as error:
         why = Unexamined("the effective configuration", str(error))
         return _Reply(Daemon.RUNNING.value, None, maps, version, None, (why,))
     return _Reply(Daemon.RUNNING.value, None, maps, version, effective)
+
+
+def _key_checksums(daemon: _Reply, root: Path, unexamined: list[Unexamined]) -> dict[str, str]:
+    if daemon.effective is None or reservations.KEYWORD not in daemon.effective:
+        return {}
+    keys = reservations.of_luns(of_text(daemon.effective), (map_.uuid for map_ in daemon.maps or ()))
+    stored = _text(root / "etc/multipath/prkeys", unexamined) if reservations.FROM_FILE in keys.values() else None
+    return reservations.checksums(keys, stored or "")
 
 
 class _Kernel(Struct, frozen=True):

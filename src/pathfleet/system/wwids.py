@@ -33,7 +33,7 @@ HEADER = b"""\
 #
 # Valid WWIDs:
 """
-_ENTRY = re.compile(rb"^[ \t]*/([^/\n]+)/[ \t\r]*$", re.MULTILINE)
+_ENTRY = re.compile(rb"^[ \t]*/([^/\n]+)/", re.MULTILINE)
 _LOCK_SECONDS = 10.0
 _LOCK_PAUSE_SECONDS = 0.05
 #: A program that waited for the lock of the replaced file writes into it within this time.

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from hypothesis import given
 
-from pathfleet.core.config.effective import LISTED, settings
+from pathfleet.core.config.effective import LISTED, of_text, settings
 from pathfleet.core.config.syntax import parse
 from tests.core.config.texts import hostile
 
@@ -52,3 +52,12 @@ def test_section_without_identity_is_ignored() -> None:
 @given(hostile())
 def test_any_text_is_accepted(text: str) -> None:
     settings(parse(text))
+
+
+def test_partial_devices_are_printed_without_one_brace():
+    text = 'blacklist {\n\t\tproduct "P"\n\t}\n\tdevice {\n\t\tvendor "V"\n}\noverrides {\n\tprio alua\n}\n'
+    assert [*of_text(text)] == [
+        ("blacklist", "device", "", "P"),
+        ("blacklist", "device", "V", ""),
+        ("overrides", "prio"),
+    ]

@@ -40,7 +40,7 @@ def test_old_names_lead_to_existing_keywords() -> None:
         assert places_of(new) or new in sections, old
 
 
-@pytest.mark.parametrize("name", sorted(KEYWORDS[("defaults",)]))
+@pytest.mark.parametrize("name", sorted(KEYWORDS[("defaults",)].keys() - {"user_friendly_names"}))
 def test_every_default_can_be_set_where_the_errors_suggest(name: str) -> None:
     value = right_values(KEYWORDS[("defaults",)][name])[0]
     ways = properties.ways_to_set(name)

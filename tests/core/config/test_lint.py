@@ -40,7 +40,7 @@ def test_all_misread_lines_are_reported() -> None:
     [
         ("defaults {\n}", "defaults-not-here"),
         ("defaults {\npolling_interval 0\n}", "bad-value"),
-        ("defaults {\nfind_multipaths yes\n}", "fixed-value"),
+        ("defaults {\nuser_friendly_names yes\n}", "fixed-value"),
         ("overrides {\nuser_friendly_names yes\n}", "fixed-value"),
         ("multipaths {\nmultipath {\nwwid x\nuser_friendly_names 1\n}\n}", "fixed-value"),
         ("nosuch {\nprio alua\n}", "unknown-section"),
@@ -94,6 +94,10 @@ def test_reserved_alias_is_an_error(alias: str) -> None:
         ("devices {\ndevice {\nvendor a\nproduct b\nuser_friendly_names yes\n}\n}", "user-friendly-names"),
         ("overrides {\nrr_min_io 5\n}", "keyword-ignored"),
         ("multipaths {\nmultipath {\nwwid a\nreservation_key 0x1\n}\n}", "key-visible"),
+        ('blacklist {\ndevnode "^sda$"\n}', "hides-by-name"),
+        ('blacklist {\ndevnode "^sd[a-b]"\n}', "hides-by-name"),
+        ("devices {\ndevice {\nvendor 'A'\nproduct B\n}\n}", "single-quotes"),
+        ("overrides {\nfast_io_fail_tmo 15\ndev_loss_tmo 15\n}", "fast-io-fail-off"),
         ('blacklist {\ndevnode ".*"\n}', "hides-everything"),
         ('blacklist {\nwwid ""\n}', "hides-everything"),
         ('overrides {\nprotocol {\ntype "scsi:fcp"\n}\n}', "section-too-new"),
@@ -172,8 +176,6 @@ ORDINARY = (
     'devnode "^(td|hd|vd)[a-z]"',
     'devnode "^cciss!c[0-9]d[0-9]*"',
     'devnode "!^(sd[a-z]|dasd[a-z]|nvme[0-9])"',
-    'devnode "^sda$"',
-    'devnode "^sd[a-b]$"',
     'protocol "scsi:(ata|usb)"',
     'protocol "scsi:sas"',
     'property "ID_ATA"',
@@ -334,3 +336,23 @@ def test_text_that_the_simulated_daemon_misreads_is_an_error(text: str) -> None:
 @given(trees())
 def test_valid_settings_are_not_syntax_errors(tree: Tree) -> None:
     assert set(errors(lint(render(tree)))) <= {"defaults-not-here", "fixed-value", "alias-repeated"}
+
+
+def test_queueing_raises_a_short_dev_loss_tmo():
+    assert lint("overrides {\nno_path_retry 30\nfast_io_fail_tmo 15\ndev_loss_tmo 15\n}") == ()
+
+
+@pytest.mark.parametrize(("version", "severity"), [("0.8.7", "warning"), ("0.8.5", "error")])
+def test_rhel_has_protocol_sections(version, severity):
+    (found,) = lint("overrides {\nprotocol {\ntype scsi:fcp\n}\n}", versions=[version])
+    assert found.severity == severity
+
+
+def test_file_of_a_node_may_have_what_the_overrides_may_not():
+    text = (
+        "\ufeffdefaults {\r\n\xa0user_friendly_names yes\nreservation_key 0x1\nmax_retries off\n}\n"
+        'blacklist {\ndevice {\nvendor A\n}\n}\nmultipaths {\nmultipath {\nwwid "1A  2"\n}\n}\n'
+    )
+    assert lint(text, is_local=True) == ()
+    assert "config set user-friendly" not in lint("defaults {\nuser_friendly_names yes\n}")[0].message
+    assert errors(lint("defaults {\npath_selector round-robin 0\n}", is_local=True)) == ["bad-value", "extra-words"]

@@ -132,8 +132,8 @@ def test_booleans_accept_digits(value: str, meant: str) -> None:
         ("no-path-retry", "Queue"),
         ("detect-prio", "true"),
         ("detect-prio", "on"),
-        ("marginal-pathgroups", "on"),
-        ("flush-on-last-del", "always"),
+        ("marginal-pathgroups", "true"),
+        ("flush-on-last-del", "often"),
         ("path-grouping-policy", "group_by_prio_or_so"),
         ("path-selector", "service-time"),
         ("path-selector", "service-time 1"),
@@ -158,7 +158,7 @@ def test_booleans_accept_digits(value: str, meant: str) -> None:
         ("mode", "0999"),
         ("uid", "root"),
         ("user-friendly-names", "yes"),
-        ("find-multipaths", "greedy"),
+        ("find-multipaths", "all"),
     ],
 )
 def test_invalid_value_is_rejected(name: str, value: str) -> None:

@@ -44,19 +44,30 @@ def test_second_name_of_a_keyword_is_imported() -> None:
 
 
 def test_only_differing_fixed_properties_are_reported() -> None:
-    found = made("defaults {\n\tuser_friendly_names no\n\tfind_multipaths yes\n}\n")
-    assert found.defaults == {}
+    found = made("defaults {\n\tfind_multipaths on\n\tuser_friendly_names yes\n}\n")
+    assert found.defaults == {"find-multipaths": "yes"}
     (left,) = found.left
-    assert (left.file, left.line, left.what) == ("/etc/multipath.conf", 3, "find_multipaths 'yes'")
-    assert "only `strict`" in left.why
+    assert (left.file, left.line, left.what) == ("/etc/multipath.conf", 3, "user_friendly_names 'yes'")
+    assert "only `no`" in left.why
+    assert made("defaults {\nuser_friendly_names 0\n}").left == ()
 
 
-@pytest.mark.parametrize("line", ["polling_interval abc", "uid_attribute ID_X", "no_such thing"])
-def test_settings_that_cannot_be_imported_are_reported(line: str) -> None:
+@pytest.mark.parametrize(
+    ("line", "why"),
+    [
+        ("polling_interval abc", "is invalid"),
+        ("uid_attribute ID_X", "stays effective"),
+        ("udev_dir /dev", "multipathd ignores it"),
+        ("reservation_key 0x1", "fence_mpath"),
+        ('prio_args "devname sda 5"', "paths of this node"),
+    ],
+)
+def test_settings_that_cannot_be_imported_are_reported(line: str, why: str) -> None:
     found = made(f"# first\ndefaults {{\n\t{line}\n}}\n")
     (left,) = found.left
     assert (left.line, left.what.split()[0]) == (3, line.split(maxsplit=1)[0])
-    assert left.why.endswith("it stays effective in the local file of this node")
+    assert why in left.why
+    assert found.defaults == {}
 
 
 def test_multipath_sections_become_luns() -> None:
@@ -217,3 +228,49 @@ def test_many_imported_luns_have_the_same_text_as_single_ones() -> None:
     for wwid, properties in luns.items():
         one_by_one = configuration.add_wwid(one_by_one, wwid, properties)
     assert merge.text(Proposal({}, luns, ""), there) == one_by_one
+
+
+def test_key_of_a_lun_stays_local():
+    found = made(
+        f"defaults {{\nreservation_key file\n}}\nmultipaths {{\nmultipath {{\nwwid {LUN}\nreservation_key 0x1\n}}\n}}"
+    )
+    assert (found.defaults, found.wwids) == ({"reservation-key": "file"}, {LUN: {}})
+
+
+def test_earlier_value_does_not_replace_one_that_stays_local():
+    assert made("defaults {\nreservation_key file\nreservation_key 0x1\n}").defaults == {}
+
+
+def test_device_is_imported_as_multipathd_reads_it():
+    found = made('\ufeffdevices {\n\xa0device {\nvendor "A",\nproduct \u201cB\u201d\nprio emc\nprio alua\n}\n}')
+    assert found.overrides.split() == [
+        "devices",
+        "{",
+        "device",
+        "{",
+        "vendor",
+        '"A"',
+        "product",
+        "B",
+        "prio",
+        "alua",
+        "}",
+        "}",
+    ]
+
+
+def test_blacklist_is_imported_only_with_its_exceptions():
+    text = 'blacklist {\ndevice {\nvendor ".*"\n}\n}\nblacklist_exceptions {\ndevice {\nvendor "%s"\n}\n}'
+    assert made(text % "ACME").overrides.count('product ".*"') == 2
+    assert made(text % "(ACME").overrides == ""
+
+
+def test_current_words_are_stored_as_all_releases_know_them():
+    found = made("defaults {\nflush_on_last_del always\nmarginal_pathgroups off\n}")
+    assert found.defaults == {"flush-on-last-del": "yes", "marginal-pathgroups": "no"}
+
+
+def test_wwids_with_notes_and_spaces():
+    found = made(wwids=f"/{LUN}/ # database\n/1ACME  02/\n")
+    assert found.wwids == {LUN: {}}
+    assert "keeps its map" in found.left[0].why

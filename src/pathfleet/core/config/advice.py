@@ -51,10 +51,7 @@ def advice(section: Section, place: Place, cluster: Cluster) -> Iterator[Diagnos
             message = "single quotes are a part of the value, so a pattern never matches; write double quotes"
             yield warning(entry, "single-quotes", message)
         if reservations.is_key(entry.keyword, value):
-            yield warning(entry, "key-shared", reservations.SHARED)
-            message = (
-                "every local user can read this key, here and from multipathd; `file` stores it in the prkeys file"
-            )
+            message = f"every local user can read it, here and from multipathd, and {reservations.SHARED}"
             yield warning(entry, "key-visible", message)
 
 

@@ -35,7 +35,7 @@ SIZE_LIMIT = 256 * 1024
 FINDINGS_LIMIT = 500
 
 #: Findings that concern only a text for all nodes.
-_VALID_LOCALLY = frozenset(("fixed-value", "user-friendly-names", "key-shared", "key-visible"))
+_VALID_LOCALLY = frozenset(("fixed-value", "user-friendly-names", "key-visible"))
 #: Errors in the overrides with which the file of a node can work.
 _WORKS_LOCALLY = frozenset(("duplicate-keyword", "runs-program", "section-too-new"))
 
@@ -182,8 +182,7 @@ def _unknown_keyword(entry: Assignment, place: Place) -> Diagnostic:
     if any(inner[-1] == name for inner in KEYWORDS):
         return error(entry, "unknown-keyword", f"{name} is a section, so multipathd ignores this; write {name} {{")
     if homes and place != homes[0]:
-        hint = f"set it {ways}" if (ways := ways_to_set(name)) else "remove it"
-        return error(entry, "wrong-section", f"multipathd ignores {name} in {here}; {hint}")
+        return error(entry, "wrong-section", f"multipathd ignores {name} in {here}; set it {ways_to_set(name)}")
     new = RENAMED.get(name)
     hint = f"its new name is {new}" if new in KEYWORDS[place] else near(name, tuple(KEYWORDS[place])) or "remove it"
     message = f"there is no keyword {name!r} in {here}, so multipathd ignores it; {hint}"

@@ -8,7 +8,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from pathfleet.core.config.keywords import DEFAULTS, LUN, SETTABLE, Keyword, places_of
+from pathfleet.core.config.keywords import DEFAULTS, LUN, SETTABLE, WITH_BACKPORTS, Keyword, places_of
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.config.values import Kind, near, words
 from pathfleet.errors import BadValue
@@ -137,11 +137,11 @@ def settable(name: str, value: str = "", *, per_lun: bool) -> Property:
 
 
 def ways_to_set(keyword: str) -> str:
-    """Return all ways to set a keyword of multipath.conf, "" for an unknown or fixed one."""
+    """Return all ways to set a keyword of multipath.conf, "" for an unknown one."""
     places = places_of(keyword)
     row = BY_NAME.get(keyword.replace("_", "-"))
     if row is not None and row.fixed is not None:
-        return ""
+        return "in `devices device` of the overrides, or name maps with `pathfleet config alias`"
     ways = [f"in `{' '.join(place)}` of the overrides" for place in places if place not in (DEFAULTS, LUN)]
     if row is not None and row.in_defaults:
         ways.insert(0, f"for all LUNs with `pathfleet config set {row.name}=VALUE`")
@@ -196,11 +196,17 @@ def given_to(version: str | None, row: Property, value: str) -> str:
     return _KEYWORDS[row.keyword].instead.get(value, value) if unknown_to(version, row, value) else value
 
 
+def may_be_backported(version: str | None, row: Property) -> bool:
+    """Return whether a node may have a property although its version is older. Otherwise it ignores the keyword."""
+    found = releases((version or "",))[0]
+    return found is not None and found in WITH_BACKPORTS and found < release(row.since or "0")
+
+
 def unknown_to(version: str | None, row: Property, value: str) -> str | None:
     """Return why multipath-tools of a version (the oldest, if it is unknown) do not support a value."""
     found = releases((version or "",))[0] or release(OLDEST)
     since = row.newer_words.get(value, row.since)
-    if since is not None and found < release(since):
+    if since is not None and found < release(since) and not may_be_backported(version, row):
         return f"it requires multipath-tools {since}"
     if row.until is not None and found >= release(row.until):
         return f"multipath-tools {row.until} and later ignore it"
@@ -216,7 +222,8 @@ multipath.conf(5) with `-` instead of `_`.
 
 *For* tells whether you can set a property in the defaults, for a LUN, or both. *Default* is the value of multipath
 itself, unless it depends on the device or the release. *Since* is the first multipath-tools release with the property.
-A node with an older release leaves the property out and reports that.
+A node with an older release leaves the property out and reports that. The releases of RHEL, 0.8.4 and 0.8.7, get it
+anyway, because they have many later keywords.
 
 `pathfleet config properties -o markdown` writes this page.
 

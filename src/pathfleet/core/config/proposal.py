@@ -140,7 +140,7 @@ class _Reading:
         ):
             source, entry = section.lines["features"]
             self._warnings.append(
-                f"{source.name}, line {entry.line}: where two files have this device, multipathd turns queue_if_no_path"
+                f"{source.name}, line {entry.line}: with this device in two files, multipathd turns queue_if_no_path"
                 " into `no_path_retry queue`, which outranks the defaults; set no_path_retry in the device first"
             )
 
@@ -242,7 +242,7 @@ class _Reading:
                 except BadValue as error:
                     self._leave(source, number, f"the name {alias!r} of {wwid}", str(error))
             elif self._is_friendly(wwid) and wwid not in self._wwids and wwid not in self._without:
-                self._leave(source, number, f"the name {alias!r}", f"no other file has LUN {wwid or '?'}")
+                self._leave(source, number, f"the name {alias!r}", f"no other file has LUN {wwid!r}")
 
     def _is_friendly(self, wwid: str) -> bool:
         for key in ((*LUN, wwid), ("overrides",), DEFAULTS):

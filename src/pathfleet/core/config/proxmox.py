@@ -95,6 +95,13 @@ def defaults_in(overrides: str) -> dict[str, str]:
     return found
 
 
+def is_strict(configured: Configuration, overrides: str) -> bool:
+    """Return whether only LUNs on the allowlist get maps, by the defaults in either file."""
+    return (configured.defaults | defaults_in(overrides)).get(
+        properties.POLICY, properties.STRICT
+    ) == properties.STRICT
+
+
 def _defaults(overrides: str) -> Iterator[Assignment]:
     for section in syntax.parse(overrides).sections:
         if section.name == _DEFAULTS:

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pathfleet.core.config import blacklist, proxmox, syntax
+from pathfleet.core.config import blacklist, proxmox, reading, reservations, syntax
 from pathfleet.core.config.configuration import FILE as CONFIGURATION_FILE
-from pathfleet.core.config.effective import LISTED, Settings, outranked, settings
+from pathfleet.core.config.effective import LISTED, Settings, merged, of_file, outranked
 from pathfleet.core.config.lint import lint
 from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
 from pathfleet.core.config.syntax import Tree
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
-from pathfleet.core.facts import ConfFile, NodeFacts
+from pathfleet.core.facts import HIDDEN, ConfFile, NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
 from pathfleet.core.storage.storagecfg import volume
 
-#: Errors in the overrides that are valid in a local file.
-_VALID_LOCALLY = frozenset(("defaults-not-here", "fixed-value", "runs-program", "section-too-new"))
 _PROBLEMS_SHOWN = 3
+_HIDDEN_KEY = f"{reservations.KEYWORD} cannot be {HIDDEN!r}"
 
 
 def _name(file: ConfFile) -> str:
@@ -42,7 +41,7 @@ def local_config_conflict(examined: Examined) -> Iterator[Match]:
         return
     for node, facts in examined.facts.items():
         drop_ins = render(examined.configuration, examined.overrides, examined.digest or "", version=facts.version)
-        wanted = settings(syntax.parse(drop_ins.baseline or "")) | settings(syntax.parse(drop_ins.overrides or ""))
+        wanted = merged((drop_ins.baseline, drop_ins.overrides))
         for file in _local(facts):
             conflicts = [*_conflicts(file, wanted)]
             if conflicts:
@@ -51,7 +50,7 @@ def local_config_conflict(examined: Examined) -> Iterator[Match]:
 
 def _conflicts(file: ConfFile, wanted: Settings) -> Iterator[str]:
     last = "/conf.d/" in file.name and _name(file).encode() > OVERRIDES_FILE.encode()
-    for key, value in settings(syntax.parse(file.text)).items():
+    for key, value in of_file(file.text).items():
         keyword = key[-1]
         if value == LISTED or keyword == "reservation_key":  # keys are hidden
             continue
@@ -78,8 +77,8 @@ def config_lint(examined: Examined) -> Iterator[Match]:
         for file in _local(facts):
             wrong = [
                 f"line {found.line}: {shortened(found.message)}"
-                for found in lint(file.text, versions=versions)
-                if found.severity == "error" and found.code not in _VALID_LOCALLY
+                for found in lint(file.text, versions=versions, is_local=True)
+                if found.severity == "error" and not found.message.startswith(_HIDDEN_KEY)
             ]
             if wrong:
                 more = f" (and {len(wrong) - _PROBLEMS_SHOWN} more)" if len(wrong) > _PROBLEMS_SHOWN else ""
@@ -95,7 +94,7 @@ def config_lint(examined: Examined) -> Iterator[Match]:
 def lun_blacklisted(examined: Examined) -> Iterator[Match]:
     luns = tuple(examined.configuration.wwids)
     for node, facts in examined.facts.items():
-        local = tuple(section for file in _local(facts) for section in syntax.parse(file.text).sections)
+        local = tuple(section for file in _local(facts) for section in reading.of_file(file.text).sections)
         if not luns or not any(section.name == "blacklist" for section in local):
             continue
         for hidden in blacklist.hidden(Tree(local + syntax.parse(examined.overrides).sections), luns):
@@ -122,12 +121,36 @@ def configuration_problem(examined: Examined) -> Iterator[Match]:
     "storage-lun-not-configured",
     "error",
     "A storage uses a LUN that is not on the allowlist. Nodes can lose its map at a restart.",
-    "Run `pathfleet config lun add WWID`.",
+    "Run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs of a node.",
 )
 def storage_lun_not_configured(examined: Examined) -> Iterator[Match]:
-    for wwid, expected in examined.expectations.items() if examined.configuration.wwids else ():
+    if not examined.configuration.wwids or not proxmox.is_strict(examined.configuration, examined.overrides):
+        return
+    for wwid, expected in examined.expectations.items():
         if wwid not in examined.configuration.wwids and wwid not in examined.provided:
             yield Match("lun", wwid, f"used by storage {listed(expected.storages)}")
+
+
+@rule(
+    "reservation-key-shared",
+    "warning",
+    "Several nodes have the same reservation key for a LUN. fence_mpath cannot fence one of them without the others.",
+    "Give each node its own `reservation_key` in its /etc/multipath.conf, and remove the key from the cluster "
+    "configuration. Then register the new keys, as your fencing requires.",
+)
+def reservation_key_shared(examined: Examined) -> Iterator[Match]:
+    ours = render(examined.configuration, examined.overrides, "")
+    texts = [text for text in (ours.baseline, ours.overrides) if text and reservations.KEYWORD in text]
+    if len(examined.columns) > 1 and any(reservations.is_key(key[-1], value) for key, value in merged(texts).items()):
+        yield Match("cluster", "cluster", "the cluster configuration gives one key to all nodes")
+        return
+    users: dict[tuple[str, str], list[str]] = {}
+    for node, facts in examined.facts.items():
+        for key in facts.key_checksums.items():
+            users.setdefault(key, []).append(node)
+    for (wwid, _), nodes in users.items():
+        if len(nodes) > 1:
+            yield Match("lun", wwid, f"the same key on {listed(nodes)}", tuple(nodes))
 
 
 @rule(
