@@ -502,7 +502,7 @@ def test_import_with_json_output_requires_yes(cluster: Cluster, node_files: Path
     assert [(node["node"], node["differences"]) for node in found["nodes"]] == [("a", None)]
     assert f"LUN {OTHER}" in [left["what"] for left in found["left"]]
     again = cluster.run("import", "--node-files", str(node_files), "--without", OTHER, "--yes")
-    assert again.out.splitlines()[-1] == "nothing to import: the cluster has all settings"
+    assert again.out.splitlines()[-1] == "nothing to import: the cluster has all settings that can be imported"
 
 
 async def test_import_shows_changed_effective_values(cluster: Cluster, node_files: Path) -> None:
@@ -532,3 +532,20 @@ def test_a_change_is_listed_with_its_comment_and_can_be_reverted(cluster: Cluste
     assert (reverted.code, "one node applies it first" in reverted.out) == (0, True)
     assert cluster.show() == before
     assert "too early" in cluster.run("history").out
+
+
+def test_import_dry_run_warns_and_writes_nothing(cluster, tmp_path):
+    before = cluster.show()
+    (tmp_path / "multipath.conf").write_text("defaults {\r\nchecker_timeout 7\r\n}\r\n", "utf-16")
+    (tmp_path / "wwids").write_text(f"/{OTHER}/\n/{OTHER.upper()}/\n")
+    ran = cluster.run("import", "--node-files", str(tmp_path), "--without", "boot", "--dry-run", "--yes", "-o", "json")
+    found = json.loads(ran.out)
+    assert (found["written"], found["renames"], cluster.show()) == (False, [], before)
+    assert '+\tchecker_timeout "7"' in found["diff"]
+    for words in ("is UTF-16", "no LUN 'boot'", "only in letter case"):
+        assert words in str(found["warnings"])
+    assert "[not-utf-8]" in cluster.run("lint", "--local", str(tmp_path / "multipath.conf")).out
+
+
+def test_one_key_for_all_nodes_is_a_warning(cluster):
+    assert "fence_mpath" in cluster.run("set", "reservation_key=0x1", "--dry-run", "-o", "json").out

@@ -209,7 +209,7 @@ async def test_plan_without_changes_writes_nothing(store: MemoryStore, memory: M
         ({"polling-interval": "0"}, (), "polling-interval"),
         ({"polling-interval": "abc"}, (), "polling-interval"),
         ({"no-such": "1"}, (), "no-such"),
-        ({"find-multipaths": "greedy"}, (), "find-multipaths"),
+        ({"find-multipaths": "all"}, (), "find-multipaths"),
         ({}, ("no-such",), "no-such"),
         ({"alias": "x"}, (), "alias"),
     ],
@@ -247,8 +247,8 @@ async def test_overrides_with_errors_are_rejected_with_the_line(
 
 
 async def test_trailing_spaces_of_overrides_are_removed(store: MemoryStore) -> None:
-    planned = await config.plan_overrides(store, 'blacklist {  \n\tdevnode "^sdb$"\t\n}\n\n \n')
-    assert planned.after.overrides == 'blacklist {\n\tdevnode "^sdb$"\n}\n'
+    planned = await config.plan_overrides(store, 'blacklist {  \n\tdevnode "^rbd"\t\n}\n\n \n')
+    assert planned.after.overrides == 'blacklist {\n\tdevnode "^rbd"\n}\n'
     assert planned.warnings == ()
 
 

@@ -66,6 +66,12 @@ async def test_renames_are_listed_with_node_and_users() -> None:
         assert seen.renames == (Rename("a", LUN, "mpatha", "db", users), Rename("b", LUN, "mpathx", "db", users))
         assert seen.effects == (
             OnNodes(["b"], "names", "maps keep their names: mpathy"),
+            OnNodes(
+                ["b"],
+                "luns",
+                "the new allowlist leaves out mpathy, whose maps depend on local files; "
+                "`pathfleet config import` adds the LUNs of a node",
+            ),
             OnNodes(["c"], "luns", f"gets a map of {LUN} when it sees the LUN"),
         )
 

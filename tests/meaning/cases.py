@@ -1,4 +1,4 @@
-"""Generate the files of a node: repeated keywords and sections, odd quotes and spaces, partial entries, lost braces."""
+"""Generate multipath files: repeated keywords and sections, odd quotes and spaces, partial entries, lost braces."""
 
 import random
 
@@ -19,7 +19,9 @@ ANYWHERE = {
 }
 TIMEOUTS = {"fast_io_fail_tmo": ("5", "25", "off", "0"), "dev_loss_tmo": ("15", "600", "infinity", "60s")}
 KEY = {"reservation_key": ("0x1", "0xABC:aptpl", "17", "file")}
-OVERRIDES = ANYWHERE | TIMEOUTS | {"path_checker": ("tur", "directio"), "checker": ("rdac",), "uid_attribute": ("ID_WWN",)}
+OVERRIDES = (
+    ANYWHERE | TIMEOUTS | {"path_checker": ("tur", "directio"), "checker": ("rdac",), "uid_attribute": ("ID_WWN",)}
+)
 DEVICE = OVERRIDES | {"hardware_handler": ("1 alua", "0"), "revision": ("1",), "getuid_callout": ("/bin/id",)}
 DEFAULTS = {
     **OVERRIDES,
@@ -54,7 +56,11 @@ class _Writer(random.Random):
         return self.choice(others) if self.random() < self.oddness * share else usual
 
     def file(self):
-        names = self.choices(("defaults", "devices", "multipaths", "overrides", "blacklist", "blacklist_exceptions"), (3, 3, 2, 2, 1, 1), k=self.randint(1, 6))
+        names = self.choices(
+            ("defaults", "devices", "multipaths", "overrides", "blacklist", "blacklist_exceptions"),
+            (3, 3, 2, 2, 1, 1),
+            k=self.randint(1, 6),
+        )
         lines = [line for name in names for line in self.section(name, self.content(name))]
         end = self.odd("\n", "\r\n")
         return self.odd("", "\ufeff") + "".join(self.odd("", "\t", "\xa0 ", "\n# {\n") + line + end for line in lines)
@@ -63,10 +69,14 @@ class _Writer(random.Random):
         lines = self.some({"defaults": DEFAULTS, "overrides": OVERRIDES}.get(name, LISTED if "list" in name else {}))
         for _ in range(0 if name == "defaults" else self.randint(0, 3)):
             if name == "overrides":
-                lines += self.section("protocol", [f"type {self.choice(('scsi:fcp', 'scsi:iscsi'))}", *self.some(TIMEOUTS)])
+                lines += self.section(
+                    "protocol", [f"type {self.choice(('scsi:fcp', 'scsi:iscsi'))}", *self.some(TIMEOUTS)]
+                )
             elif name == "multipaths":
                 own = ANYWHERE | KEY | {"alias": (f"lun{self.getrandbits(30)}",)}
-                lines += self.section("multipath", [self.odd(self.line("wwid", self.choice(WWIDS)), ""), *self.some(own)])
+                lines += self.section(
+                    "multipath", [self.odd(self.line("wwid", self.choice(WWIDS)), ""), *self.some(own)]
+                )
             else:
                 array = [*map(self.line, ("vendor", "product"), self.choice(ARRAYS))]
                 array = self.odd(array, array[self.partial])

@@ -26,7 +26,9 @@ def root_of(suite):
             options = ["--quiet", "--variant=extract", "--include=multipath-tools", f"--keyring={image.KEYRING}"]
             options += [f"--aptopt={option}" for option in image.APT_OPTIONS]
             options += ["--mode=chrootless"] if os.geteuid() else []
-            subprocess.run(["mmdebstrap", *options, suite, work, *image.mirrors(suite)], check=True, timeout=image.BUILD_SECONDS)
+            subprocess.run(
+                ["mmdebstrap", *options, suite, work, *image.mirrors(suite)], check=True, timeout=image.BUILD_SECONDS
+            )
             for name in ("lib", "lib64", "sbin"):
                 if not os.path.lexists(work / name):
                     (work / name).symlink_to(f"usr/{name}")
@@ -41,7 +43,9 @@ def printed(root, files):
     (root / "etc/multipath/conf.d").mkdir(parents=True)
     for name, text in files.items():
         (root / "etc" / name).write_bytes(text.encode())
-    done = subprocess.run([*UNSHARE, f"--root={root}", "/sbin/multipath", "-t"], capture_output=True, timeout=30, check=False)
+    done = subprocess.run(
+        [*UNSHARE, f"--root={root}", "/sbin/multipath", "-t"], capture_output=True, timeout=30, check=False
+    )
     assert done.returncode == 0, (done.stderr, files)
     return done.stdout.decode()
 

@@ -5,7 +5,6 @@ from collections import Counter
 
 import pytest
 
-from pathfleet import __version__
 from pathfleet.cluster import config_import
 from pathfleet.core import wire
 from pathfleet.core.config import drift, render
@@ -65,13 +64,12 @@ async def judged(store, root, version, seed):
     return wrong, Counter(changed=len(here), local=len(elsewhere.keys() - here.keys()))
 
 
-@pytest.mark.timeout(900 + CASES)
 @pytest.mark.parametrize(("suite", "version"), real.SUITES.items())
 async def test_import_keeps_the_meaning(suite, version):
     if not real.is_possible():
         pytest.skip("needs mmdebstrap, and root or user namespaces")
     wrong, counts = [], Counter()
-    versions = {"pathfleet": __version__, "multipath-tools": version}
+    versions = {"pathfleet": "0.3.0", "multipath-tools": version}
     async with MemoryStore("a", Memory()) as store:
         await store.put(node.KEY, wire.stamp({"multipathd": "running", "start": 0, "versions": versions}, 1))
         with real.root_of(suite) as root:
@@ -79,5 +77,7 @@ async def test_import_keeps_the_meaning(suite, version):
                 found, counted = await judged(store, root, version, seed)
                 wrong += found
                 counts += counted
-    print(f"\n{suite} ({version}): {CASES} cases, {counts['changed']} values change, {counts['local']} stay local, {len(wrong)} not named")
+    print(
+        f"\n{suite} ({version}): {CASES} cases, {counts['changed']} values change, {counts['local']} stay local, {len(wrong)} not named"
+    )
     assert not wrong, "\n".join(wrong[:30])

@@ -235,11 +235,11 @@ def _command(suite: str, *, full_kernel: bool) -> list[str]:
         f"--customize-hook={MAKE_DISK}",
         suite,
         "/dev/null",
-        *_mirrors(suite),
+        *mirrors(suite),
     ]
 
 
-def _mirrors(suite: str) -> list[str]:
+def mirrors(suite: str) -> list[str]:
     """Return the mirror of this machine. Return none for mmdebstrap's default, unless this machine runs Debian."""
     release = platform.freedesktop_os_release()
     if release["ID"] != "debian":

@@ -101,7 +101,7 @@ def import_(
         render.show(found, output, lambda: render.print_line(f"nothing to import: the cluster has all settings{rest}"))
         return
     if dry_run:
-        render.show(found, output, lambda: render.print_line("dry run: nothing was written"))
+        render.show(found, output, lambda: render.print_line("nothing was changed"))
         return
     if yes or (output == "table" and click.confirm("Write this for the whole cluster?", err=True)):
         renames = found.review.renames

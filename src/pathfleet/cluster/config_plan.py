@@ -155,7 +155,12 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
         raise BadOverrides(findings)
     _refuse_taken_alias(findings, before, known)
     configured = after.configuration
-    warnings = [f"overrides, line {found.line}: {found.message}" for found in findings]
+    is_edited = before.overrides_content != after.overrides_content
+    warnings = [
+        f"overrides, line {found.line}: {found.message}"
+        for found in findings
+        if is_edited or found.code != "hides-by-name"
+    ]
     if after.by_proxmox and after.overrides_content != before.overrides_content:
         if not after.overrides.isascii():
             warnings.append("overrides: Proxmox VE can store only ASCII, so other characters in comments are replaced")
@@ -171,7 +176,8 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
         names = ", ".join(name for name in versions if versions[name] == version)
         warnings += [f"{sentence} (on {names})" for sentence in after.drop_ins(version).left_out]
         warnings += [
-            f"`{name}` works only if multipath-tools {version} have it as a backport; check `pathfleet config diff` (on {names})"
+            f"`{name}` works only if multipath-tools {version} have it as a backport;"
+            f" check `pathfleet config diff` (on {names})"
             for name in sorted({*configured.defaults}.union(*configured.wwids.values()))
             if properties.may_be_backported(version, properties.BY_NAME[name])
         ]

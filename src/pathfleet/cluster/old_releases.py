@@ -52,8 +52,9 @@ async def why_unread(store: Store, since: str) -> str | None:
     doubts = {name: _doubt(member, values.get(name, {}), since) for name, member in members.items()}
     if told := [f"{name} {doubt}" for name, doubt in doubts.items() if doubt is not None]:
         return (
-            f"a node with pathfleet before {since} would reject the whole configuration, and {'; '.join(told)}. Upgrade"
-            " and start pathfleet there, or remove a node that no longer exists with `pathfleet store forget NODE`"
+            f"a node with pathfleet before {since} would reject the whole configuration, and {'; '.join(told)}."
+            " Upgrade and start pathfleet there, or remove a node that no longer exists with"
+            " `pathfleet store forget NODE`"
         )
     return None
 

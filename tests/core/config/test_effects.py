@@ -104,3 +104,15 @@ def test_unchanged_settings_have_no_effects() -> None:
     pinned = DropIns(names=names.render({W1: "mpatha", W2: "mpathb"}))
     node = Setup(Seen({W1: "mpatha", W2: "mpathb"}, earlier=(FRIENDLY,), ours=pinned), listed=(W1, W2))
     assert effects.of(node, defaults("", W1), defaults("\tfailback manual\n", W1), confirmed={}).effects == ()
+
+
+def test_wider_policy_names_the_disks_that_can_get_maps():
+    (what,) = told(setup(luns=(W1, "boot")), defaults(), defaults("find_multipaths no\n"), "luns")
+    assert what.startswith("all disks, even local ones,")
+    assert what.endswith("this can affect boot")
+
+
+def test_outranked_key_of_a_node_is_an_effect():
+    node = Setup(Seen({W1: "db"}, earlier=("defaults {\nreservation_key hidden\n}",)))
+    assert "own reservation key" in told(node, defaults(), defaults("reservation_key file\n"), "luns")[0]
+    assert told(node, defaults(), defaults("prio alua\n"), "luns") == []

@@ -33,7 +33,7 @@ class Property(Struct, frozen=True, rename="kebab"):
 
     name: str
     help: str
-    kind: Literal["boolean", "words", "number", "features", "text", "alias", "nodes"]
+    kind: Literal["boolean", "words", "number", "features", "text", "alias", "nodes"] = "words"
     words: tuple[str, ...] = ()
     minimum: int | None = None
     maximum: int | None = None

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from pathfleet.core.config.proxmox import is_strict
 from pathfleet.core.doctor.findings import Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.disagreement import taken
@@ -115,6 +116,8 @@ def _identity(disk: Disk, *, with_serial: bool) -> Iterator[tuple[str, str]]:
     "there.",
 )
 def map_not_allowed(examined: Examined) -> Iterator[Match]:
+    if not is_strict(examined.configuration, examined.overrides):
+        return
     for node, facts in examined.facts.items():
         if facts.wwids is None or not examined.configuration.wwids:
             continue
@@ -128,10 +131,11 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
     "lun-not-configured",
     "info",
     "Nodes have maps of a LUN that is not on the allowlist. It may be the boot disk of a node.",
-    "If the cluster shares the LUN, run `pathfleet config lun add WWID`.",
+    "If the cluster shares the LUN, run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs "
+    "of a node.",
 )
 def lun_not_configured(examined: Examined) -> Iterator[Match]:
-    allowed = examined.configuration.wwids
+    allowed = examined.configuration.wwids if is_strict(examined.configuration, examined.overrides) else {}
     # `storage-lun-not-configured` names the LUNs of storages
     known = {*allowed, *examined.provided, *(wwid for wwid, each in examined.expectations.items() if each.storages)}
     return per_lun((map_ for map_ in examined.maps() if allowed and map_.wwid not in known), "maps")
