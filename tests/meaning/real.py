@@ -55,6 +55,7 @@ def values(output):
     found, blocks, section, block = {}, [], "", None
     for line in output.splitlines():
         keyword, _, value = line.strip().partition(" ")
+        value = " ".join(value.split()) if keyword == "path_selector" else value
         if line.startswith("\t\t"):
             if block is None:  # a device of a blacklist without a vendor has no first line
                 blocks.append((section, "device", block := {}))
@@ -78,5 +79,7 @@ def _of_blocks(blocks):
             block[name] = "listed"
         elif section == "devices":
             order.append(identity)
+            if "no_path_retry" in block and block.get("features") == "1 queue_if_no_path":
+                block["features"] = "0"  # without effect, and printed only until two sections are merged
         yield from (((section, identity, keyword), value) for keyword, value in block.items())
     yield ("devices", "", "order"), order  # of several devices that match an array, the last one wins

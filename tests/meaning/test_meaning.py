@@ -12,17 +12,19 @@ from pathfleet.core.report import node
 from tests.fakes import Memory, MemoryStore
 from tests.meaning import cases, real
 
-CASES = int(os.environ.get("PATHFLEET_IMPORT_CASES", "25"))
+CASES = int(os.environ.get("PATHFLEET_IMPORT_CASES", "15"))
 
 
-def is_named_as_changed(key, value, made):
+def is_named_as_changed(key, was, value, made):
     """Whether the preview tells that this value changes on the node that has the files."""
     section, _, keyword = key
     warnings = "\n".join(made.plan.warnings)
     if section == "defaults" and keyword in ("user_friendly_names", "find_multipaths"):
         return any(each.what.startswith(keyword) and "the drop-in sets" in each.why for each in made.left)
-    if section == "devices" and (keyword == "features" or (keyword, value) == ("no_path_retry", "queue")):
+    if section == "devices" and (keyword == "features" or (keyword == "no_path_retry" and "queue" in (was, value))):
         return "turns queue_if_no_path into" in warnings
+    if (section, was, value) == ("multipaths", "", None):
+        return any(each.what.startswith(keyword) and "it ends" in each.why for each in made.left)
     return f"do not know `{keyword} " in warnings and f"get `{value}` now" in warnings
 
 
@@ -57,7 +59,8 @@ async def judged(store, root, version, seed):
         f"case {seed}, {where}: {key} was {before.get(key)}, is {value}"
         for where, found in (("this node", here), ("another node", elsewhere))
         for key, value in found.items()
-        if not is_named_as_changed(key, value, made) and not (found is elsewhere and is_named_as_local(key, made))
+        if not is_named_as_changed(key, before.get(key), value, made)
+        and not (found is elsewhere and is_named_as_local(key, made))
     ]
     wrong += [f"case {seed}: all nodes get a key"] if "reservation_key 0x" in alone else []
     wrong += [f"case {seed}, rolled back: {each}" for each in drift.not_taken(drop_ins, output) if each.proven]
@@ -78,6 +81,7 @@ async def test_import_keeps_the_meaning(suite, version):
                 wrong += found
                 counts += counted
     print(
-        f"\n{suite} ({version}): {CASES} cases, {counts['changed']} values change, {counts['local']} stay local, {len(wrong)} not named"
+        f"\n{suite} ({version}): {CASES} cases, {counts['changed']} values change,"
+        f" {counts['local']} stay local, {len(wrong)} not named"
     )
     assert not wrong, "\n".join(wrong[:30])

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from pathfleet.core.config import configuration
+from pathfleet.core.config import configuration, reservations
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.names import Kept
 from pathfleet.core.doctor.findings import Examined
@@ -448,3 +448,34 @@ def test_hostile_facts_break_no_rule_and_no_remedy(hostile: NodeFacts) -> None:
     for finding in found(examined):
         assert len(finding.seen) <= 600
         assert finding.remedy.isprintable()
+
+
+def test_luns_need_no_allowlist_without_the_strict_policy():
+    examined = replace(on_a(wwids=()), storages=STORAGES, expectations=EXPECTED)
+    about = {"map-not-allowed", "storage-lun-not-configured"}
+    assert about <= codes(replace(examined, configuration=Configuration({}, {OTHER: {}})))
+    assert not about & codes(replace(examined, configuration=Configuration({"find-multipaths": "no"}, {OTHER: {}})))
+
+
+@pytest.mark.parametrize(("key", "is_same"), [("0xa:aptpl", True), ("file", True), ("0xb", False)])
+def test_equal_reservation_keys_are_found(key, is_same):
+    prkeys = f"0X000000000000000a {WWID}\n"
+    both = {
+        name: facts(name, key_checksums=reservations.checksums({WWID: own}, prkeys))
+        for name, own in (("a", "0xa"), ("b", key))
+    }
+    assert bool(found(healthy(facts=both), "reservation-key-shared")) is is_same
+
+
+def test_a_key_belongs_into_the_local_file():
+    assert codes(with_file(without_keys("defaults {\nreservation_key 0x1\n}\n"))) == codes(with_file(""))
+    shared = Configuration({"reservation-key": "0x1"}, has_defaults=True)
+    assert "reservation-key-shared" in codes(healthy(configuration=shared))
+
+
+def test_a_disk_of_longhorn_has_one_path():
+    disks = (replace(disk("sda"), vendor="IET", product="VIRTUAL-DISK"),)
+    assert "longhorn-volume" not in codes(on_a(disks=disks))
+    assert "longhorn-volume" in codes(
+        on_a(disks=disks, maps=(map_(WWID, None, "sda", paths_active=1, paths_total=1),))
+    )

@@ -16,6 +16,7 @@ from pathfleet.core.config import properties, reading, sharing, syntax
 from pathfleet.core.config.keywords import ALIASES, DEFAULTS, DEVICE, IDENTITY, KEYWORDS, LUN, REPEATABLE, Place
 from pathfleet.core.config.sharing import STAYS
 from pathfleet.core.config.syntax import Assignment, Section, Tree
+from pathfleet.core.config.values import NO_PATH_RETRY
 from pathfleet.errors import BadValue
 
 #: Sections that become overrides, in the order of multipath.conf(5).
@@ -125,6 +126,8 @@ class _Reading:
             key = (*place, *(lines[name][1].value if name in lines else None for name in IDENTITY.get(place, ())))
             # a repeated device moves to the end, where it outranks others that match the same array
             earlier = self._merged.pop(key).lines if key in self._merged else {}
+            if place in (DEVICE, LUN):  # multipathd drops empty values when it merges these
+                earlier = {keyword: line for keyword, line in earlier.items() if line[1].value}
             self._merged[key] = _Merged(place, source, section.line, earlier | lines)
             self._warn_of_queueing(self._merged[key])
         for inner in section.sections:
@@ -136,7 +139,7 @@ class _Reading:
         if (
             section.place == DEVICE
             and "queue_if_no_path" in values.get("features", "")
-            and "no_path_retry" not in values
+            and NO_PATH_RETRY.why_not(values.get("no_path_retry", ""))
         ):
             source, entry = section.lines["features"]
             self._warnings.append(
@@ -215,7 +218,8 @@ class _Reading:
             except BadValue as error:
                 is_known = row.help and not row.fixed
                 why = f"allowed: {error.allowed}" if is_known else "the cluster configuration has no such property"
-                self._leave_assignment(source, entry, f"{why}; {STAYS}")
+                outcome = STAYS if entry.value or wwid is None else "it ends once the LUN has any property"
+                self._leave_assignment(source, entry, f"{why}; {outcome}")
                 continue
             older = row.instead.get(found[name], found[name])
             if entry.value in row.newer and older != entry.value:

@@ -21,6 +21,8 @@ def why_not(place: Place, entry: Assignment, beside: Mapping[str, str]) -> str |
         return f"fence_mpath needs a different key on each node; {STAYS}"
     if entry.keyword in ("prio", "prio_args") and beside.get("prio_args", "").startswith(_OWN_PATHS):
         return f"prio_args names paths of this node; {STAYS}"
+    if (entry.keyword, entry.value) == ("marginal_pathgroups", "fpin"):
+        return "some builds lack it, such as that of Debian 12; try `pathfleet config set marginal-pathgroups=fpin`"
     keyword = KEYWORDS[place][entry.keyword]
     if keyword.fixed not in (None, keyword.kind.canonical(entry.value)) and place != DEVICE:
         outcome = "the drop-in sets that, and maps keep their names" if place == DEFAULTS else STAYS

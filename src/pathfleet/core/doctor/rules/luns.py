@@ -27,6 +27,20 @@ def single_path(examined: Examined) -> Iterator[Match]:
 
 
 @rule(
+    "longhorn-volume",
+    "warning",
+    "An IET VIRTUAL-DISK with one path may be a volume of Longhorn. Its map then blocks the mount, and more paths do "
+    "not help.",
+    "If it is, add six lines to /etc/multipath.conf on NODE, which hide all disks of this type: `blacklist {`, "
+    '`device {`, `vendor "IET"`, `product "VIRTUAL-DISK"`, `}`, `}`. Then run `multipathd reconfigure`.',
+)
+def longhorn_volume(examined: Examined) -> Iterator[Match]:
+    disks = (disk for facts in examined.facts.values() for disk in facts.disks or ())
+    if luns := {disk.map for disk in disks if (disk.vendor, disk.product) == ("IET", "VIRTUAL-DISK")}:
+        yield from (match for match in single_path.find(examined) if match.subject in luns)
+
+
+@rule(
     "single-domain",
     "warning",
     "All usable paths share one initiator port or one target port. This port is a single point of failure.",
