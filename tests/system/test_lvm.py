@@ -4,14 +4,14 @@ import asyncio
 import os
 import shutil
 import subprocess
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 import pytest
 
 from pathfleet.core.storage.volumes import map_path
 from pathfleet.errors import Busy, CannotTell, NotFound, Refused
-from pathfleet.system import lvm, waiting
+from pathfleet.system import examine_lvm, lvm, program, waiting
 from pathfleet.system.lvm import LVM
 from pathfleet.system.program import Ended, NotDone, StillRunning
 from tests.system.lvm_tools import Tools, disk, group, report, volume
@@ -246,3 +246,51 @@ async def test_a_volume_that_shares_data_with_others_is_not_changed(tools: Tools
         with pytest.raises(Refused, match="not a plain volume"):
             await work
     assert tools.changes == []
+
+
+@pytest.fixture
+def host(tmp_path: Path) -> Iterator[Callable[[str], program.Runner]]:
+    """Return the real LVM of a host with a system ID. All hosts see only one loop device, under the name of a map."""
+    if os.geteuid() != 0 or not Path("/dev/loop-control").exists() or not shutil.which("lvm"):
+        pytest.skip("needs root, a loop device and lvm2: run tools/system_deps")
+    image, links = tmp_path / "image", tmp_path / "by-id"
+    image.touch()
+    os.truncate(image, 32 << 20)
+    links.mkdir()
+
+    def named(name: str) -> program.Runner:
+        (tmp_path / name / "devices").mkdir(parents=True)
+        (tmp_path / name / "lvm.conf").write_text(
+            f'devices {{ scan=["{links}"] obtain_device_list_from_udev=0 hints="none" use_devicesfile=1 }}\n'
+            f'global {{ activation=0 system_id_source="lvmlocal" locking_dir="{tmp_path}/lock" }}\n'
+            f'local {{ system_id="{name}" }}\n'
+        )
+
+        async def run(*words: str, environment: dict[str, str], **_: object) -> Ended:
+            own = {**environment, "LVM_SYSTEM_DIR": str(tmp_path / name)}
+            moved = (word.replace("/dev/disk/by-id", str(links)) for word in words)
+            return await program.ended(*moved, deadline_seconds=30, environment=own)
+
+        return run
+
+    device = subprocess.check_output(["losetup", "--find", "--show", image], text=True).strip()
+    (links / f"dm-uuid-mpath-{WWID}").symlink_to(device)
+    yield named
+    subprocess.run(["losetup", "--detach", device], check=True)
+
+
+async def test_another_host_sees_a_new_group_unless_it_has_a_devices_file(
+    host: Callable[[str], program.Runner], tmp_path: Path
+) -> None:
+    a, b = host("a"), host("b")
+    await LVM(a, a).create_group("vms", WWID)
+    await lvm.run_tool(a, "lvm", "lvcreate", "-an", "-Zn", "-L4M", "-n", "disk", "vms", seconds=30)
+    seen, _ = await examine_lvm.view(b, etc=tmp_path / "b")
+    assert ([each.name for each in seen.groups], seen.devices_file) == (["vms"], False)
+    (tmp_path / "b/devices/system.devices").write_text("VERSION=1.1.1\n")
+    seen, _ = await examine_lvm.view(b, etc=tmp_path / "b")
+    assert (seen.groups, seen.devices_file) == ((), True)
+    assert (await LVM(b, b).volume("vms", "disk")).kind == "plain"
+    await lvm.run_tool(b, "lvm", "lvmdevices", "--adddev", map_path(WWID), seconds=30)
+    seen, _ = await examine_lvm.view(b, etc=tmp_path / "b")
+    assert [each.name for each in seen.groups] == ["vms"]

@@ -79,12 +79,16 @@ class LvmGroup(Struct, frozen=True, rename="kebab"):
 
 
 class Lvm(Struct, frozen=True, rename="kebab"):
-    """Devices, volume groups and settings of LVM. `component_detection` is null if unknown."""
+    """Devices, volume groups and settings of LVM. `component_detection` is null if unknown.
+
+    With a `devices_file`, LVM uses only the devices in that file and ignores the `filters`.
+    """
 
     devices: tuple[LvmDevice, ...] = ()
     groups: tuple[LvmGroup, ...] = ()
     component_detection: bool | None = None
     filters: tuple[str, ...] = ()
+    devices_file: bool = False
 
 
 class ConfFile(Struct, frozen=True, rename="kebab"):

@@ -21,12 +21,14 @@ _DEADLINE_SECONDS = 3.0
 _REPORT = ("--readonly", "--binary", "--reportformat", "json")
 #: Without any lvm.conf, LVM prints nothing unless `log/verbose` is set.
 _SETTINGS = ("lvmconfig", "--type", "full", "--config", "log/verbose=0")
-_SETTING = re.compile(r"^\s*(multipath_component_detection|global_filter|filter)=(.*)$", re.MULTILINE)
+_SETTING = re.compile(
+    r"^\s*(multipath_component_detection|global_filter|filter|use_devicesfile|devicesfile)=(.*)$", re.MULTILINE
+)
 _PATTERN = re.compile(r'"((?:[^"\\]|\\.)*)"')
 _UNKNOWN_FIELD = "Unrecognised field"
 
 
-async def view(run: Runner, lvm: Path | None = None) -> tuple[Lvm | None, str | None]:
+async def view(run: Runner, lvm: Path | None = None, *, etc: Path = Path("/etc/lvm")) -> tuple[Lvm | None, str | None]:
     """Return the view of the node's LVM (or of the program `lvm`), or the reason why it is unknown.
 
     Returns neither if LVM is not installed.
@@ -45,7 +47,10 @@ async def view(run: Runner, lvm: Path | None = None) -> tuple[Lvm | None, str | 
     found = dict(_SETTING.findall(settings.out))
     detection = found.get("multipath_component_detection")
     filters = [pattern for name in ("global_filter", "filter") for pattern in _PATTERN.findall(found.get(name, ""))]
-    return Lvm(devices, groups, None if detection is None else detection == "1", tuple(filters)), None
+    # LVM uses the file only if it exists (lvmdevices(8))
+    file = etc / "devices" / found.get("devicesfile", "").strip('"')
+    has_file = found.get("use_devicesfile") == "1" and await asyncio.to_thread(os.path.isfile, file)
+    return Lvm(devices, groups, None if detection is None else detection == "1", tuple(filters), has_file), None
 
 
 async def _devices(run: Runner, program: str) -> tuple[LvmDevice, ...]:

@@ -308,6 +308,23 @@ def test_automatic_activation_of_a_shared_group_is_found() -> None:
     assert not found(with_group(LvmGroup("pve", autoactivation=True, volumes=("root",))), "lvm-autoactivation")
 
 
+def test_a_storage_outside_the_devices_file_is_found() -> None:
+    def unlisted(*devices: LvmDevice, has_file: bool) -> list[str]:
+        examined = replace(on_a(lvm=Lvm(devices, devices_file=has_file)), storages=STORAGES)
+        return [each.remedy for each in found(examined, "lvm-device-unlisted")]
+
+    assert unlisted(has_file=True) == [f"On a, run `lvmdevices --adddev /dev/disk/by-id/dm-uuid-mpath-{WWID}`."]
+    assert not unlisted(has_file=False)
+    assert not unlisted(LvmDevice("dm-0", "uuid-1", "vg"), has_file=True)
+
+
+@pytest.mark.parametrize(("size", "severity"), [(2 * SIZE, "warning"), (SIZE // 2, "error")])
+def test_a_lun_that_shrank_under_its_map_is_an_error(size: int, severity: str) -> None:
+    (finding,) = found(on_a(disks=(disk("sda", size=size), disk("sdb", size=size))), "map-size-differs")
+    assert finding.severity == severity
+    assert f"pathfleet storage grow {WWID}" in finding.remedy
+
+
 def with_file(text: str, name: str = "/etc/multipath/conf.d/site.conf") -> Examined:
     return replace(on_a(files=(ConfFile(name, text),)), configuration=CONFIGURED)
 

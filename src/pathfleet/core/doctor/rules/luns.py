@@ -55,8 +55,7 @@ def single_domain(examined: Examined) -> Iterator[Match]:
     "size-differs",
     "error",
     "Nodes see the LUN with different sizes. I/O beyond the old size fails, or two LUNs have the same WWID.",
-    "On the nodes with the old size, run `for path in /sys/block/sd*/device/rescan; do echo 1 > $path; done`. Then "
-    "run `multipathd resize map WWID`.",
+    "If the LUN grew on the array, run `pathfleet storage grow WWID`.",
 )
 def size_differs(examined: Examined) -> Iterator[Match]:
     for wwid, maps in by_lun(map_ for map_ in examined.maps() if map_.size is not None).items():
@@ -73,8 +72,8 @@ def size_differs(examined: Examined) -> Iterator[Match]:
     "map-size-differs",
     "warning",
     "The LUN was resized on the array, but the map or some of its paths still have the old size.",
-    "If the LUN grew, run on NODE `for path in /sys/block/sd*/device/rescan; do echo 1 > $path; done`. Then run "
-    "`multipathd resize map WWID`. If it shrank, enlarge it again on the array, because I/O beyond its end fails.",
+    "If the LUN grew, run `pathfleet storage grow WWID`. If it shrank, this is an error: enlarge it again on the "
+    "array, because I/O beyond its end fails.",
 )
 def map_size_differs(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -84,7 +83,7 @@ def map_size_differs(examined: Examined) -> Iterator[Match]:
             if map_.size and paths and paths != {map_.size}:
                 of_paths = listed(f"{size} bytes" for size in sorted(paths))
                 seen = f"on {node} the map has {map_.size} bytes, its paths {of_paths}"
-                yield Match("lun", map_.wwid, seen, (node,))
+                yield Match("lun", map_.wwid, seen, (node,), severity="error" if min(paths) < map_.size else None)
 
 
 @rule(

@@ -9,6 +9,7 @@ from pathfleet.core.config import blacklist, syntax
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.facts import Disk, LvmDevice, NodeFacts
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.storage import storagecfg
 
 
 def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Disk]]:
@@ -86,20 +87,52 @@ def _without_map(facts: NodeFacts, wwid: str) -> str:
     "warning",
     "LVM scans single paths of LUNs. After the next restart, it may use a path before the map exists.",
     "In /etc/lvm/lvm.conf on NODE, section devices, set `multipath_component_detection = 1` and a `global_filter` "
-    "that accepts maps and rejects path devices. Then run `update-initramfs -u` or `dracut -f`.",
+    "that accepts maps and rejects path devices. If LVM has a devices file, it ignores filters: remove each path with "
+    "`lvmdevices --deldev`, and add its map with `lvmdevices --adddev`. Then run `update-initramfs -u` or "
+    "`dracut -f`.",
 )
 def lvm_filter_missing(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         if facts.lvm is None:
             continue
         components = _components(examined, facts)
-        rejects = any(pattern.startswith("r") for pattern in facts.lvm.filters)
+        rejects = facts.lvm.devices_file or any(pattern.startswith("r") for pattern in facts.lvm.filters)
         scanned = sorted(device.device for device in facts.lvm.devices if device.device in components)
         if scanned:
             luns = sorted({components[device][0] for device in scanned})
-            yield on_node(node, f"LVM scans {listed(scanned)}, paths of {listed(luns)}")
+            why = "; it has a devices file" if facts.lvm.devices_file else ""
+            yield on_node(node, f"LVM scans {listed(scanned)}, paths of {listed(luns)}{why}")
         elif facts.maps and facts.lvm.component_detection is False and not rejects:
             yield on_node(node, "multipath_component_detection is off and no filter is set")
+
+
+@rule(
+    "lvm-device-unlisted",
+    "warning",
+    "LVM's devices file lacks the LUN of a storage. `vgs` and other programs on the node do not see its volume group.",
+    "On NODE, run `lvmdevices --adddev /dev/disk/by-id/dm-uuid-mpath-WWID`.",
+)
+def lvm_device_unlisted(examined: Examined) -> Iterator[Match]:
+    storages = examined.storages.storages
+    for storage in storages.values():
+        wwid = storagecfg.lun_below(storages, storage.base)
+        if storage.kind != "lvm" or storage.disabled or wwid is None:
+            continue
+        nodes = [
+            node
+            for node, facts in examined.facts.items()
+            if node in (storage.nodes or [node]) and _is_unlisted(facts, wwid, storage.vgname)
+        ]
+        if nodes:
+            yield Match("lun", wwid, f"LVM does not see the group of {storage.id} on {listed(nodes)}", tuple(nodes))
+
+
+def _is_unlisted(facts: NodeFacts, wwid: str, group: str | None) -> bool:
+    if facts.lvm is None or not facts.lvm.devices_file:
+        return False
+    return any(map_.wwid == wwid for map_ in facts.maps or ()) and all(
+        each.group != group for each in facts.lvm.devices
+    )
 
 
 @rule(
