@@ -6,6 +6,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.graph import build
 from pathfleet.core.fabric.report import Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.successor import successor
 from pathfleet.errors import Malformed
 from tests.core.fabric.reports import asked, fc, iscsi, node, told
 
@@ -74,6 +75,12 @@ def test_a_bond_needs_one_interface_with_link(link, answer):
     nodes = [node("n1", iscsi(physical=[(PhysicalPort("eth0", "up"), PhysicalPort("eth1", link))] * 2))]
     assert asked(nodes, "interface:n1/eth0").answer == answer
     assert asked(nodes, "interface:n1/eth0", "interface:n1/eth1").answer == "no"
+    assert successor("interface:n1/eth0", (), build(nodes)) is None
+
+
+def test_two_services_at_one_address_may_share_the_port():
+    nodes = [node("n1", [*iscsi(), (iscsi()[0][0], Target("10.1.0.1:4420", "nqn.x"))], {"a": "uu-", "b": "--u"})]
+    assert [asked(nodes, name).answer for name in ("10.1.0.1:3260", "10.1.0.1")] == ["cannot-tell", "no"]
 
 
 def test_iqns_at_one_portal_are_one_port_whose_id_stays():

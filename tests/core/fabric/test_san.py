@@ -49,6 +49,7 @@ def test_a_report_of_other_luns_than_the_connections_leaves_the_last_pair() -> N
     for each in torn.values():
         each[report.KEY] = report.plain({}, NOW)
     fabric.follow(columns(torn), NOW)
+    assert fabric.impact(["switch:A/1"]).answer == "cannot-tell"
     assert titles(fabric) == ["Switch 1 of fabric A is down"]
 
 
@@ -71,6 +72,20 @@ def test_a_node_that_does_not_report_is_a_cause_itself_and_no_witness(how: str) 
     fabric.follow(columns(published, *(["pve1"] if how == "offline" else [])), NOW)
     assert titles(fabric) == ["pve1 does not report"]
     assert fabric.impact(["switch:B/2"]).answer == "cannot-tell"
+
+
+def test_stale_connections_beside_a_current_report_prove_nothing() -> None:
+    published, fabric = values(), Fabric()
+    published["pve1"][KEY] = values(now=NOW - 1000)["pve1"][KEY]
+    fabric.follow(columns(published), NOW)
+    assert (fabric.impact(["fabric:A"]).answer, fabric.unknown) == ("cannot-tell", ("pve1",))
+
+
+def test_an_answer_says_that_the_stored_letters_cannot_be_read() -> None:
+    fabric = Fabric()
+    fabric.note(b"{")
+    fabric.follow(columns(values()), NOW)
+    assert "other letters" in fabric.impact(["fabric:A"]).limits[-1]
 
 
 def test_a_node_whose_clock_is_ahead_is_not_said_to_be_silent() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
@@ -9,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.fabric.membership import DIRECT
-from pathfleet.core.fabric.report import DOWN, Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.report import DOWN, Initiator, PhysicalPort, Target, portal_of
 
 #: From the likeliest to break to the least likely.
 KINDS: Final = (
@@ -109,18 +110,21 @@ def parts_of(
             unseen["switch", letter] |= bit
             unseen["switch-link", letter] |= bit
     interfaces = _interfaces(initiators, fabrics)
+    maybe = {key: unseen.get((key[0], key[2]), 0) for key in through} | _at_one_address(through)
     parts = [
-        Part(
-            _id(*key),
-            *key,
-            bits,
-            first[key],
-            unseen.get((key[0], key[2]), 0) & ~bits,
-            frozenset(interfaces.get(key, ())),
-        )
+        Part(_id(*key), *key, bits, first[key], maybe[key] & ~bits, frozenset(interfaces.get(key, ())))
         for key, bits in through.items()
     ]
     return {part.id: part for part in sorted(parts, key=lambda part: part.id)}
+
+
+def _at_one_address(through: Mapping[_Key, int]) -> dict[_Key, int]:
+    """Return for each array port all connections to its IP address: iSCSI and NVMe/TCP can share a cable."""
+    addresses = {key: re.sub(r":[0-9]+\Z", "", portal_of(key[1])) for key in through if key[0] == "array-port"}
+    at: dict[str, int] = defaultdict(int)
+    for key, address in addresses.items():
+        at[address] |= through[key]
+    return {key: at[address] for key, address in addresses.items()}
 
 
 def _near(node: str, port: Initiator, letter: str) -> Iterator[_Key]:

@@ -16,7 +16,7 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
     kind, _, rest = former.partition(":")
     wwid, _, place = rest.partition("@") if kind in ("lun", "path") else ("", "", former.removeprefix(UNSTEADY))
     part = graph.parts.get(place)
-    if place and part is None:
+    if place and not (part and part.through):  # no connection needs one interface of a working bond
         return None
     through = part.through if part else -1
     if not through & graph.current:
