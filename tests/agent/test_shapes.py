@@ -176,10 +176,14 @@ def test_paths_that_a_controller_refuses_have_its_alua_state(tmp_path: Path) -> 
     ]
 
 
-def test_a_mounted_disk_depends_on_its_one_connection_also_after_the_kernel_removed_it(tmp_path: Path) -> None:
-    site = Site(SHAPES["mounted"], tmp_path)
-    assert site.answers("switch") == ["no", "without-spare"]
-    site.set("a")
+@pytest.mark.parametrize("array", ["", ISCSI], ids=["removed", "without address"])
+async def test_a_mounted_disk_keeps_its_failed_connection_over_a_restart(array: str, tmp_path: Path) -> None:
+    site = Site(text(array, lun=' }, { name = "raw", size = "1G", mount = "/mnt"'), tmp_path)
+    assert site.answers("fabric") == ["no", "without-spare"]
+    site.set("box-ct0-p0")
     site.wait(700)
-    told = site.hosts["n1"].report
-    assert [(disk.users, told.nexuses[disk.over][2]) for disk in told.bare] == [(("/mnt",), "gone")]
+    host = site.hosts["n1"]
+    await host.agent.keep()
+    host.start()
+    site.wait()
+    assert [(disk.users, host.report.nexuses[disk.over][2]) for disk in host.report.bare] == [(("/mnt",), "gone")]

@@ -53,8 +53,8 @@ class DeviceReader(Protocol):
     def access_state(self, device: str) -> str | None:
         """Return the ALUA state of a device whose connection works."""
 
-    def unmapped(self, mapped: frozenset[str]) -> tuple[Unmapped, ...]:
-        """Return the SAN disks in use, other than these path devices."""
+    def unmapped(self, mapped: frozenset[str], before: Iterable[Unmapped] = ()) -> tuple[Unmapped, ...]:
+        """Return the SAN disks in use, other than these path devices. `before`: the last reading."""
 
 
 class _Devices(Struct, frozen=True):
@@ -134,7 +134,7 @@ class Connections:
             self._paths = verdicts, frozenset(path.dev for path in paths), failed
         _, mapped, failed = self._paths
         busy = {session.initiator.name for session in sessions}
-        unmapped = reader.unmapped(mapped)
+        unmapped = reader.unmapped(mapped, self._devices.unmapped)
         return _Devices(
             tuple(reader.current(port) for name, port in self._known.initiators.items() if name not in busy),
             {device: state for device in failed if (state := reader.access_state(device))},
@@ -181,13 +181,16 @@ class Connections:
                 attachment = self._device_reader.attachment(device)
                 adapter, direct = attachment or (None, None)
                 initiator = ports.get(near) or Initiator(near, port.transport, adapter=adapter, direct=direct)
-                sessions[near, far] = Session(initiator, Target(far), UNTOLD if attachment else GONE)
+                # an iSCSI session that failed before the agent started has no address, and so is not listed
+                is_remembered = port.transport == "iscsi" and any(disk.port is port for disk in self._devices.unmapped)
+                state = UNTOLD if attachment and not is_remembered else GONE
+                sessions[near, far] = Session(initiator, Target(far), state)
         for session in sessions.values():
             yield replace(session, target=replace(session.target, group=self._groups.get(session.target.name)))
 
     async def keep(self) -> None:
         """Write the lost connections if they changed. Raises SettingsError, CannotTell."""
-        memory = observation.memory(self._known, self._losses, self._log.entries)
+        memory = observation.memory(self._known, self._losses, self._log.entries, self._devices.unmapped)
         if self._file is not None and memory != self._written:
             await written(partial(self._file.replace, memory))
             self._written = memory
@@ -202,3 +205,4 @@ class Connections:
             return
         self._known, self._losses = observation.remembered(self._written), dict(self._written.losses)
         self._log = replace(self._log, entries=self._written.outages)
+        self._devices = _Devices(unmapped=self._written.unmapped)

@@ -63,7 +63,7 @@ class LabConnections:
             return None
         return access_state(fabric, path)
 
-    def unmapped(self, mapped: frozenset[str]) -> tuple[Unmapped, ...]:
+    def unmapped(self, mapped: frozenset[str], before: Iterable[Unmapped] = ()) -> tuple[Unmapped, ...]:  # noqa: ARG002
         """Return the mounted disks."""
         return tuple(
             Unmapped(path.name, port_of(path), path.lun.wwid, (place,))

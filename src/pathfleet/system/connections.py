@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 from msgspec.structs import replace
@@ -106,9 +106,9 @@ class Connections:
         is_running = self._sysfs.text(f"block/{device}/device/state") == "running"
         return self._sysfs.text(f"block/{device}/device/access_state") if is_running else None
 
-    def unmapped(self, mapped: frozenset[str]) -> tuple[Unmapped, ...]:
-        """Return the SAN disks in use, other than these path devices."""
-        return self._unmapped.read(mapped)
+    def unmapped(self, mapped: frozenset[str], before: Iterable[Unmapped] = ()) -> tuple[Unmapped, ...]:
+        """Return the SAN disks in use, other than these path devices. `before`: the last reading."""
+        return self._unmapped.read(mapped, before)
 
     def _fc(self) -> Iterator[Session]:
         hosts = {host: found for host in self._states["fc_host"] if (found := self._fc_host(host))}

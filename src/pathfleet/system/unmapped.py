@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.observation import Unmapped
 from pathfleet.core.fabric.report import NAMESPACES, UNREADABLE
@@ -39,22 +40,26 @@ class UnmappedDisks:
     def __init__(self, sysfs: Sysfs, clock: Callable[[], float]) -> None:
         self._sysfs = sysfs
         self._clock = clock
-        self._found: dict[str, Unmapped] = {}
+        self._found: tuple[Unmapped, ...] = ()
         self._writes: dict[str, _Writes] = {}
         self._mapped: frozenset[str] = frozenset()
         self._read_again = -math.inf
 
-    def read(self, mapped: frozenset[str]) -> tuple[Unmapped, ...]:
-        """Return the disks in use, other than the path devices in `mapped`."""
-        if self._clock() >= self._read_again or mapped != self._mapped:
-            self._found = {disk.device: disk for disk in self._disks(mapped)}
-            self._mapped, self._read_again = mapped, self._clock() + _KEEP_SECONDS
-        return tuple(self._found[name] for name in sorted(self._found))
+    def read(self, mapped: frozenset[str], before: Iterable[Unmapped] = ()) -> tuple[Unmapped, ...]:
+        """Return the disks in use, other than the path devices in `mapped`.
 
-    def _disks(self, mapped: frozenset[str]) -> Iterator[Unmapped]:
+        `before` has what sysfs no longer tells of a disk whose connection failed before this process started.
+        """
+        if self._clock() >= self._read_again or mapped != self._mapped:
+            last = {disk.device: disk for disk in (*before, *self._found)}
+            self._found = tuple(sorted(self._disks(mapped, last), key=lambda disk: disk.device))
+            self._mapped, self._read_again = mapped, self._clock() + _KEEP_SECONDS
+        return self._found
+
+    def _disks(self, mapped: frozenset[str], last: dict[str, Unmapped]) -> Iterator[Unmapped]:
         names = {*(self._sysfs.names("block") or ())}
         ports = {name: port for name in names - mapped if (port := self._san_port(name))}
-        removed = [disk for name, disk in self._found.items() if name not in names and disk.users]
+        removed = [disk for name, disk in last.items() if name not in names and disk.users]
         self._writes = {name: writes for name, writes in self._writes.items() if name in ports}
         if not ports and not removed:
             return
@@ -63,12 +68,23 @@ class UnmappedDisks:
             if name.startswith("nvme") and "c" in name:
                 yield Unmapped(name, port, omitted=NAMESPACES)
             elif disk := self._in_use(name, port, mounts, is_sure=trouble is None):
-                yield disk
-        if removed:
-            # the kernel removes the disk of a lost port, but not what is mounted from it or built on it
-            dead = (places for number, places in mounts.items() if not self._sysfs.device_numbered(number or ""))
-            left = {*names, *self._sysfs.other_mapped_names(), *(place for places in dead for place in places)}
-            yield from (disk for disk in removed if left.intersection(disk.users))
+                was = last.get(name, disk)
+                yield replace(disk, port=was.port) if port.initiator is None and was.wwid == disk.wwid else disk
+        orphans = {*self._orphans(names, mounts)} if removed else set()
+        yield from (disk for disk in removed if orphans.intersection(disk.users))
+
+    def _orphans(self, devices: Iterable[str], mounts: Mounts) -> Iterator[str]:
+        """Yield the mount points and devices that stay after the kernel removed a disk below them."""
+        for number, places in mounts.items():
+            if not self._sysfs.device_numbered(number or ""):
+                yield from places
+        for name in devices:
+            if name.startswith(("dm-", "md")):
+                below = [
+                    self._sysfs.real_path(f"block/{name}/slaves/{each}") for each in self._sysfs.map_slaves(name) or ()
+                ]
+                if not below or None in below:
+                    yield self._sysfs.text(f"block/{name}/dm/name") or name
 
     def _san_port(self, name: str) -> Port | None:
         port = self._sysfs.port(name) if _DISK.fullmatch(name) else None

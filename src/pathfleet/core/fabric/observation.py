@@ -384,20 +384,28 @@ def _groups(luns: Mapping[str, frozenset[Pair]]) -> Iterator[tuple[list[Pair], l
 
 
 class Memory(Struct, frozen=True, omit_defaults=True):
-    """The state file: `Known`, with one entry for all LUNs that have the same connections, `Losses` and outages."""
+    """The state file: `Known`, with one entry for all LUNs that have the same connections, and what the agent saw."""
 
     initiators: tuple[Initiator, ...] = ()
     targets: tuple[Target, ...] = ()
     luns: tuple[tuple[tuple[Pair, ...], tuple[str, ...]], ...] = ()
     losses: tuple[tuple[Pair, tuple[float, ...]], ...] = ()
     outages: tuple[Entry, ...] = ()
+    unmapped: tuple[Unmapped, ...] = ()
 
 
-def memory(known: Known, losses: Losses, outages: tuple[Entry, ...] = ()) -> Memory:
+def memory(
+    known: Known, losses: Losses, outages: tuple[Entry, ...] = (), unmapped: tuple[Unmapped, ...] = ()
+) -> Memory:
     """Return the content of the state file."""
     groups = tuple((tuple(pairs), tuple(wwids)) for pairs, wwids in sorted(_groups(known.luns)))
     return Memory(
-        tuple(known.initiators.values()), tuple(known.targets.values()), groups, tuple(sorted(losses.items())), outages
+        tuple(known.initiators.values()),
+        tuple(known.targets.values()),
+        groups,
+        tuple(sorted(losses.items())),
+        outages,
+        unmapped,
     )
 
 
