@@ -33,6 +33,11 @@ async def test_one_map_is_found_by_its_wwid_and_by_its_alias(name: str) -> None:
         assert found["wwid"] == LUN1
 
 
+async def test_a_node_and_a_map_are_found_in_other_spellings():
+    async with site() as here:
+        assert (await here.data(f"/nodes/A.example.org/disks/multipath/naa.{LUN1[1:].upper()}"))["wwid"] == LUN1
+
+
 async def test_a_wwid_has_precedence_over_an_alias() -> None:
     two = answer(map_(LUN2, group(path("sdc")), name=LUN1), map_(LUN1, group(path("sda")), name="z"))
     async with site(found=two) as here:

@@ -111,3 +111,8 @@ async def test_a_wwid_is_no_formula_in_csv(cluster):
 async def test_without_an_agent_the_command_says_how_to_start_it(tmp_path: object) -> None:
     ran = await run_beside("history", api_socket=f"{tmp_path}/none")
     assert (ran.code, "systemctl start pathfleet-agent" in ran.err) == (69, True)
+
+
+async def test_an_argument_that_is_not_text_is_a_usage_error(cluster):
+    ran = await ask(cluster, "--lun", "a\udcff")
+    assert (ran.code, "'a\\xff' is not valid UTF-8" in ran.err) == (64, True)

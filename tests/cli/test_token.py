@@ -102,3 +102,10 @@ def test_token_names_are_unique(place: dict[str, Any]) -> None:
     ran = add(place, "page", "--role", "admin")
     assert (ran.code, ran.out) == (69, "")
     assert rows(place)[0]["role"] == "auditor"
+
+
+@pytest.mark.parametrize("comment", ["x" * 501, "\udcff"], ids=["long", "not UTF-8"])
+def test_an_invalid_comment_adds_no_token(place, comment):
+    assert add(place, "first", "--role", "auditor", "--comment", "x" * 500).code == 0
+    assert add(place, "second", "--role", "auditor", "--comment", comment).code == 64
+    assert len(rows(place)) == 1

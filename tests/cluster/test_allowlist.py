@@ -120,3 +120,8 @@ async def test_an_unseen_lun_needs_force(name: str) -> None:
     assert list(refused.value.errors) == ["wwid"]
     plan = await cluster.add(name, force=True)
     assert (added(plan, name), plan.warnings) == ({}, ())
+
+
+@pytest.mark.parametrize("force", [False, True])
+async def test_a_wwid_is_added_as_the_nodes_spell_it(force):
+    assert added(await Cluster(a=SEES).add(LUN[1:].upper(), force=force)) == {}

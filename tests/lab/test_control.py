@@ -282,3 +282,10 @@ async def test_another_users_lab_gets_no_request(open_place: Path) -> None:
         with pytest.raises(SettingsError, match=f"belongs to user {hostile.USER}"):
             await answer_to(open_place / "control", Question("show"))
         assert await attacker.line() == "b''"
+
+
+async def test_a_component_is_found_in_another_spelling(address, san):
+    lun = san.topology.luns[0]
+    await answer_to(address, Question("break", "Switch-A"))
+    answer = await answer_to(address, Question("break", f"naa.{lun.wwid[1:]}", "unmap"))
+    assert [each.component for each in answer.faults] == ["switch-a", lun.name]

@@ -93,7 +93,7 @@ class Control:
         return Answer(self._san.components(), tuple(self._san.applied))
 
     def _change(self, question: Question) -> None:
-        component = typed.name(question.component, self._san.components())
+        component = self._meant(question.component)
         match question.do:
             case "break":
                 inflict(self._san, question.fault, component, question.value)
@@ -105,6 +105,16 @@ class Control:
                 timeline.load(question.text).start(self._san)
             case other:
                 raise SettingsError(f"unknown request {other!r}")
+
+    def _meant(self, text: str) -> str:
+        """Return the name of a component for another spelling, or for the WWID or alias of a LUN."""
+        components = self._san.components()
+        if (name := typed.name(text, components)) in components:
+            return name
+        luns = [each.lun for each in self._san.fabric.luns.values()]
+        if any(text in (lun.wwid, lun.alias) for lun in luns):
+            return text
+        return typed.lun(text, ((lun.name, each) for lun in luns for each in (lun.wwid, lun.alias)))
 
     def _repair_all(self) -> None:
         """End the latest fault first because it can hide the component of an earlier one."""
