@@ -7,7 +7,7 @@ import pytest
 
 from tests.upgrade import interface
 
-RELEASES = sorted((Path(__file__).parent / "releases").glob("0.2"))
+RELEASES = sorted((Path(__file__).parent / "releases").iterdir())
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 
 

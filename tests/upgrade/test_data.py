@@ -1,0 +1,135 @@
+"""Data that a release has stored opens whole."""
+
+import json
+import sqlite3
+import tarfile
+from contextlib import closing
+
+import msgspec
+import pytest
+
+from pathfleet.agent import history_tables
+from pathfleet.agent.baseline import Baseline
+from pathfleet.agent.known_maps import KnownMaps
+from pathfleet.cli.apply import follower_of
+from pathfleet.cluster import live
+from pathfleet.core.alerts import record, routes
+from pathfleet.core.config import applied, rollout
+from pathfleet.core.fabric import report as fabric
+from pathfleet.core.fabric.observation import Memory
+from pathfleet.core.history import Query
+from pathfleet.core.report import node
+from pathfleet.settings import load
+from pathfleet.store import open_store
+from pathfleet.store.sqlite_file import SQLiteFile
+from pathfleet.system.dropins import Files
+from pathfleet.system.state_file import StateFile
+from pathfleet.system.wwids import Wwids
+from tests.upgrade import session
+from tests.upgrade.test_interface import RELEASES
+
+#: Release 0.1 has no history, and remembers no maps or connections.
+after_the_first = pytest.mark.parametrize(
+    "data", [each for each in RELEASES if each.name != "0.1"], indirect=True, ids=lambda release: release.name
+)
+
+
+@pytest.fixture(params=RELEASES, ids=lambda release: release.name)
+def data(request, tmp_path):
+    with tarfile.open(request.param / "data.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    (tmp_path / "pve1.toml").write_text(
+        f'node = "pve1"\nstore = "sqlite://{tmp_path}/store/cluster.db"\nstate-directory = "{tmp_path}/pve1"\n'
+        f'api-socket = "{tmp_path}/api"\nexecutor-socket = "{tmp_path}/executor"\n'
+    )
+    return tmp_path
+
+
+def read(file):
+    return json.loads(file.read_bytes())
+
+
+def assert_whole(now, before):
+    """Fail unless `now` has all values of the JSON document `before`. It can have more fields."""
+
+    def known(new, old):
+        if isinstance(new, dict) and isinstance(old, dict):
+            return {key: known(new[key], old[key]) for key in old if key in new}
+        if isinstance(new, list) and isinstance(old, list) and len(new) == len(old):
+            return list(map(known, new, old))
+        return new
+
+    assert before
+    assert known(json.loads(msgspec.json.encode(now, order="deterministic")), before) == before
+
+
+def test_commands_print_what_the_release_printed(data):
+    shown = json.loads((data / "shown.json").read_text().replace("two-luns-one-wwid", "duplicate-wwid"))
+    assert_whole(session.printed(data), shown["printed"])
+
+
+def test_the_store_can_be_changed_and_restored(data):
+    before = session.printed(data)
+    if not (data / "backup.json").exists():
+        assert session.command("store backup {demo}/backup.json", data).code == 0
+    for line in ("config set no-path-retry=9", "token remove ci", "store restore {demo}/backup.json --yes"):
+        assert session.command(line, data).code == 0
+    del before["config history >"]
+    assert_whole(session.printed(data), before)
+
+
+async def test_reports_give_the_same_matrix(data):
+    shown = read(data / "shown.json")
+    async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
+        async with open_store(f"sqlite://{data}/store/cluster.db", node="pve2") as other:
+            await other.alive()
+        await store.alive()
+        seen = await live.look(store, wall_clock=lambda: shown["time"])
+    for cell in (cell for lun in shown["status"]["luns"] for cell in lun["nodes"].values()):
+        del cell["age"], cell["reason"]
+    assert_whole(seen.document().luns, shown["status"]["luns"])
+
+
+def test_other_values_and_files_of_the_store_are_decoded_whole(data):
+    decoders = {each.KEY: each.decode for each in (node, applied, fabric)}
+    decoders |= {each.FILE: each.decode for each in (rollout, record)}
+    decoders[routes.FILE] = lambda content: {"routes": routes.decode(content)}
+    with closing(sqlite3.connect(data / "store/cluster.db")) as db:
+        rows = db.execute("SELECT key, value FROM node_value UNION SELECT name, content FROM file").fetchall()
+    assert {node.KEY, applied.KEY, rollout.FILE} <= dict(rows).keys()
+    for name, content in rows:
+        if name in decoders:
+            stored = json.loads(content)
+            stored.pop("api-token-hash", None)  # the one secret that 0.1 sent to all nodes is not accepted
+            assert_whole(decoders[name](content), stored)
+
+
+def test_the_executor_adopts_its_records_from_any_state_directory(data):
+    journal, owned = (read(data / "pve1/apply" / name) for name in ("journal.json", "owned-wwids.json"))
+    settings, etc = load(data / "pve1.toml"), data / "etc/pve1/multipath"
+    follower_of(settings, etc)
+    assert_whole(Files(etc, settings.root_directory).journal(), journal)
+    assert_whole(Wwids(etc, settings.root_directory).owned(), owned["owned"])
+    assert not (data / "pve1/apply").exists()
+
+
+def test_expected_paths_stay(data):
+    assert Baseline(data / "pve1").read() == dict.fromkeys(session.LUNS.values(), 4)
+
+
+@after_the_first
+def test_known_maps_and_connections_stay(data):
+    assert_whole(KnownMaps(data / "pve1").all(), read(data / "pve1/maps.json")["maps"])
+    assert_whole(StateFile(data / "pve1", "connections.json", Memory).read(), read(data / "pve1/connections.json"))
+
+
+@after_the_first
+def test_the_history_stays(data):
+    shown, tables = read(data / "shown.json"), history_tables
+    file = SQLiteFile(
+        data / "pve1/history.db", tables.SCHEMA, version=tables.VERSION, read_only=False, patience_seconds=5
+    )
+    with closing(file):
+        entries, _ = file.read(lambda db: tables.find(db, Query(0), shown["time"]))
+    # changes of the configuration come from the store
+    assert_whole(entries, [each for each in shown["history"]["entries"] if not each["text"].startswith("changed by")])

@@ -1,0 +1,11 @@
+"""A script sees the exit codes, JSON fields and metrics of every release."""
+
+from tests.upgrade import interface, session
+from tests.upgrade.test_interface import RELEASES, assert_nothing_lost, recorded
+
+
+def test_exit_codes_fields_and_metrics_stay(open_place):
+    with session.running(open_place) as demo:
+        current = session.observed(demo)
+    for release in reversed(RELEASES):
+        assert_nothing_lost(release, interface.lost(recorded(release, "session.txt"), current))
