@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shlex
 import sys
 import time
 from pathlib import Path
@@ -12,16 +13,16 @@ import click
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.cli import EXIT_UNAVAILABLE, local, render
-from pathfleet.cli.config_change import confirmed, no_canary_option, print_changes, print_step, print_text, warn
+from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
+from pathfleet.cli.config_change import no_canary_option, print_changes, print_step, print_text, warn
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import backup, restore, store_files
+from pathfleet.cluster import backup, config_record, restore, store_files
 from pathfleet.cluster.author import written_by
 from pathfleet.cluster.check import check
 from pathfleet.cluster.config_effects import Changed
+from pathfleet.core import typed
 from pathfleet.errors import NotFound, Refused
-from pathfleet.settings import Settings
-from pathfleet.store import Store, checked_file, open_store
+from pathfleet.store import Store, checked_file, not_a_member, open_store, still_online
 from pathfleet.system.disk import Directory, Disk
 
 
@@ -90,7 +91,7 @@ def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool) -> None:
 
 @store.command("restore")
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False, allow_dash=True))
-@click.option("--dry-run", is_flag=True, help="Show the difference and write nothing.")
+@confirm.dry_run_option
 @click.option("--yes", is_flag=True, help="Restore without asking, also if maps get other names.")
 @click.option("--force", is_flag=True, help="Remove LUNs that a storage uses.")
 @no_canary_option
@@ -117,7 +118,7 @@ def restore_(
             print_changes(planned.shown)
         if dry_run or not planned.changes:
             return planned.shown, "nothing was changed" if planned.changes else "nothing to restore"
-        if not (yes or (output == "table" and sys.stdin.isatty() and confirmed("Restore this backup?"))):
+        if not (yes or (confirm.asks(output=output) and confirm.confirmed("Restore this backup?"))):
             raise Refused("nothing was changed; confirm the restore with --yes")
         with written_by(comment=restore.described(planned)):
             await restore.write(opened, nodes, planned, print_step, no_canary=no_canary)
@@ -163,20 +164,33 @@ def show_(ctx: click.Context, name: str) -> None:
 
 @store.command("forget")
 @click.argument("node")
+@confirm.dry_run_option
+@confirm.yes_option
 @click.pass_context
-def forget_(ctx: click.Context, node: str) -> None:
+def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool) -> None:
     """Remove a node that is gone for good from the store.
 
     Refused while it is online. Should its agent run again, it is there again. On Proxmox VE, which has its own list of
     nodes, `pvecm delnode NODE` does this. Exit code: 0, or 69.
     """
-    asyncio.run(_forget(local.settings(ctx), node))
-    render.print_line(f"removed node {node}; it returns if its agent starts again")
 
+    async def work(opened: Store) -> str:
+        members = (await opened.members()).nodes
+        name = typed.node(node, members)
+        if opened.is_proxmox:
+            raise Refused(f"Proxmox VE manages the list of nodes; run `pvecm delnode {shlex.quote(name)}`")
+        if name not in members:
+            raise not_a_member(name, typed.hint(name, members))
+        if members[name].online:
+            raise still_online(name)
+        if dry_run:
+            return f"would remove node {name} and its last report; nothing was changed"
+        confirm.ask(f"Remove node {render.clean(name)} and its last report?", yes=yes)
+        async with config_record.noted(opened, f"removed node {name} from the store"):
+            await opened.forget(name)
+        return f"removed node {name}; it returns if its agent starts again"
 
-async def _forget(current: Settings, node: str) -> None:
-    async with open_store(current.store_url, node=current.node) as opened:
-        await opened.forget(node)
+    render.print_line(local.in_store(ctx, work, writing=not dry_run))
 
 
 def _print(url: str, rows: list[tuple[str, str, str, str]]) -> None:
