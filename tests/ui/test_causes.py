@@ -148,3 +148,15 @@ async def test_a_large_cluster_fits_a_phone(page: Page) -> None:
         assert await page.evaluate("document.documentElement.scrollWidth") == 390
         await accessible_in_both_themes(page)
         await picture(page, "causes-phone")
+
+
+async def test_every_page_shows_a_node_without_paths(page: Page) -> None:
+    async with broken(LARGE, Fault("break", "switch-a"), PORT) as here:
+        await signed_in(page, here, "#/nodes")
+        await expect(page.get_by_role("heading", name="Maps of node7")).to_be_visible()
+        await expect(page.get_by_role("link", name="node7")).to_contain_text("60 LUNs failed")
+        await expect(page.get_by_role("link", name="node8")).to_contain_text("60 LUNs degraded")
+        await expect(page).to_have_title("2 errors · Nodes · pathfleet")
+        await page.get_by_role("button", name="2 errors").click()
+        await expect(page.get_by_role("dialog")).to_contain_text("60 LUNs on node7 have no path")
+        await accessible(page)

@@ -22,7 +22,7 @@
   $effect(() => (session.state === "in" ? feed.start() : undefined));
   $effect(() => (session.state === "in" && session.may("admin") ? lab.find() : lab.leave()));
   $effect(() => {
-    document.title = page ? `${page.title} · ${texts.product}` : texts.product;
+    document.title = [session.state === "in" && status.summary, page?.title, texts.product].filter(Boolean).join(" · ");
   });
 </script>
 

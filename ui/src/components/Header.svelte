@@ -8,6 +8,7 @@
   import { choice } from "../lib/theme.svelte";
   import Button from "./Button.svelte";
   import Connection from "./Connection.svelte";
+  import Verdict from "./Verdict.svelte";
 
   const at = $derived(route.parts[0] ?? "cluster");
   const inLab = $derived(at === "cluster" && lab.known !== null && route.query.has("lab"));
@@ -27,6 +28,7 @@
       <a href={link(["cluster"], { lab: "open" })} aria-current={inLab ? "page" : undefined}>{texts.lab.title}</a>
     {/if}
   </nav>
+  <Verdict />
   <Connection />
   {#if session.who}
     <span class="who dim" title={session.who.node}>{texts.session.as(session.who.name, session.who.role)}</span>

@@ -3,7 +3,7 @@
   import type { Schema } from "../lib/api";
   import { texts } from "../lib/texts";
 
-  let { groups, wide = false }: { groups: Schema["GroupRow"][]; wide?: boolean } = $props();
+  let { groups, causes, wide = false }: { groups: Schema["GroupRow"][]; causes: Schema["CauseEntry"][]; wide?: boolean } = $props();
   const SIGNS: Record<string, string> = { usable: "✓", standby: "◦", down: "✕" };
   const heads = $derived([
     texts.maps.path,
@@ -12,6 +12,16 @@
     texts.maps.kernel,
     ...(wide ? [texts.maps.priority, texts.maps.hctl, texts.maps.initiator, texts.maps.target] : []),
   ]);
+
+  /** Return the causes of the map that have the ports of a path. Some have one end of their connections, or none. */
+  function titles({ state, initiator, target }: Schema["PathRow"]): string {
+    const has = (ports: string[], end: string | null) => ports.some((port) => end === port || end?.split(" ").includes(port));
+    const own = causes.filter(({ kind, ports }) => {
+      const ends = [initiator, target].filter((end) => has(ports, end)).length;
+      return ["connection", "path", "access"].includes(kind) ? ends === 2 : ends || (kind === "lun" && !ports.length);
+    });
+    return state === "down" ? own.map(({ title }) => title).join("; ") : "";
+  }
 </script>
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (it may scroll sideways) -->
@@ -46,7 +56,7 @@
             <tr class="about">
               <td></td>
               <td colspan={heads.length - 1}>
-                {path.meaning}{#if path.remedy}; <strong>{texts.maps.remedy}:</strong> {path.remedy}{/if}
+                {path.meaning}{#if titles(path)}; <strong>{texts.problems.cause}:</strong> {titles(path)}{:else if path.remedy}; <strong>{texts.maps.remedy}:</strong> {path.remedy}{/if}
                 {#if !wide && path.target}<br /><span class="mono">{path.target}</span>{/if}
               </td>
             </tr>

@@ -8,7 +8,6 @@ import { messages, type Message } from "./stream";
 /** The stream sends a comment every 15 s. After this time without data, the connection is lost. */
 const SILENCE_MS = 20_000;
 const AGES_MS = 10_000;
-const SETTLING_MS = 5000;
 const WAITS_MS = [0, 1000, 2000, 5000, 10_000];
 
 class Feed {
@@ -21,7 +20,6 @@ class Feed {
   /** The time of the last status, event or comment. */
   #heard: number | null = null;
   #after: string | null = null;
-  #settling: ReturnType<typeof setTimeout> | undefined;
 
   /** Follow the stream until the returned function is called. */
   start(): () => void {
@@ -88,22 +86,19 @@ class Feed {
         this.#after = null;
         return false;
       }
-      if (event === "causes") void this.#readCauses();
-      else status.change(event, JSON.parse(data));
+      if (event === "causes" || event === "problems") void this.#readCauses();
+      status.change(event, JSON.parse(data));
       this.#after = id;
     }
     return true;
   }
 
-  /** Read the causes. Read them again until all have settled, because that raises no event. */
   #readCauses = async (): Promise<void> => {
-    clearTimeout(this.#settling);
     try {
       status.causes = (await get("/cluster/multipath/causes")).causes;
     } catch {
       // the stream reports a lost connection
     }
-    if (status.causes.some((cause) => !cause.settled)) this.#settling = setTimeout(this.#readCauses, SETTLING_MS);
   };
 
   async #age(stopped: AbortSignal): Promise<void> {

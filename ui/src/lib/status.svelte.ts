@@ -3,12 +3,15 @@
  * what it changes.
  */
 import type { Schema } from "./api";
+import { texts } from "./texts";
+import { natural } from "./typed";
 
 export type State = Schema["State"];
 export type Cell = Omit<Schema["AgedCell"], "age">;
 export type LunHead = Omit<Schema["Lun"], "nodes">;
 export type NodeHead = Omit<Schema["NodeRow"], "age">;
 export type Cause = Schema["CauseEntry"];
+export type Problem = Schema["Problem"];
 export type Cells = Readonly<Record<string, Cell>>;
 
 /** The events in docs/reference/api.md. null: the object no longer exists. */
@@ -37,6 +40,11 @@ export const RANK = Object.fromEntries(WORST_FIRST.map((state, place) => [state,
 /** Whether a cell has nothing but usable paths. */
 export function isCalm(cell: Cell): boolean {
   return cell.state === "optimal" && !cell.flags.length;
+}
+
+/** The symbol of a problem. */
+export function signOf({ severity, plugin }: Problem): State {
+  return severity === "error" ? "failed" : severity === "info" || plugin === "UNKNOWN" ? "unknown" : "degraded";
 }
 
 /** A LUN and its cells by node. */
@@ -110,18 +118,24 @@ class Status {
   warnings = $state.raw<string[]>([]);
   /** What is broken, the worst first. An event only reports that this changed: `feed` reads it again. */
   causes = $state.raw<Cause[]>([]);
+  /** Everything that is wrong, the worst first. */
+  problems = $state.raw<Problem[]>([]);
+  troubles = $derived(this.problems.filter(({ severity }) => severity !== "info"));
+  /** "1 error, 2 warnings", or nothing. */
+  summary = $derived(
+    ["error", "warning", "muted"]
+      .map((word) => [this.troubles.filter((each) => (each.mute ? "muted" : each.severity) === word).length, word] as const)
+      .flatMap(([count, word]) => (count ? texts.problems.count(count, word) : []))
+      .join(", "),
+  );
   /** Whether the matrix was read. An empty one would look healthy. */
   known = $state(false);
   /** Changes when rows need sorting or filtering again. */
   version = $state(0);
 
-  /** Return what explains the state of a LUN on a node. What takes its last path explains a failure alone. */
-  causesOf(row: Row, node: string): Cause[] {
-    const state = this.columns.get(node)?.cell(row)?.state;
-    const found = this.causes.filter((cause) => cause.nodes.includes(node) && cause.luns.includes(row.wwid));
-    if (state === "optimal") return found.filter((cause) => cause.state === "unsteady");
-    const worst = found.filter((cause) => cause.severity === "error");
-    return state === "failed" && worst.length ? worst : found;
+  /** Return the causes that list a LUN on a node among their cells. */
+  causesAt(wwid: string, node: string): Cause[] {
+    return this.causes.filter(({ cells }) => cells.some(({ nodes, luns }) => nodes.includes(node) && luns.includes(wwid)));
   }
 
   /** Replace the whole status, and keep the objects of existing rows and columns. */
@@ -140,6 +154,7 @@ class Status {
       columns.set(head.node, column ?? new Column(head.node, head, spoke(age)));
     }
     [this.rows, this.columns, this.warnings, this.causes] = [rows, columns, document.warnings, document.causes];
+    this.problems = document.problems;
     this.known = true;
     this.version++;
   }
@@ -150,6 +165,7 @@ class Status {
     else if (kind === "lun") this.#lun(data as LunChange);
     else if (kind === "node") this.#node(data as NodeChange);
     else if (kind === "warnings") this.warnings = (data as WarningsChange).warnings;
+    else if (kind === "problems") this.problems = (data as { problems: Problem[] }).problems;
     this.version++;
   }
 
@@ -207,7 +223,7 @@ export function compare(a: Row, b: Row): number {
 }
 
 function byName(columns: [string, Column][]): ReadonlyMap<string, Column> {
-  return new Map(columns.sort(([a], [b]) => (a < b ? -1 : 1)));
+  return new Map(columns.sort(([a], [b]) => natural(a, b)));
 }
 
 function spoke(age: number | null): number | null {

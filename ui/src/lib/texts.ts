@@ -137,6 +137,15 @@ export const texts = {
     unknown: "the state cannot be determined",
   } satisfies Record<State, string>,
   absent: "not mapped",
+  problems: {
+    title: "Problems",
+    muted: "muted",
+    close: "Close",
+    cause: "Cause",
+    rollout: (progress: string) => `Rollout: ${progress}`,
+    count: (count: number, word: string) => (word === "muted" ? `${count} muted` : counted(count, word)),
+    luns: (count: number, state: string) => `${counted(count, "LUN")} ${state}`,
+  },
   cluster: {
     title: "Cluster",
     matrix: "LUNs by node",

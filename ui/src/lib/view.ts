@@ -1,5 +1,6 @@
 /** The visible rows and columns of the matrix, and their order. */
 import { compare, isCalm, WORST_FIRST, type Cause, type Column, type Row, type State } from "./status.svelte";
+import { finder, wordsOf } from "./typed";
 
 const GROUPINGS = ["none", "state", "storage", "array"] as const;
 export type Grouping = (typeof GROUPINGS)[number];
@@ -45,13 +46,14 @@ export function matching(all: Selection, chosen: Filters, cause: Cause | undefin
       (!cause || cause.nodes.includes(node)) &&
       (!words.nodes.length || words.nodes.some((word) => node.toLowerCase().includes(word))),
   );
+  const isFound = finder(words.luns.join(" "));
   const luns = cause && new Set(cause.luns);
   const rows = all.rows.filter(
     (row) =>
       (!luns || luns.has(row.wwid)) &&
       !(problems && row.calm) &&
       hasProperties(row, chosen) &&
-      words.luns.every((word) => about(row).includes(word)) &&
+      isFound(about(row)) &&
       (nodes.length === all.columns.length || nodes.some((column) => isShown(column, row, problems))),
   );
   const troubled = problems ? nodes.filter((column) => !column.calm || rows.some((row) => isShown(column, row, true))) : nodes;
@@ -72,7 +74,7 @@ function hasProperties({ head }: Row, { state, storage, transport, array }: Filt
 
 /** Divide the words of a search. A word is for nodes if it is the name of one, or if only nodes have it. */
 function searched({ rows, columns }: Selection, text: string): { nodes: string[]; luns: string[] } {
-  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const words = wordsOf(text);
   const names = columns.map(({ node }) => node.toLowerCase());
   const ofNodes = (word: string) =>
     names.includes(word) || (names.some((name) => name.includes(word)) && !rows.some((row) => about(row).includes(word)));

@@ -32,6 +32,7 @@
   {#if found}
     {#if found.trouble}<Notice kind="error" title={t.trouble}>{found.trouble}</Notice>{/if}
     {#if !found.routes.length}<Notice kind="warning" title={t.noRoutes}>{may ? t.addOne : t.askAdmin}</Notice>{/if}
+    {#if found.rollout}<Notice>{texts.problems.rollout(found.rollout)}</Notice>{/if}
     {#if found.alerts.length}
       <ul aria-label={t.list}>
         {#each found.alerts as alert (alert.id)}<Alert {alert} />{/each}

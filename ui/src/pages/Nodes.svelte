@@ -1,13 +1,20 @@
 <!-- The list of nodes, and the maps of the chosen one. -->
 <script lang="ts">
+  import { untrack } from "svelte";
   import { link, route } from "../lib/route.svelte";
-  import { status } from "../lib/status.svelte";
+  import { status, type Problem } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import NodeHead from "./nodes/NodeHead.svelte";
   import NodeMaps from "./nodes/NodeMaps.svelte";
 
   const columns = $derived([...status.columns.values()]);
-  const node = $derived(route.parts[1] ?? columns[0]?.node ?? "");
+  /** The node with the worst problem when the page opens. */
+  const first = $derived(columns.length ? untrack(() => worstOf(status.troubles[0]) ?? columns[0]!.node) : "");
+  const node = $derived(route.parts[1] ?? first);
+
+  function worstOf(problem: Problem | undefined): string | undefined {
+    return (problem?.cells.find(({ reason }) => reason === "no-path") ?? problem)?.nodes[0];
+  }
 </script>
 
 <div class="page">

@@ -3,12 +3,10 @@
   import Button from "../../components/Button.svelte";
   import CauseText from "../../components/CauseText.svelte";
   import FabricLink from "../../components/FabricLink.svelte";
-  import { get } from "../../lib/api";
   import { link, route } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
-  import { status, type Cause } from "../../lib/status.svelte";
+  import { status, type Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
-  import { findingOf, isMuted, type Mute } from "../doctor/diagnosis";
   import MuteDialog from "../doctor/MuteDialog.svelte";
 
   let { chosen }: { chosen: string | null } = $props();
@@ -16,25 +14,14 @@
   const SHOWN = 4;
   const t = texts.cluster.causes;
   let all = $state(false);
-  let mutes = $state.raw<Mute[]>([]);
-  let muting = $state.raw<Cause | null>(null);
-  const causes = $derived(status.causes.filter((cause) => !isMuted(cause, mutes)));
+  let muting = $state.raw<Problem | null>(null);
+  const problems = $derived(new Map(status.problems.map((each) => [each.cause, each])));
+  const causes = $derived(status.causes.filter(({ id }) => !problems.get(id)?.mute));
   const muted = $derived(status.causes.length - causes.length);
   const affected = $derived([
     new Set(causes.flatMap((cause) => cause.luns)).size,
     new Set(causes.flatMap((cause) => cause.nodes)).size,
   ] as const);
-
-  async function readMutes() {
-    try {
-      mutes = await get("/cluster/multipath/doctor/mutes");
-    } catch {
-      // without them, all causes are shown
-    }
-  }
-  $effect(() => {
-    if (status.causes.length) void readMutes();
-  });
 </script>
 
 {#if status.causes.length}
@@ -45,6 +32,7 @@
     </h2>
     <ul>
       {#each all ? causes : causes.slice(0, SHOWN) as cause (cause.id)}
+        {@const problem = problems.get(cause.id)}
         <li>
           {#if cause.luns.length}
             <button
@@ -60,8 +48,8 @@
           {/if}
           <span class="actions">
             <FabricLink {cause} />
-            {#if session.may("operator") && !["report", "daemon", "store"].includes(cause.kind)}
-              <Button kind="quiet" aria-label={t.muteOf(cause.title)} onclick={() => (muting = cause)}>{texts.doctor.mute.open}</Button>
+            {#if session.may("operator") && problem?.kind === "cause"}
+              <Button kind="quiet" aria-label={t.muteOf(cause.title)} onclick={() => (muting = problem)}>{texts.doctor.mute.open}</Button>
             {/if}
           </span>
         </li>
@@ -73,7 +61,7 @@
   </section>
 {/if}
 {#if muting}
-  <MuteDialog finding={findingOf(muting)} onclose={(done) => ((muting = null), done && void readMutes())} />
+  <MuteDialog finding={muting} onclose={() => (muting = null)} />
 {/if}
 
 <style>

@@ -11,7 +11,7 @@
 
   /** `ago`: the age of the node's report. */
   let { row, node, cell, ago }: { row: Row; node: string; cell: Cell; ago: string | null } = $props();
-  const causes = $derived(status.causesOf(row, node));
+  const causes = $derived(status.causesAt(row.wwid, node));
 </script>
 
 <dl>

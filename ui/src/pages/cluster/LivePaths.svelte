@@ -3,7 +3,7 @@
   import Notice from "../../components/Notice.svelte";
   import PathGroups from "../../components/PathGroups.svelte";
   import { get } from "../../lib/api";
-  import type { Cell } from "../../lib/status.svelte";
+  import { status, type Cell } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
 
   let { wwid, node, cell }: { wwid: string; node: string; cell: Cell } = $props();
@@ -17,7 +17,7 @@
 {#await asked}
   <p class="dim">{texts.loading}</p>
 {:then map}
-  <PathGroups groups={map["path-groups"]} />
+  <PathGroups groups={map["path-groups"]} causes={status.causesAt(wwid, node)} />
 {:catch error}
   <div><Notice kind="warning" title={texts.detail.liveFailed}>{error.message}</Notice></div>
 {/await}

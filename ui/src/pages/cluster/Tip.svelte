@@ -17,7 +17,7 @@
   const column = $derived(found?.nodes[0] ?? group?.first);
   /** Whether the tip is about several LUNs or nodes. Their reports differ in details. */
   const many = $derived(luns > 1 || (group?.nodes.length ?? 0) > 1);
-  const causes = $derived(row && column && cell ? status.causesOf(row, column.node) : []);
+  const causes = $derived(row && column && cell ? status.causesAt(row.wwid, column.node) : []);
   const place = $derived.by(() => {
     const { left, top, bottom, width } = anchor.getBoundingClientRect();
     const x = Math.max(8, Math.min(left + width / 2 - WIDTH / 2, innerWidth - WIDTH - 8));

@@ -1,27 +1,32 @@
 <!-- The rollout of the configuration: the number of nodes that applied it, and details of the others. -->
 <script lang="ts">
   import Glyph from "../../components/Glyph.svelte";
-  import { clock } from "../../lib/clock.svelte";
   import { sharing, short } from "../../lib/format";
   import { link } from "../../lib/route.svelte";
   import { status, type Column } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { natural } from "../../lib/typed";
   import { current } from "./current.svelte";
-  import { standing, type Standing } from "./roll";
 
   const t = texts.configuration.roll;
   const SIGNS = { applied: "optimal", pending: "degraded", failed: "failed", unknown: "unknown" } as const;
+  type Standing = keyof typeof SIGNS;
   const ORDER: Standing[] = ["failed", "unknown", "pending", "applied"];
   const nodes = $derived(
     [...status.columns.values()]
-      .map((column) => ({ column, state: standing(column, current.wanted, clock.now) }))
+      .map((column) => ({ column, state: standing(column) }))
       .sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state)),
   );
   const done = $derived(nodes.filter(({ state }) => state === "applied").length);
   let all = $state(false);
-  function why({ head }: Column, state: Standing): string {
-    const trouble = head.apply?.error ?? (state === "applied" ? "" : (head.reason ?? t.meanings[state]));
+  const about = (node: string, ...codes: string[]) => status.problems.find((each) => each.subject === node && codes.includes(each.code));
+  /** The digest is compared here, because this page knows a new one before the problems do. */
+  function standing({ node, head }: Column): Standing {
+    if (head.online !== 1 || !head.apply || about(node, "report-stale", "executor-not-running")) return "unknown";
+    return head.apply.error !== null ? "failed" : head.apply.digest === current.wanted ? "applied" : "pending";
+  }
+  function why({ node, head }: Column, state: Standing): string {
+    const trouble = head.apply?.error ?? (state === "applied" ? "" : (head.reason ?? about(node, "executor-not-running", "config-not-applied")?.detail ?? t.meanings[state]));
     const kept = head.apply?.kept?.map(({ wwid, name, wanted }) => texts.node.kept(wwid, name, wanted)) ?? [];
     return [trouble, ...kept].filter(Boolean).join("; ");
   }

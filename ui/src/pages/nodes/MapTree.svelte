@@ -4,9 +4,10 @@
   import StateWord from "../../components/StateWord.svelte";
   import type { Schema } from "../../lib/api";
   import { bytes } from "../../lib/format";
+  import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
 
-  let { map, open }: { map: Schema["MapRow"]; open: boolean } = $props();
+  let { node, map, open }: { node: string; map: Schema["MapRow"]; open: boolean } = $props();
 
   const about = $derived(
     [bytes(map.size), map.transport, [map.vendor, map.product].filter(Boolean).join(" "), map.device].filter(Boolean),
@@ -23,7 +24,7 @@
   </summary>
   <div class="content">
     <p class="dim"><span class="mono">{map.wwid}</span>{#if map.queueing}, {texts.maps.queueing(map.queueing)}{/if}</p>
-    <PathGroups groups={map["path-groups"]} wide />
+    <PathGroups groups={map["path-groups"]} causes={status.causesAt(map.wwid, node)} wide />
   </div>
 </details>
 

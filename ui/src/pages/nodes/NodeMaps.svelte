@@ -3,6 +3,7 @@
   import Button from "../../components/Button.svelte";
   import History from "../../components/History.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Problems from "../../components/Problems.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import { get, type Schema } from "../../lib/api";
   import { time } from "../../lib/format";
@@ -21,6 +22,7 @@
   /** The node's column in the matrix. When it changes, the maps are read again. */
   const latest = $derived([...status.rows.values()].map((row) => row.cells[node]));
   const missing = $derived([...status.rows.values()].filter((row) => row.cells[node]?.state === "missing"));
+  const problems = $derived(status.troubles.filter(({ nodes }) => !nodes.length || nodes.includes(node)));
   const wanted = $derived(route.query.get("map"));
   /** Without pathfleet on the node, Proxmox VE reports its LUNs. */
   const byProxmox = $derived(column?.head["by-proxmox"] ?? false);
@@ -54,11 +56,10 @@
     <Button onclick={read}>{texts.maps.refresh}</Button>
   </span>
 </header>
-{#if column?.head.reason}<Notice kind="warning">{column.head.reason}</Notice>{/if}
-{#if column?.head.apply?.error}<Notice kind="error" title={texts.node.applyError}>{column.head.apply.error}</Notice>{/if}
+{#if problems.length}<Problems {problems} />{/if}
+{#if column?.head.reason && column.sign === "optimal"}<Notice kind="warning">{column.head.reason}</Notice>{/if}
 {#if column?.head.apply?.["left-out"]}<Notice kind="warning" title={texts.node.leftOut}>{column.head.apply["left-out"]}</Notice>{/if}
 {#each column?.head.apply?.kept ?? [] as { wwid, name, wanted } (wwid)}<Notice kind="warning">{texts.node.kept(wwid, name, wanted)}</Notice>{/each}
-{#each column?.head.warnings ?? [] as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}
 {#if why && !byProxmox}<Notice kind="error" title={texts.maps.failed}>{why}</Notice>{/if}
 {#if missing.length}
   <Notice kind="error" title={texts.maps.missing(missing.length)}>
@@ -82,7 +83,7 @@
 {/if}
 {#if maps?.length === 0 && !why}<p class="dim">{texts.maps.none}</p>{/if}
 {#each maps ?? [] as map (map.wwid)}
-  <MapTree {map} open={opened ?? (map.wwid === wanted || (wanted === null && map.health !== "optimal"))} />
+  <MapTree {map} {node} open={opened ?? (map.wwid === wanted || (wanted === null && map.health !== "optimal"))} />
 {/each}
 
 <style>

@@ -1,0 +1,22 @@
+<!-- The state of the cluster, on every page. A click lists all problems. -->
+<script lang="ts">
+  import { signOf, status } from "../lib/status.svelte";
+  import { texts } from "../lib/texts";
+  import Button from "./Button.svelte";
+  import Dialog from "./Dialog.svelte";
+  import Glyph from "./Glyph.svelte";
+  import Problems from "./Problems.svelte";
+
+  let open = $state(false);
+  const worst = $derived(status.troubles.find((each) => !each.mute) ?? status.troubles[0]);
+</script>
+
+{#if worst}
+  <Button kind="quiet" onclick={() => (open = true)}><Glyph state={signOf(worst)} /> {status.summary}</Button>
+{/if}
+{#if open}
+  <Dialog title={texts.problems.title} onclose={() => (open = false)}>
+    <Problems problems={status.problems} />
+    <Button onclick={() => (open = false)}>{texts.problems.close}</Button>
+  </Dialog>
+{/if}
