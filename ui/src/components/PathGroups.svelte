@@ -15,9 +15,8 @@
 
   /** Return the causes of the map that have the ports of a path. Some have one end of their connections, or none. */
   function titles({ state, initiator, target }: Schema["PathRow"]): string {
-    const has = (ports: string[], end: string | null) => ports.some((port) => end === port || end?.split(" ").includes(port));
     const own = causes.filter(({ kind, ports }) => {
-      const ends = [initiator, target].filter((end) => has(ports, end)).length;
+      const ends = [initiator, target].filter((end) => end && ports.includes(end)).length;
       return ["connection", "path", "access"].includes(kind) ? ends === 2 : ends || (kind === "lun" && !ports.length);
     });
     return state === "down" ? own.map(({ title }) => title).join("; ") : "";

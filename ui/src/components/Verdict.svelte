@@ -15,8 +15,8 @@
   <Button kind="quiet" onclick={() => (open = true)}><Glyph state={signOf(worst)} /> {status.summary}</Button>
 {/if}
 {#if open}
-  <Dialog title={texts.problems.title} onclose={() => (open = false)}>
+  <Dialog bind:open title={texts.problems.title}>
     <Problems problems={status.problems} />
-    <Button onclick={() => (open = false)}>{texts.problems.close}</Button>
+    {#snippet actions()}<Button onclick={() => (open = false)}>{texts.problems.close}</Button>{/snippet}
   </Dialog>
 {/if}

@@ -11,7 +11,7 @@ export type Cell = Omit<Schema["AgedCell"], "age">;
 export type LunHead = Omit<Schema["Lun"], "nodes">;
 export type NodeHead = Omit<Schema["NodeRow"], "age">;
 export type Cause = Schema["CauseEntry"];
-export type Problem = Schema["Problem"];
+export type Problem = Schema["ClusterProblem"];
 export type Cells = Readonly<Record<string, Cell>>;
 
 /** The events in docs/reference/api.md. null: the object no longer exists. */

@@ -96,7 +96,7 @@ class Concerned(Struct, frozen=True):
     reason: str
 
 
-class Problem(Finding, frozen=True, kw_only=True, rename="kebab"):
+class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     """A finding about the present. Its `id` stays while it lasts. All LUNs with one code are one problem.
 
     `detail` continues the `title`. `plugin`: what `status --one-line` makes of it. `cause`: the id of the cause that
@@ -117,6 +117,10 @@ class Problem(Finding, frozen=True, kw_only=True, rename="kebab"):
     def luns(self) -> tuple[str, ...]:
         """The WWIDs of all its cells."""
         return tuple(sorted({wwid for each in self.cells for wwid in each.luns}))
+
+
+#: The API has another schema of this name: an invalid line of a file.
+Problem = ClusterProblem
 
 
 def problems(examined: Examined) -> tuple[Problem, ...]:
