@@ -6,10 +6,11 @@ RUN := .venv/bin/
 PYTEST_WORKERS ?= $(shell expr $$(nproc) + 1)
 FUZZ_EXAMPLES ?= 20000
 FAULT_SECONDS ?= 240
+IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 
-.PHONY: demo test test-cluster test-verdicts lint check fuzz truth truth-pairs fault causes bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-cluster test-verdicts lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -22,6 +23,7 @@ help:
 	@echo "make truth           run generated histories of SANs and compare every output with the real state"
 	@echo "make truth-pairs     do the same for pairs of faults, through the commands and the API of a running demo"
 	@echo "make causes          break every part of several simulated SANs and count the causes found"
+	@echo "make meaning         import generated files and compare what the multipath of Debian 12 and 13 reads"
 	@echo "make fault           kill agents at random while a simulated SAN fails and recovers"
 	@echo "make bench           measure the numbers in docs/benchmarks.md"
 	@echo "make dist            build the wheel and the source distribution in dist/"
@@ -82,6 +84,10 @@ truth-pairs: .venv/ready
 
 causes: .venv/ready
 	$(RUN)python -m tests.core.fabric.evaluation
+
+meaning: .venv/ready
+	tools/system_deps
+	PATHFLEET_IMPORT_CASES=$(IMPORT_CASES) $(RUN)pytest -s tests/meaning
 
 fault: .venv/ready
 	PATHFLEET_FAULT_SECONDS=$(FAULT_SECONDS) $(RUN)pytest -s tests/fault

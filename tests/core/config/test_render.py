@@ -187,3 +187,13 @@ def test_node_rejects_overrides_with_programs(keyword: str) -> None:
     for version in (None, "0.8.5", "0.11.1"):
         with pytest.raises(Refused, match=r"line 2: .*nothing was applied"):
             wanted(b"", f'overrides {{\n\t{keyword} "/bin/sh -c id"\n}}\n'.encode(), version=version)
+
+
+def test_older_releases_get_words_that_they_know_and_rhel_gets_newer_keywords():
+    text = "defaults: defaults\n\tflush-on-last-del never\n\tauto-resize grow_only\n"
+    rhel, old, new = (
+        render(parse(text), "", "0", version=version).baseline for version in ("0.8.7", "0.9.4", "0.11.1")
+    )
+    assert 'flush_on_last_del "no"' in old
+    assert 'flush_on_last_del "never"' in new
+    assert ["auto_resize" in each for each in (rhel, old, new)] == [True, False, True]

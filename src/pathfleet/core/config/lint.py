@@ -105,6 +105,7 @@ def _outermost(tree: Tree, cluster: Cluster, *, has_defaults: bool) -> Iterator[
     for section in tree.sections:
         if section.name == "defaults" and not has_defaults:
             ways = {entry.keyword: ways_to_set(entry.keyword) for entry in section.assignments}
+            ways.pop("user_friendly_names", None)  # `advice` has a better hint
             hints = "".join(f"; set {name} {way}" for name, way in ways.items() if way)
             message = "the cluster configuration has its own defaults section, and this one would change it unnoticed"
             hints += "; for a node's own file, use `pathfleet config lint --local` or `pathfleet config import`"
