@@ -149,7 +149,7 @@ async def test_each_finding_explains_itself(node: Node) -> None:
     for rule in RULES:
         assert rule.code in listed.out
     one = await node.run("explain", "size-differs")
-    assert "multipathd resize map WWID" in one.out
+    assert "pathfleet storage grow WWID" in one.out
     assert (await node.run("explain", "nonsense")).code == 69
 
 

@@ -5,15 +5,14 @@ from __future__ import annotations
 from msgspec import Struct
 
 from pathfleet.api import config_change, config_history
-from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
+from pathfleet.api.tasks import Executors
 from pathfleet.cluster import config, drift
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.drift import ClusterDrift
 from pathfleet.core import typed
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.config.properties import PROPERTIES, Property
-from pathfleet.core.facts import without_keys
 from pathfleet.core.sections import Problem
 from pathfleet.errors import NotFound
 
@@ -134,7 +133,7 @@ def _lun(wwid: str, properties: dict[str, str], digest: str) -> dict[str, str]:
 )
 async def differing(call: Call) -> ClusterDrift:
     """Query every node. If a node does not respond, `differences` is null and `reason` has the cause."""
-    return await drift.look(call.service.store, lambda node: _effective(call, node))
+    return await drift.look(call.service.store, Executors(call).effective)
 
 
 @operation(
@@ -146,14 +145,7 @@ async def differing(call: Call) -> ClusterDrift:
 )
 async def effective(call: Call, node: str) -> Effective:
     """Return multipathd's reply to `show config local` without reservation keys."""
-    return await _effective(call, node)
-
-
-async def _effective(call: Call, node: str) -> Effective:
-    if node != call.service.node:
-        return await forwarded(call, node, ("multipath", "effective"), Effective)
-    found = await call.service.effective()
-    return Effective(without_keys(found.text), found.version)
+    return await Executors(call).effective(node)
 
 
 OPERATIONS = (

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
-from typing import Annotated, Final
+from typing import Annotated
 
 from msgspec import Meta, Struct
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
+from pathfleet.api.tasks import PEER_SECONDS, Executors
 from pathfleet.cluster import doctor
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.doctor import Diagnosis
@@ -18,10 +19,6 @@ from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.wire import Time
-from pathfleet.system.examine import LIMIT_SECONDS
-
-#: With a sick multipathd, another node may need the whole time limit.
-PEER_SECONDS: Final = LIMIT_SECONDS + 2.0
 
 Code = Annotated[
     str,
@@ -73,18 +70,7 @@ async def of_cluster(call: Call) -> Diagnosis:
     live = call.service.live
     if live.trouble is None:
         ready(live)
-    return await doctor.of_cluster(
-        call.service.store,
-        lambda node: _facts(call, node),
-        time.time,
-        live,
-    )
-
-
-async def _facts(call: Call, node: str) -> NodeFacts:
-    if node == call.service.node:
-        return await call.service.examine()
-    return await forwarded(call, node, ("doctor", "facts"), NodeFacts, deadline_seconds=PEER_SECONDS)
+    return await doctor.of_cluster(call.service.store, Executors(call).facts, time.time, live)
 
 
 @operation("GET", "/nodes/{node}/doctor", needs=Role.AUDITOR, summary="Findings for one node", tag="nodes")
@@ -102,7 +88,7 @@ async def of_node(call: Call, node: str) -> NodeDiagnosis:
 )
 async def facts(call: Call, node: str) -> NodeFacts:
     """Examine the node now, without findings. Other nodes need these facts for their diagnosis."""
-    return await _facts(call, node)
+    return await Executors(call).facts(node)
 
 
 @operation("GET", "/cluster/multipath/doctor/mutes", needs=Role.AUDITOR, summary="Muted findings", tag="cluster")

@@ -5,19 +5,24 @@ from __future__ import annotations
 from typing import Any, Final, TypeVar
 
 from pathfleet.api.expected import Accepted, accept_on
-from pathfleet.api.nodes import forwarded
+from pathfleet.api.nodes import disks, forwarded
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role
+from pathfleet.core.config.drift import Effective
+from pathfleet.core.facts import Disk, NodeFacts, without_keys
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply, TaskRequest
 from pathfleet.core.storage.tasks import GROWING, Task
 from pathfleet.errors import Forbidden, Malformed
+from pathfleet.system.examine import LIMIT_SECONDS
 
 R = TypeVar("R")
 
 #: The time for transfer, on top of the task's deadline.
 _WAY_SECONDS: Final = 20.0
+#: With a sick multipathd, another node may need the whole time limit to examine itself.
+PEER_SECONDS: Final = LIMIT_SECONDS + 2.0
 
 
 @operation(
@@ -54,6 +59,23 @@ class Executors:
     async def accept(self, node: str, wwid: str) -> tuple[ExpectedLun, ...]:
         """Accept the state of a LUN on a node. Return the LUN if the node expected it. Raises PathfleetError."""
         return await accept_on(self._call, node, Accepted((wwid,)))
+
+    async def facts(self, node: str) -> NodeFacts:
+        """Examine a node for the doctor. Raises PathfleetError."""
+        if node == self._call.service.node:
+            return await self._call.service.examine()
+        return await forwarded(self._call, node, ("doctor", "facts"), NodeFacts, deadline_seconds=PEER_SECONDS)
+
+    async def disks(self, node: str) -> tuple[Disk, ...]:
+        """Return the disks of a node that have a WWID. Raises PathfleetError."""
+        return await disks(self._call, node)
+
+    async def effective(self, node: str) -> Effective:
+        """Return the effective configuration of a node's multipathd. Raises PathfleetError."""
+        if node != self._call.service.node:
+            return await forwarded(self._call, node, ("multipath", "effective"), Effective)
+        found = await self._call.service.effective()
+        return Effective(without_keys(found.text), found.version)
 
 
 async def _reply(call: Call, node: str, task: Task[Any]) -> Reply:

@@ -8,25 +8,24 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from datetime import datetime
 from itertools import groupby
-from pathlib import Path
 
 import click
 from msgspec.structs import replace
 
 from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
+from pathfleet.cli.peers import Peers
 from pathfleet.cli.render import Line
 from pathfleet.cluster import doctor as cluster_doctor
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.core.doctor.findings import Finding, listed
 from pathfleet.core.doctor.mutes import Mute, finding_of
 from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.facts import NodeFacts, Unexamined
+from pathfleet.core.facts import Unexamined
 from pathfleet.errors import NotFound, PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
-from pathfleet.system.examine import LIMIT_SECONDS, examine
-from pathfleet.system.multipathd import Multipathd
+from pathfleet.system.examine import LIMIT_SECONDS
 
 _DAY_SECONDS = 86400
 _SUBJECTS = 8
@@ -120,14 +119,7 @@ def mutes_(ctx: click.Context, output: str) -> None:
 
 
 async def _diagnosis(current: Settings, *, here: bool) -> Diagnosis:
-    # another node may need the whole time limit
-    client = Client(current.api_socket_file, deadline_seconds=LIMIT_SECONDS + 5.0)
-
-    async def facts(node: str) -> NodeFacts:
-        if node != current.node:
-            return await client.get(("nodes", node, "doctor", "facts"), NodeFacts)
-        return await examine(node, multipathd=Multipathd(current.multipathd_socket), sysfs=Path(current.sysfs))
-
+    facts = Peers(current).facts
     try:
         async with open_store(current.store_url) as store:
             seen = await local.look(store, current)
@@ -138,6 +130,7 @@ async def _diagnosis(current: Settings, *, here: bool) -> Diagnosis:
         trouble = str(error)
     if not here:
         with suppress(PathfleetError):  # the agent has the last state of the store
+            client = Client(current.api_socket_file, deadline_seconds=LIMIT_SECONDS + 5.0)
             return await client.get(("cluster", "multipath", "doctor"), Diagnosis)
     found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
     others = [] if here else [Unexamined("all other nodes", "the store cannot be read")]

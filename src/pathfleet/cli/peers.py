@@ -11,13 +11,14 @@ import msgspec
 from pathfleet.cli.client import Client
 from pathfleet.cluster import drift, luns
 from pathfleet.core.config.drift import Effective
-from pathfleet.core.facts import Disk
+from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.tasks import Task
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
+from pathfleet.system.examine import LIMIT_SECONDS, examine
 from pathfleet.system.executor import Executor
 from pathfleet.system.multipathd import Multipathd
 
@@ -73,3 +74,11 @@ class Peers:
         if node == self._settings.node:
             return await luns.of_this_node(Path(self._settings.sysfs))
         return await self._client.get(("nodes", node, "disks", "luns"), tuple[Disk, ...])
+
+    async def facts(self, node: str) -> NodeFacts:
+        """Examine a node for the doctor."""
+        current = self._settings
+        if node == current.node:
+            return await examine(node, multipathd=Multipathd(current.multipathd_socket), sysfs=Path(current.sysfs))
+        client = Client(current.api_socket_file, deadline_seconds=LIMIT_SECONDS + 5.0)
+        return await client.get(("nodes", node, "doctor", "facts"), NodeFacts)

@@ -122,7 +122,7 @@ def _row(name: str, member: Member, values: Mapping[str, bytes], digest: str | N
         return NodeDrift(name, Standing.UNKNOWN, reason=str(error))
     age = now - said.time
     row = NodeDrift(name, _state(said, digest), said.digest, said.error, age, left_out=said.left_out, kept=said.kept)
-    doubt = _doubt(member, age)
+    doubt = _doubt(member, age, "its executor")
     return row if doubt is None else replace(row, state=Standing.UNKNOWN, reason=doubt)
 
 
@@ -146,7 +146,7 @@ def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now:
     if theirs is None:
         return NodeDrift(name, Standing.UNKNOWN, reason=_NO_REPORT)
     age, error = now - theirs.report.time, theirs.published.apply_error
-    if doubt := _doubt(member, age):
+    if doubt := _doubt(member, age, "pvestatd"):
         return NodeDrift(name, Standing.UNKNOWN, age=age, reason=doubt)
     if theirs.report.time < changed:
         return NodeDrift(name, Standing.PENDING, age=age, reason=_NOT_SINCE)
@@ -159,12 +159,12 @@ def _state(said: Applied, digest: str | None) -> Standing:
     return Standing.APPLIED if said.digest == digest else Standing.PENDING
 
 
-def _doubt(member: Member, age: int) -> str | None:
+def _doubt(member: Member, age: int, writer: str) -> str | None:
     if member.online is None:
         return "it is unknown whether the node is online: the store has no quorum, or does not respond"
     if not member.online:
         return "the node is offline, or its agent does not run"
-    return None if abs(age) <= STALE else "its report is stale: its agent has stopped, or its clock is wrong"
+    return None if abs(age) <= STALE else f"its report is stale: {writer} has stopped, or its clock is wrong"
 
 
 def _with_waits(rows: dict[str, NodeDrift], known: Roll | None, digest: str | None) -> dict[str, NodeDrift]:

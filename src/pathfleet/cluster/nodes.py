@@ -8,6 +8,8 @@ from typing import Final, Protocol, TypeVar
 
 from msgspec import Struct
 
+from pathfleet.core.config.drift import Effective
+from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder, Task
@@ -28,6 +30,15 @@ class Nodes(Protocol):
 
     async def accept(self, node: str, wwid: str) -> tuple[ExpectedLun, ...]:
         """Accept the state of a LUN on a node. Return the LUN if the node expected it. Raises PathfleetError."""
+
+    async def facts(self, node: str) -> NodeFacts:
+        """Examine a node for the doctor. Raises PathfleetError."""
+
+    async def disks(self, node: str) -> tuple[Disk, ...]:
+        """Return the disks of a node that have a WWID. Raises PathfleetError."""
+
+    async def effective(self, node: str) -> Effective:
+        """Return the effective configuration of a node's multipathd. Raises PathfleetError."""
 
 
 class Step(Struct, frozen=True, rename="kebab"):
