@@ -9,8 +9,13 @@ import pytest
 
 from pathfleet.cluster import config
 from pathfleet.cluster.access import Role
+from pathfleet.cluster.alerts import Alerts
 from pathfleet.core import wire
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.config.configuration import FILE
+from pathfleet.errors import StoreError
+from pathfleet.store import change_file
 from tests.api.site import LUN1, Site, Speech, site, until
 
 ROUTES = "/cluster/multipath/alerts/routes"
@@ -74,3 +79,40 @@ async def test_alerts_wait_longer_while_nodes_apply_a_new_configuration() -> Non
         assert await delays(first, first) == {60}
         assert await delays(second, first) == {180}
         assert await delays(second, second) == {60}
+
+
+async def test_routes_are_shown_before_the_first_step() -> None:
+    async with site() as here, here.connected(Role.ADMIN) as admin:
+        await admin.post(ROUTES, json=NEW)
+        assert [each["name"] for each in (await here.data("/cluster/multipath/alerts"))["routes"]] == ["ops"]
+
+
+async def test_a_store_that_only_rejects_writes_is_an_error_everywhere() -> None:
+    async with site() as here, here.connected(Role.ADMIN) as admin:
+        here.live.heartbeat(StoreError("database or disk is full"))
+        for path, key in (("status", "problems"), ("doctor", "findings"), ("alerts", "alerts")):
+            worst = (await here.data(f"/cluster/multipath/{path}"))[key][0]
+            assert (worst["severity"], "disk is full" in str(worst)) == ("error", True)
+        metrics = (await admin.get("/metrics")).text
+        assert "pathfleet_store_up 0.0" in metrics
+        assert 'pathfleet_problems{code="store-unavailable",muted="0",severity="error"} 1.0' in metrics
+
+
+async def test_a_node_that_does_not_know_a_problem_neither_delays_nor_ends_its_alert() -> None:
+    async with site({"a": Speech({LUN1: ("failed", 0, 2)})}) as here, here.connected(Role.ADMIN) as admin:
+        await admin.post(ROUTES, json=NEW)
+        now, sent = time.time(), []
+
+        async def deliver(_, message) -> None:
+            sent.append(message.event)
+
+        def by_the_other(content: bytes | None) -> bytes:
+            return record.encode(follow(record.decode(content), Now(int(now), (), alerts.routes)))
+
+        alerts = Alerts(here.store, here.live, deliver, wall_clock=lambda: now)
+        for _ in range(8):
+            await alerts.step()
+            now += 20
+            await change_file(here.store, record.FILE, by_the_other)
+            here.live.file_changes += 1
+        assert sent == ["begin"]

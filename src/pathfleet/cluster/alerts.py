@@ -70,6 +70,8 @@ class Alerts:
         self._revision: str | None = None
         self._read_at = -1
         self._due_since: float | None = None
+        #: When each condition was first seen. An older release drops those that it does not know from the record.
+        self._began: dict[str, int] = {}
         #: What servers accepted, by route and message, until the store has it.
         self._accepted: set[tuple[str, str]] = set()
         self._writing = asyncio.Lock()
@@ -141,7 +143,9 @@ class Alerts:
             return
         now = self._clock()
         self._due_since = self._due_since or now
-        if now - self._due_since >= self._place() * TURN_SECONDS:
+        # if another node thinks that a current problem is over, it would soon say so
+        is_urgent = any(each.over and name in self._began for name, each in self.record.alerts.items())
+        if is_urgent or now - self._due_since >= self._place() * TURN_SECONDS:
             self._due_since = None
             async with self._store.lock(record.FILE, wait_seconds=1.0):
                 await self._send()
@@ -158,7 +162,9 @@ class Alerts:
 
     def _next(self) -> Record:
         """Return the record with all messages that are due now."""
-        now = self._now(self.conditions.current())
+        found, time_ = self.conditions.current(), int(self._wall_clock())
+        self._began = {each.id: self._began.get(each.id, time_) for each in found if not each.muted}
+        now = self._now(tuple(replace(each, since=each.since or self._began.get(each.id)) for each in found))
         known = record.of_routes(self.outage.into(self.record), self.routes)
         for route, message in self._accepted:
             known = record.accepted(known, route, message, now.time)

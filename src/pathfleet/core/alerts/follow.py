@@ -131,7 +131,8 @@ def _with(name: str, alert: Alert, former: str, replaced: Alert, now: Now) -> Al
 
 
 def _items(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
-    key = hashlib.sha256(f"{now.cluster}\n{name}".encode()).hexdigest()[:32]
+    added = min((route.added for route in now.routes.values()), default=0)  # two clusters can have one name
+    key = hashlib.sha256(f"{now.cluster}\n{added}\n{name}".encode()).hexdigest()[:32]
     return alert.items or (Item(key, name, alert.kind, alert.severity, alert.title, alert.nodes),)
 
 

@@ -1,0 +1,159 @@
+"""One list of problems, from values without a store, and the same verdict in every output."""
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.cli.one_line import verdict
+from pathfleet.cluster.doctor import look
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.config import applied, configuration
+from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.problems import HANDLING, problems
+from pathfleet.core.doctor.rules import NOW as CURRENT
+from pathfleet.core.paths.health import Flag
+from pathfleet.core.report import detail, node, report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.view import ROLLOUT_SECONDS, View, view_of
+from pathfleet.core.wire import STALE, stamp
+from tests.core.fabric.san import Fault, San, topology
+
+NOW = 1_800_000_000
+CONFIGURED = {configuration.FILE: b"defaults: defaults\n\tno-path-retry 3\n"}
+
+
+def values(*flags, active=4, time=NOW, **info):
+    state = {4: "optimal", 0: "failed"}.get(active, "degraded")
+    found = {
+        report.KEY: report.plain({"w": MapReport(state, active, 4)}, time),
+        node.KEY: stamp({"multipathd": "running", "start": 0, "versions": {}, **info}, time),
+    }
+    return found | {detail.KEY: stamp({"maps": {"w": {"flags": flags}}}, time)}
+
+
+def executor(digest, time=NOW):
+    return {applied.KEY: stamp(applied.content(digest, None), time)}
+
+
+def told(view, now=NOW):
+    """Return the codes of the problems, the word of the plug-in, and the severity of each alert."""
+    view.update(now)
+    status, examined = view.status(now), view.examined(now)
+    codes = [each.code for each in status.problems]
+    assert problems(examined) == status.problems, "skipping healthy maps changes nothing"
+    assert {each.code for each, _ in look(examined)[0]} & {*HANDLING} == {*codes}
+    assert {each.id for each in status.causes} <= {each.cause for each in status.problems}
+    alerts = {each.id: each.severity for each in of_problems(status.problems, examined) if not each.muted}
+    return codes, verdict(status).line.split()[1], alerts
+
+
+def test_every_current_failure_is_a_problem():
+    assert {*CURRENT} - {*HANDLING} <= {"store-file-damaged"}  # only the doctor reads all files
+
+
+@pytest.mark.parametrize(
+    ("flag", "code", "word", "severity"),
+    [
+        ("duplicate-wwid", "duplicate-wwid", "CRITICAL", "error"),
+        ("suspended", "luns-suspended", "WARNING", "warning"),
+        ("standby-only", "luns-standby-only", "WARNING", "warning"),
+        ("below-expected", "luns-below-expected", "WARNING", "warning"),
+        ("marginal", "luns-marginal", "WARNING", "warning"),
+        ("mixed-priorities", "luns-mixed-priorities", "WARNING", "warning"),
+        ("unmanaged", "unmanaged-map", "WARNING", "error"),
+        ("read-only", "luns-read-only", "OK", None),
+        ("single-domain", "single-domain", "OK", None),
+    ],
+)
+def test_a_flag_is_one_problem_until_it_is_gone(flag, code, word, severity):
+    view = view_of({"a": values(flag)}, NOW)
+    assert told(view) == ([code], word, {f"{code}:w": severity} if severity else {})
+    view.take({"a": values()})
+    assert told(view) == ([], "OK", {})
+
+
+def test_no_flag_lacks_a_problem():
+    assert [flag for flag in Flag if not told(view_of({"a": values(flag.value)}, NOW))[0]] == [Flag.QUEUEING]
+
+
+def test_a_duplicate_wwid_is_an_alert_at_once():
+    view = view_of({"a": values("duplicate-wwid")}, NOW)
+    assert [each.delay for each in of_problems(view.problems(NOW), view.examined(NOW))] == [0]
+
+
+def test_a_missing_lun_stays_critical_when_a_switch_fails_too():
+    san = San(topology("demo"), [Fault("break", "switch-a")])
+    published = {host.name: san.values(host.name, NOW) for host in topology("demo").hosts}
+    view = view_of(published, NOW)
+    (partial,) = (lun for lun in view.status(NOW).luns if "pve4" not in lun.nodes)
+    view.take_files(
+        {"storage.cfg": f"multipath: san\n\nlvm: vg\n\tvgname vg\n\tbase san:{partial.wwid}\n".encode()}, NOW
+    )
+    assert told(view)[:2] == (["luns-missing", "part-down"], "CRITICAL")
+
+
+@pytest.mark.parametrize(("active", "word"), [(0, "CRITICAL"), (4, "UNKNOWN")])
+def test_silence_does_not_end_an_error(active, word):
+    view = view_of({"a": values(active=active)}, NOW)
+    assert told(view, NOW + STALE + 1)[1] == word
+    view.online = {"a": False}
+    assert told(view, NOW + STALE + 1)[1] == word
+
+
+def test_a_rollout_is_one_info_until_it_takes_too_long():
+    view = view_of({name: values() | executor(None) for name in "abc"}, NOW)
+    view.take_files(CONFIGURED, NOW)
+    view.take({"a": values() | executor(view.files.digest)})
+    assert told(view) == (["rollout"], "WARNING", {})
+    assert view.problems(NOW)[0].title == "Rollout: 1 of 3 nodes"
+    late = NOW + ROLLOUT_SECONDS
+    view.take({name: values(time=late) | executor(view.files.digest if name < "c" else None, late) for name in "abc"})
+    assert told(view, late) == (["config-not-applied"], "WARNING", {"config-not-applied:c": "error"})
+
+
+@pytest.mark.parametrize(("is_applied", "code"), [(True, "executor-not-running"), (False, "config-not-applied")])
+def test_a_stopped_executor_is_named(is_applied, code):
+    view = view_of({"a": values()}, NOW)
+    view.take_files(CONFIGURED, NOW)
+    assert told(view)[:2] == (["config-not-applied"], "WARNING")
+    view.take({"a": values() | executor(view.files.digest if is_applied else None, NOW - STALE - 1)})
+    assert told(view)[:2] == ([code], "WARNING")
+    assert "its executor" in view.problems(NOW)[0].detail
+
+
+def test_damaged_state_files_are_never_ok():
+    view = view_of({"a": values(**{"unread-state": ["maps.json is cut"]})}, NOW)
+    assert told(view)[:2] == (["state-unreadable"], "WARNING")
+
+
+@pytest.mark.parametrize("offset", [600, -600])
+def test_a_node_with_a_wrong_clock_blames_itself(offset):
+    view = View("a")
+    view.online = dict.fromkeys("abc", True)
+    view.take({"a": values(time=NOW + offset), "b": values(), "c": values()})
+    assert told(view, NOW + offset) == (["own-clock-wrong"], "UNKNOWN", {"report:a": "warning"})
+
+
+def test_each_capture_is_judged_at_its_own_time():
+    times = {"a": NOW - 86_400, "b": NOW - 9000}
+    view = view_of({name: values(time=time) for name, time in times.items()}, NOW, captured=times)
+    assert told(view) == ([], "OK", {})
+
+
+def test_a_mute_silences_the_alert_until_it_ends_but_not_the_plug_in():
+    files = {mutes.FILE: mutes.encode([mutes.Mute("duplicate-wwid", NOW + 1, "known")])}
+    view = view_of({"a": values("duplicate-wwid")}, NOW, files)
+    assert told(view) == (["duplicate-wwid"], "CRITICAL", {})
+    assert told(view, NOW + 1)[2] == {"duplicate-wwid:w": "error"}
+
+
+def test_only_a_changed_problem_is_an_event():
+    view, news = view_of({"a": values()}, NOW), []
+    for later in (0, 200, 300):
+        view.update(NOW + later)
+        news.append([each.code for change in view.news(NOW + later) for each in change.problems])
+    assert news == [[], ["report-stale"], []]
+
+
+def test_a_defect_in_one_rule_hides_no_other_problem():
+    examined = replace(view_of({"a": values(active=0)}, NOW).examined(NOW), storages=None)
+    assert [each.code for each in problems(examined)] == ["luns-failed", "check-failed"]
