@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import AsyncIterator
 
 import pytest
 from playwright.async_api import Page, expect
 
+from pathfleet.cluster.access import Role
+from pathfleet.core.fabric.report import KEY
+from pathfleet.lab import san_file
 from tests.api.site import Site, site
-from tests.core.fabric.san import Fault, San, published, stored, topology
+from tests.core.fabric.san import TOPOLOGIES, Fault, San, published, stored, topology
 from tests.fakes import MemoryStore
 from tests.ui.conftest import accessible_in_both_themes, picture, signed_in
 
@@ -47,6 +51,36 @@ async def test_ports_of_a_silent_node_do_not_look_healthy(page: Page) -> None:
         healthy = page.get_by_role("listitem").filter(has=page.get_by_role("button", name="pve2, healthy", exact=True))
         await expect(healthy.get_by_role("listitem").locator("svg")).to_have_count(0)
         await picture(page, "fabric-silent")
+
+
+async def test_a_port_that_comes_and_goes_is_no_spare_until_it_is_replaced(page: Page) -> None:
+    san, now = San(topology("demo")), int(time.time())
+    memory = await published(san)
+    value = json.loads(san.values("pve2", now)[KEY])
+    over = [place for place, nexus in enumerate(value["nexuses"]) if value["initiators"][nexus[0]]["switch"] == 1]
+    outages = [{"over": over, "start": now - ago, "end": now - ago + 5, "unlinked": True} for ago in (90, 60, 30)]
+    async with MemoryStore("pve2", memory) as store:
+        await store.put(KEY, json.dumps(value | {"watched": 0, "outages": outages}).encode())
+    async with site(name="pve1", memory=memory) as served:
+        await signed_in(page, served, "#/fabric?part=switch:B/2", token=served.tokens[Role.OPERATOR])
+        panel = page.get_by_label("Selected parts")
+        await expect(panel).to_contain_text("only unreliable paths left")
+        await panel.get_by_role("button", name="Initiator port").click()
+        await expect(panel).to_contain_text("Yes, without a spare")
+        await picture(page, "fabric-unsteady")
+        await panel.get_by_role("button", name="Mark as replaced").click()
+        await expect(panel.get_by_role("button", name="Mark as replaced")).to_have_count(0)
+        await page.get_by_label("Node, port, switch or array").fill("SWITCH:b/2 ")
+        await page.keyboard.press("Enter")
+        await expect(panel.get_by_role("heading", name="Switch 2 of fabric B")).to_be_visible()
+        await expect(panel).to_contain_text("Yes, without a spare")
+
+
+async def test_equal_nodes_share_one_box(page: Page) -> None:
+    san = San(san_file.load(TOPOLOGIES["nvme"].replace("nvme-tcp", "fc").replace("count = 4", "count = 16")))
+    async with site(name="node1", memory=await published(san)) as served:
+        await signed_in(page, served, "#/fabric")
+        await expect(page.get_by_text("16 ports", exact=True)).to_have_count(2)
 
 
 async def test_arrow_keys_lead_through_the_parts(broken: Site, page: Page) -> None:

@@ -10,7 +10,16 @@
 
 <li class="box" class:on={context.connected.has(id)} data-anchor={id}>
   <PartButton ids={[id]} {context}><strong>{t.fabric(name)}</strong></PartButton>
+  {#each context.model.parts.get(id)?.["known-as"] ?? [] as known (known)}<p class="dim mono">{known}</p>{/each}
   {#each switches as each (each.id)}
     <div class="inner" data-anchor={each.id}><PartButton ids={[each.id]} {context}>{t.short(each.domain)}</PartButton></div>
   {/each}
 </li>
+
+<style>
+  p {
+    padding: 0 var(--space-2) var(--space-1);
+    font-size: var(--text-s);
+    overflow-wrap: anywhere;
+  }
+</style>

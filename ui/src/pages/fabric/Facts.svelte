@@ -20,6 +20,8 @@
 <dl>
   <dt>{t.name}</dt>
   <dd class="mono">{part.kind === "array" ? part.id.slice("array:".length) : part.name}</dd>
+  {#if part["known-as"]?.length}<dt>{t.knownAs}</dt><dd class="mono">{part["known-as"].join(", ")}</dd>{/if}
+  {#if part.interfaces?.length}<dt>{t.interfaces}</dt><dd class="mono">{part.interfaces.join(", ")}</dd>{/if}
   {#if part.link}<dt>{t.link}</dt><dd>{part.link}</dd>{/if}
   {#each found as { name, to } (name)}
     <dt>{name}</dt>

@@ -1,6 +1,7 @@
 <!-- Finds a part by its name. The key `/` leads there. -->
 <script lang="ts">
   import { texts } from "../../lib/texts";
+  import { finder } from "../../lib/typed";
   import { title, type Model } from "./model";
 
   let { model, onfind }: { model: Model; onfind: (id: string) => void } = $props();
@@ -10,7 +11,19 @@
 
   function find(text: string) {
     const part = names.get(text) ?? [...model.parts.values()].find((each) => each.name === text)?.id;
+    box?.setCustomValidity("");
     if (part) onfind(part);
+    return part;
+  }
+  function search(text: string) {
+    if (!text.trim() || find(text)) return;
+    const matches = finder(text);
+    const all = [...model.parts.values()].filter((part) => matches([part.id, title(part, model.parts), ...(part["known-as"] ?? [])].join(" ")));
+    const narrowed = [all, all.filter((part) => part.name.toLowerCase() === text.trim().toLowerCase()), all.filter((part) => part.kind.endsWith("-port"))];
+    const [only] = narrowed.find((parts) => parts.length === 1) ?? [];
+    if (only) return onfind(only.id);
+    box?.setCustomValidity(texts.fabric.matches(all.length));
+    box?.reportValidity();
   }
   function focus(event: KeyboardEvent) {
     const typing = event.target instanceof HTMLElement && event.target.matches("input, textarea, select");
@@ -21,7 +34,15 @@
 </script>
 
 <svelte:window onkeydown={focus} />
-<input type="search" list="parts" bind:this={box} placeholder={texts.fabric.find} aria-label={texts.fabric.find} oninput={(event) => find(event.currentTarget.value)} />
+<input
+  type="search"
+  list="parts"
+  bind:this={box}
+  placeholder={texts.fabric.find}
+  aria-label={texts.fabric.find}
+  oninput={(event) => find(event.currentTarget.value)}
+  onkeydown={(event) => event.key === "Enter" && search(event.currentTarget.value)}
+/>
 <datalist id="parts">
   {#each names.keys() as name (name)}<option value={name}></option>{/each}
 </datalist>

@@ -1,11 +1,12 @@
 <!-- Whether the selected parts can be taken out now, and which LUNs lose what. -->
 <script lang="ts">
+  import Commands from "../../components/Commands.svelte";
   import PartSign from "../../components/PartSign.svelte";
   import { get, type Schema } from "../../lib/api";
   import { range } from "../../lib/format";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
-  import { ANSWERS, title, type Model } from "./model";
+  import { ANSWERS, partOf, title, type Model } from "./model";
 
   type Impact = Schema["Impact"];
   let { chosen, model, onchoose }: { chosen: string[]; model: Model; onchoose: (id: string) => void } = $props();
@@ -23,7 +24,8 @@
     return () => asking.abort();
   });
 
-  const losses = $derived(found ? (["lost", "single", "reduced"] as const).flatMap((kind) => found![kind].map((loss) => ({ kind, loss }))) : []);
+  const kinds = Object.keys(t.losses) as (keyof typeof t.losses)[];
+  const losses = $derived(found ? kinds.flatMap((kind) => found![kind].map((loss) => ({ kind, loss }))) : []);
   const name = (wwid: string) => status.rows.get(wwid)?.name ?? wwid;
   const partName = (id: string) => (model.parts.has(id) ? title(model.parts.get(id)!, model.parts) : id);
   const MOST = 60;
@@ -34,11 +36,18 @@
   {#if why}<p>{why}</p>{/if}
   {#if found}
     <p class="answer {found.answer}"><PartSign state={ANSWERS[found.answer]} />{t.answers[found.answer]}</p>
-    <p>{t.meaning[found.answer]}</p>
+    <p>{t.reason(found.reason)}</p>
     {#if found["repair-first"].length}
       <p>
         {t.repairFirst}
-        {#each found["repair-first"] as id (id)}<button type="button" class="link" onclick={() => onchoose(id)}>{partName(id)}</button>{" "}{/each}
+        {#each found["repair-first"] as id (id)}
+          {@const part = partOf({ id })}
+          {#if model.parts.has(part)}
+            <button type="button" class="link" onclick={() => onchoose(part)}>{partName(part)}</button>
+          {:else}
+            {status.causes.find((each) => each.id === id)?.title ?? id}.
+          {/if}{" "}
+        {/each}
       </p>
     {/if}
     {#each losses as { kind, loss }, place (place)}
@@ -51,7 +60,10 @@
         </ul>
       </details>
     {/each}
-    {#if found.unknown.length}<p>{t.unknown(range(found.unknown))}</p>{/if}
+    {#each found.disks as disk, place (place)}<p class="note">{t.disk(disk.device, disk.node, disk.users)}</p>{/each}
+    {#if found.unknown.length}<p class="note">{t.unknown(range(found.unknown))}</p>{/if}
+    {#each found.doubts as doubt (doubt.reason)}<p class="note">{t.doubt(range(doubt.nodes), doubt.reason)}</p>{/each}
+    {#each found.limits as limit (limit)}<p class="note dim"><Commands text={limit} /></p>{/each}
   {/if}
 </section>
 
@@ -84,6 +96,9 @@
   }
   .cannot-tell {
     color: var(--unknown);
+  }
+  .note {
+    margin-top: var(--space-2);
   }
   details {
     margin-top: var(--space-1);

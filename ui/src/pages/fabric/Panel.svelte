@@ -11,6 +11,7 @@
   import Facts from "./Facts.svelte";
   import ImpactAnswer from "./ImpactAnswer.svelte";
   import { partOf, title, type Model } from "./model";
+  import Replaced from "./Replaced.svelte";
 
   let { model, chosen, onchoose }: { model: Model; chosen: string[]; onchoose: (id: string) => void } = $props();
   const t = texts.fabric;
@@ -28,7 +29,10 @@
       <h2>{heading}</h2>
       <Button kind="quiet" onclick={() => route.set({ part: undefined })} aria-label={texts.close} title={texts.close}><span aria-hidden="true">✕</span></Button>
     </header>
-    {#each causes as cause (cause.id)}<CauseText {cause} />{/each}
+    {#each causes as cause (cause.id)}
+      <CauseText {cause} />
+      {#if cause.losses.length}<Replaced component={partOf(cause)} />{/if}
+    {/each}
     {#if part && !causes.length}
       {@const behind = model.look(part) === "behind"}
       <p class="state">{#if !behind}<PartSign state={part.state} />{/if}{behind ? t.behind : t.states[part.state]}</p>

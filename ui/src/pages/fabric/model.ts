@@ -2,6 +2,7 @@
 import type { Schema } from "../../lib/api";
 import type { Cause, Column, Row } from "../../lib/status.svelte";
 import { texts } from "../../lib/texts";
+import { natural } from "../../lib/typed";
 
 export type Fabric = Schema["FabricDocument"];
 export type PartState = Fabric["connections"][number]["state"];
@@ -20,6 +21,8 @@ export interface Part {
   controller?: string | null;
   array?: string;
   link?: string | null;
+  interfaces?: string[];
+  "known-as"?: string[];
 }
 
 /** Ports with one fate on one switch. `anchor`: the switch or fabric that their line leads to. */
@@ -41,7 +44,7 @@ export interface NodeBox {
 export type Look = PartState | "behind" | "cause";
 
 /** Return the part that a cause names. A part that comes and goes can be down at the same time, which is another cause. */
-export const partOf = (cause: Cause): string => cause.id.replace(/^unsteady:/, "");
+export const partOf = (cause: Pick<Cause, "id">): string => cause.id.replace(/^unsteady:/, "");
 
 export interface Health {
   state: PartState;
@@ -68,7 +71,7 @@ export class Model {
   ) {
     this.#causes = new Set(causes.map(partOf));
     this.#health = health(rows, columns);
-    this.nodes = [...columns.keys()];
+    this.nodes = [...columns.keys()].sort(natural);
     this.parts = parts(fabric, this.nodes, this.#health);
     this.#through = fabric.connections.map(({ from, to }) => {
       const [near, far] = [this.parts.get(from), this.parts.get(to)];
@@ -102,7 +105,7 @@ export class Model {
       const isChosen = chosen.includes(`node:${node}`) || own.some((port) => chosen.includes(port.id));
       if (!fold || isChosen) return node;
       const { state, text } = this.health(node);
-      return JSON.stringify([state, text, own.map((port) => [port.switch ?? port.fabric, this.look(this.#part(port.id))])]);
+      return JSON.stringify([state, text, own.map((port) => [port.switch ?? port.fabric, this.look(this.#part(port.id))]).sort()]);
     };
     const boxes = [...Map.groupBy(this.nodes, key).values()].map((nodes) => ({
       nodes,
