@@ -9,7 +9,7 @@ from msgspec import Struct
 from pathfleet.core.fabric import texts
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
-from pathfleet.core.fabric.graph import Disk, Graph
+from pathfleet.core.fabric.graph import Graph, UsedDisk
 from pathfleet.core.fabric.naming import Names, count
 from pathfleet.core.fabric.watch import Seen, is_settled
 from pathfleet.core.paths.maps import Daemon
@@ -51,7 +51,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     luns: tuple[str, ...] = ()
     also_possible: tuple[Possible, ...] = ()
     cells: tuple[Cells, ...] = ()
-    disks: tuple[Disk, ...] = ()
+    disks: tuple[UsedDisk, ...] = ()
     losses: tuple[int, ...] = ()
 
 

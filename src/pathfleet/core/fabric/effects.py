@@ -9,7 +9,7 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from pathfleet.core.fabric.causes import Cause
-from pathfleet.core.fabric.graph import Disk, Gap, Graph, LunGroup
+from pathfleet.core.fabric.graph import Gap, Graph, LunGroup, UsedDisk
 from pathfleet.core.fabric.report import NAMESPACES
 from pathfleet.core.typed import in_order
 
@@ -42,7 +42,7 @@ class Affected(Struct, frozen=True):
     lost_on: tuple[str, ...]
     halved: bool
     left: Mapping[Left, Mapping[str, set[str]]] = {}
-    disks: tuple[Disk, ...] = ()
+    disks: tuple[UsedDisk, ...] = ()
     gaps: tuple[Gap, ...] = ()
     cut_off: bool = False
 

@@ -38,13 +38,13 @@ from pathfleet.core.fabric.report import (
 __all__ = [
     "KINDS",
     "Connection",
-    "Disk",
     "Gap",
     "Graph",
     "LunGroup",
     "Outage",
     "Part",
     "Testimony",
+    "UsedDisk",
     "build",
     "members",
     "union",
@@ -82,7 +82,7 @@ class LunGroup(Struct, frozen=True):
     refused: tuple[tuple[str, int], ...] = ()
 
 
-class Disk(Struct, frozen=True):
+class UsedDisk(Struct, frozen=True):
     """A disk that `users` on a node use without a map, so it has one path. Without any, they are unknown."""
 
     node: str
@@ -127,7 +127,7 @@ class Graph(Struct, frozen=True, dict=True):
     fabric_of: Mapping[str, str]
     array_of: Mapping[str, str]
     #: Each disk with its connection.
-    disks: tuple[tuple[Disk, int], ...] = ()
+    disks: tuple[tuple[UsedDisk, int], ...] = ()
     gaps: tuple[Gap, ...] = ()
     #: The oldest first. By node, the time in which it missed none; nodes of earlier releases report none.
     outages: tuple[Outage, ...] = ()
@@ -226,7 +226,7 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         fabric_of=ports.fabric_of,
         array_of=ports.array_of,
         disks=tuple(
-            (Disk(each.node, disk.device, disk.users, disk.wwid), 1 << start + disk.over)
+            (UsedDisk(each.node, disk.device, disk.users, disk.wwid), 1 << start + disk.over)
             for each, start in current
             for disk in each.report.bare
         ),

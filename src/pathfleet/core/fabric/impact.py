@@ -9,7 +9,7 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from pathfleet.core.fabric.causes import Cause
-from pathfleet.core.fabric.graph import Disk, Graph, LunGroup, Part, members, union
+from pathfleet.core.fabric.graph import Graph, LunGroup, Part, UsedDisk, members, union
 from pathfleet.core.fabric.naming import disk_use, gap_name, listed
 from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
 from pathfleet.core.typed import in_order
@@ -67,7 +67,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     unsteady: tuple[Loss, ...] = ()
     pathless: tuple[Loss, ...] = ()
     leaving: tuple[Loss, ...] = ()
-    disks: tuple[Disk, ...] = ()
+    disks: tuple[UsedDisk, ...] = ()
     already_down: tuple[str, ...] = ()
     doubts: tuple[Doubt, ...] = ()
     limits: tuple[str, ...] = ()
@@ -163,7 +163,7 @@ class _Removal:
             part.id for part in parts if part.through & graph.down and not part.through & graph.current & ~graph.down
         )
         self.of: dict[str, list[tuple[LunGroup, str]]] = defaultdict(list)
-        self.disks: list[Disk] = []
+        self.disks: list[UsedDisk] = []
         self.doubts: dict[str, set[str]] = defaultdict(set)
         last: dict[str, int] = defaultdict(int)
         for interface, over in paths.weakened(parts):

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.graph import Disk, Graph, Part
+from pathfleet.core.fabric.graph import Graph, Part, UsedDisk
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE
 
@@ -81,7 +81,7 @@ def gap_name(reason: str) -> str:
     return _GAPS.get(reason, "disks that are not reported")
 
 
-def disk_use(disk: Disk) -> str:
+def disk_use(disk: UsedDisk) -> str:
     """Return what uses a disk without a map: `/mnt on pve1 uses only sda`."""
     users = listed(disk.users) or "a program"
     verb = "use" if len(disk.users) > 1 else "uses" if disk.users else "may use"
