@@ -36,6 +36,8 @@ ARRAYS = (("ACME", "Box"), ("ACME", "Box.*"), ("AC", "Big Box"), ("NETAPP", "LUN
 WWIDS = ("3600a0980aaaa00000000000000000001", "3600A0980AAAA00000000000000000001", "eui.0025385b71b00a01", "1ACME  02")
 LISTED = {"wwid": (".*", "^1ATA", "^36"), "devnode": ("^sda", "^(ram|loop)[0-9]*"), "property": ("ID_ATA",)}
 ODD_VALUES = ('"{}",', '"{}" more', '"{}', "\u201c{}\u201d", "{} # note", "{}!note", '"{}" }}', "{}")
+#: With an invalid value of these, multipath stops or loops, so the files have no meaning.
+FATAL = ("reservation_key", "polling_interval")
 FILES = ("multipath.conf", "multipath/conf.d/10-site.conf", "multipath/conf.d/Z.conf", "multipath/conf.d/array.conf")
 
 
@@ -93,5 +95,5 @@ class _Writer(random.Random):
 
     def line(self, keyword, value):
         usual = '"{}"' if " " in value or not value else self.choice(("{}", '"{}"'))
-        form = self.odd(usual, *ODD_VALUES, *(() if keyword in KEY else ("'{}'",)))  # a bad key stops multipath
+        form = self.odd(usual, *ODD_VALUES, *(() if keyword in FATAL else ("'{}'",)))
         return keyword + self.odd(" ", "\t\t", "\xa0", " \u2003") + form.format(value.replace('"', '""'))

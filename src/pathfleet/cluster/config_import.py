@@ -14,6 +14,7 @@ from pathfleet.cluster.config_plan import Plan
 from pathfleet.core import typed
 from pathfleet.core.config import effective, merge, properties, proposal
 from pathfleet.core.config.proposal import Left, NodeFiles, Source
+from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.config.render import OUR_FILES
 from pathfleet.errors import NotFound
 from pathfleet.store import Store
@@ -76,15 +77,17 @@ def with_policy(files: NodeFiles, printed: str) -> NodeFiles:
 async def plan(store: Store, files: NodeFiles, *, without: Collection[str] = ()) -> Import:
     """Return the planned import of these files. Raises StoreError, BadOverrides."""
     current = await config.read(store)
-    merged = merge.merge(_proposal(files, without), current.configuration, current.overrides)
+    reports = (await config.published(store)).values()
+    oldest, _ = releases(info.versions.multipath_tools or "" for info in reports if info)
+    merged = merge.merge(_proposal(files, without, oldest), current.configuration, current.overrides)
     if not current.by_proxmox and (why := await old_releases.why_unread(store, "0.3")):
         merged = merge.without(merged, old_releases.NEWEST, f"{why}, and import again")
     planned = await config.plan_both(store, current, merge.text(merged, current.text), merged.overrides)
     return Import(replace(planned, warnings=(*merged.warnings, *planned.warnings)), merged.left)
 
 
-def _proposal(files: NodeFiles, without: Collection[str]) -> proposal.Proposal:
-    whole = proposal.propose(files)
+def _proposal(files: NodeFiles, without: Collection[str], oldest: Release | None) -> proposal.Proposal:
+    whole = proposal.propose(files, oldest=oldest)
     if not without:
         return whole
     known = [(wwid, values.get("alias")) for wwid, values in whole.wwids.items()]
@@ -94,4 +97,4 @@ def _proposal(files: NodeFiles, without: Collection[str]) -> proposal.Proposal:
         for wwid in wwids
         if wwid not in whole.wwids
     ]
-    return proposal.propose(replace(files, warnings=(*files.warnings, *unknown)), without=wwids)
+    return proposal.propose(replace(files, warnings=(*files.warnings, *unknown)), without=wwids, oldest=oldest)

@@ -274,3 +274,13 @@ def test_wwids_with_notes_and_spaces():
     found = made(wwids=f"/{LUN}/ # database\n/1ACME  02/\n")
     assert found.wwids == {LUN: {}}
     assert "keeps its map" in found.left[0].why
+
+
+def test_invalid_policy_does_not_hide_the_effective_one():
+    assert made("defaults {\nfind_multipaths no\nfind_multipaths 'yes'\n}").defaults == {"find-multipaths": "no"}
+
+
+def test_overrides_get_only_words_that_all_nodes_know():
+    files = NodeFiles((main("overrides {\nflush_on_last_del never\n}"),))
+    assert propose(files, oldest=(0, 9, 4)).overrides == ""
+    assert "never" in propose(files, oldest=(0, 9, 9)).overrides

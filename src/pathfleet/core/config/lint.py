@@ -230,6 +230,7 @@ def _repeated_aliases(tree: Tree, aliases: Mapping[str, str]) -> Iterator[Diagno
             if entry.keyword == "alias" and owners.setdefault(entry.value, wwid) != wwid:
                 owner = owners[entry.value]
                 message = f"{entry.value} is also the alias of {owner}, and only one LUN gets it; choose another alias"
+                message = message.encode(errors="replace").decode()  # a local file can have any bytes
                 yield error(entry, "alias-repeated", message)
 
 

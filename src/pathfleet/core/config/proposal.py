@@ -14,6 +14,8 @@ from msgspec import Struct
 
 from pathfleet.core.config import properties, reading, sharing, syntax
 from pathfleet.core.config.keywords import ALIASES, DEFAULTS, DEVICE, IDENTITY, KEYWORDS, LUN, REPEATABLE, Place
+from pathfleet.core.config.lint import FINDINGS_LIMIT
+from pathfleet.core.config.releases import Release
 from pathfleet.core.config.sharing import STAYS
 from pathfleet.core.config.syntax import Assignment, Section, Tree
 from pathfleet.core.config.values import NO_PATH_RETRY
@@ -23,6 +25,8 @@ from pathfleet.errors import BadValue
 _KEPT = ("blacklist", "blacklist_exceptions", "devices", "overrides")
 _LISTED = re.compile(r"/([^/]+)/")
 _FRIENDLY = "user_friendly_names"
+#: The drop-in sets these in any case. They cannot stay local, so their last valid value counts.
+_ALWAYS_SET = (_FRIENDLY, "find_multipaths")
 
 
 class Source(Struct, frozen=True):
@@ -60,9 +64,9 @@ class Proposal(Struct, frozen=True):
     warnings: tuple[str, ...] = ()
 
 
-def propose(files: NodeFiles, *, without: Collection[str] = ()) -> Proposal:
-    """Return the configuration from the files of a node, without some LUNs."""
-    return _Reading(files, frozenset(without)).proposal()
+def propose(files: NodeFiles, *, without: Collection[str] = (), oldest: Release | None = None) -> Proposal:
+    """Return the configuration from the files of a node, without some LUNs, for multipath-tools since `oldest`."""
+    return _Reading(files, frozenset(without), oldest).proposal()
 
 
 class _Merged(Struct):
@@ -82,7 +86,8 @@ class _Merged(Struct):
 
 
 class _Reading:
-    def __init__(self, files: NodeFiles, without: frozenset[str]) -> None:
+    def __init__(self, files: NodeFiles, without: frozenset[str], oldest: Release | None) -> None:
+        self._oldest = oldest
         self._files = files
         self._without = without
         self._merged: dict[tuple[str | None, ...], _Merged] = {}
@@ -93,8 +98,10 @@ class _Reading:
     def proposal(self) -> Proposal:
         for source in self._files.sources:
             tree = reading.of_file(source.text)
-            for problem in tree.problems:
+            for problem in tree.problems[:FINDINGS_LIMIT]:
                 self._leave(source, problem.line, "the line", problem.message)
+            if more := tree.problems[FINDINGS_LIMIT:]:
+                self._leave(source, more[0].line, "further lines", f"multipathd misreads {len(more)} more")
             for section in tree.sections:
                 self._merge(source, section, (section.name,))
         defaults = self._properties(self._merged[DEFAULTS], None) if DEFAULTS in self._merged else {}
@@ -111,7 +118,7 @@ class _Reading:
         return Proposal(defaults, self._wwids, overrides, tuple(self._left), tuple(dict.fromkeys(self._warnings)))
 
     def _merge(self, source: Source, section: Section, place: Place) -> None:
-        lines = {ALIASES.get(each.keyword, each.keyword): (source, each) for each in section.assignments}
+        lines = self._last_lines(source, section, place)
         missing = [key for key in IDENTITY.get(place, ()) if key != "revision" and key not in lines]
         if place[:-1] in REPEATABLE and len(missing) == 1:
             lines[missing[0]] = source, Assignment(missing[0], ".*", section.line, quoted=True)
@@ -132,6 +139,16 @@ class _Reading:
             self._warn_of_queueing(self._merged[key])
         for inner in section.sections:
             self._merge(source, inner, (*place, inner.name))
+
+    def _last_lines(self, source: Source, section: Section, place: Place) -> dict[str, tuple[Source, Assignment]]:
+        lines = {}
+        for entry in section.assignments:
+            keyword = ALIASES.get(entry.keyword, entry.keyword)
+            if place == DEFAULTS and keyword in _ALWAYS_SET and KEYWORDS[place][keyword].kind.why_not(entry.value):
+                self._leave_assignment(source, entry, "multipathd ignores this value")
+            else:
+                lines[keyword] = source, entry
+        return lines
 
     def _warn_of_queueing(self, section: _Merged) -> None:
         """Name what multipathd does when it merges a local device with its copy (merge_hwe, libmultipath/config.c)."""
@@ -154,7 +171,7 @@ class _Reading:
         """Yield the lines that all nodes can get, with their keywords, and report the others."""
         values = section.values
         for keyword, (source, entry) in section.lines.items():
-            if why := sharing.why_not(section.place, entry, values):
+            if why := sharing.why_not(section.place, entry, values, self._oldest):
                 self._leave_assignment(source, entry, why)
             else:
                 yield keyword, source, entry

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from pathfleet.core.config import reservations, syntax
-from pathfleet.core.config.keywords import DEFAULTS, DEVICE, KEYWORDS, PROGRAMS, Place, places_of
+from pathfleet.core.config.keywords import DEFAULTS, DEVICE, KEYWORDS, LUN, PROGRAMS, Place, places_of
+from pathfleet.core.config.releases import Release, release
 from pathfleet.core.config.syntax import Assignment, Section, Tree
 
 STAYS = "it stays effective in the local file of this node"
@@ -13,8 +14,11 @@ STAYS = "it stays effective in the local file of this node"
 _OWN_PATHS = ("hbtl ", "devname ", "wwn ")
 
 
-def why_not(place: Place, entry: Assignment, beside: Mapping[str, str]) -> str | None:
-    """Return why a line is not imported and what becomes of it. `beside` has all values of its section."""
+def why_not(place: Place, entry: Assignment, beside: Mapping[str, str], oldest: Release | None) -> str | None:
+    """Return why a line is not imported and what becomes of it. `beside` has all values of its section.
+
+    `oldest` is the oldest multipath-tools of the cluster, if known.
+    """
     if why := _why_invalid(place, entry):
         return why
     if reservations.is_key(entry.keyword, entry.value):
@@ -24,6 +28,9 @@ def why_not(place: Place, entry: Assignment, beside: Mapping[str, str]) -> str |
     if (entry.keyword, entry.value) == ("marginal_pathgroups", "fpin"):
         return "some builds lack it, such as that of Debian 12; try `pathfleet config set marginal-pathgroups=fpin`"
     keyword = KEYWORDS[place][entry.keyword]
+    # each node renders properties for its own release, but all get the same overrides
+    if place not in (DEFAULTS, LUN) and oldest and oldest < release(since := keyword.newer.get(entry.value, "0")):
+        return f"some nodes have multipath-tools before {since}, which ignore this value; the setting stays local"
     if keyword.fixed not in (None, keyword.kind.canonical(entry.value)) and place != DEVICE:
         outcome = "the drop-in sets that, and maps keep their names" if place == DEFAULTS else STAYS
         return f"a cluster works with only `{keyword.fixed}`; {outcome}"
