@@ -60,7 +60,7 @@ class Change(Struct, frozen=True, rename="kebab", kw_only=True, forbid_unknown_f
     dry_run: DryRun = False
     renames: Renames = ()
     comment: Comment = None
-    at_once: AtOnce = False
+    at_once: AtOnce | UnsetType = UNSET
 
 
 class PropertiesChange(Change, frozen=True, rename="kebab", kw_only=True, forbid_unknown_fields=True):
@@ -268,7 +268,7 @@ async def carried_out(
     confirmed = [renames.read(text) for text in how.renames] if isinstance(how, Change) else []
     work = config_write.carry_out(
         call.service.store, Executors(call), plan, lambda _: confirmed, _log,
-        dry_run=how.dry_run, no_canary=how.no_canary or how.at_once, naming=naming,
+        dry_run=how.dry_run, no_canary=how.no_canary or how.at_once is True, naming=naming,
     )  # fmt: skip
     # to its end even if the client disconnects, because a trial must be ended
     with written_by(comment=how.comment):
