@@ -235,7 +235,6 @@ class Kernel:
         An iSCSI session keeps its devices while it tries to log in again.
         """
         if self.fabric.reachable(nexus):
-            self._away.pop(nexus, None)
             self._find_again(Change("back", nexus))
         elif nexus not in self._away:
             since = self._away[nexus] = self.clock.now
@@ -278,6 +277,7 @@ class Kernel:
 
     def _find(self, nexus: Nexus, luns: Iterable[LiveLun]) -> list[Path]:
         found = []
+        self._away.pop(nexus, None)
         known = self._by_nexus.setdefault(nexus, {})
         numbers = self._numbers[_kind(nexus)]
         for lun in luns:
