@@ -16,6 +16,8 @@ from pathfleet.core.report.snapshot import Snapshot
 
 #: docs/reference/findings.md lists these: the doctor rates them higher than the other outputs.
 _HIGHER_IN_DOCTOR = ("daemon-not-running", "daemon-cannot-tell", "single-domain")
+#: As in docs/problems.md: a stopped multipathd on a node without LUNs.
+_WARNING_IN_ONE_LINE = ("daemon-not-running", "info")
 
 
 def disagreements(live, status, fabric, line):
@@ -24,7 +26,8 @@ def disagreements(live, status, fabric, line):
     listed = Counter((each.code, each.severity) for each in status.problems)
     serious = {severity for _, severity in listed} - {"info"}
 
-    if (line.code == CRITICAL, line.code == OK) != ("error" in serious, not serious):
+    is_ok = not serious and _WARNING_IN_ONE_LINE not in listed
+    if (line.code == CRITICAL, line.code == OK) != ("error" in serious, is_ok):
         yield f"--one-line exits with {line.code} for {[*listed]}"
 
     page = ("".join(text for text, _ in each).split() for each in overview(status, Choice(), None))

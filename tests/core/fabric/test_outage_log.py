@@ -40,3 +40,9 @@ def test_old_outages_make_room_but_a_present_one_stays() -> None:
         log = after(after(log, now, X, Y), now + 5, Y)
     assert (len(log.entries), log.entries[-1].end, log.watched) == (OUTAGES, 1995, log.entries[1].start - 5)
     assert after(log, 2000 + KEPT_SECONDS, Y).entries == (Entry((Y,), 1),)
+
+
+def test_a_connection_that_appears_later_did_not_work_before():
+    old, new = ("a", "x"), ("a", "y")
+    log = Log(100).after([old], {}, 101, complete=True).after([old, new], {}, 500, complete=True)
+    assert log.entries == (Entry((new,), 101, 500, found=True),)

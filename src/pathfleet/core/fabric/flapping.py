@@ -182,4 +182,4 @@ class _Past:
 
 def _moment(lasting: Sequence[Outage], fresh: Sequence[Outage], watched: int) -> _Moment:
     failed, unlinked = union(each.over for each in fresh), union(each.unlinked for each in fresh)
-    return _Moment(union(each.over for each in lasting), failed, unlinked, watched)
+    return _Moment(unlinked | union(each.over for each in lasting), failed, unlinked, watched)

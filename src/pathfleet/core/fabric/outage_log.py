@@ -31,12 +31,13 @@ class Entry(Struct, frozen=True, omit_defaults=True):
 class Log(Struct, frozen=True):
     """Outages, oldest first, which are complete from the time `watched` on.
 
-    `seen`: the connections whose state this process knows.
+    `seen`: the connections whose state this process knows. It watches once it `has_read` them.
     """
 
     watched: int
     entries: tuple[Entry, ...] = ()
     seen: frozenset[Pair] = frozenset()
+    has_read: bool = False
 
     def after(self, working: Iterable[Pair], failing: Mapping[Pair, bool], now: int, *, complete: bool) -> Log:
         """Return the log after a reading. `failing` tells whether the port has lost its link.
@@ -59,9 +60,19 @@ class Log(Struct, frozen=True):
                     groups[replace(times, end=max(now, entry.start))].append(pair)
         for pair, unlinked in fresh.items():
             groups[Entry((), now, None, unlinked, pair not in self.seen)].append(pair)
+        if self.has_read and now > self.watched:  # readers take a connection without an outage for a working one
+            for pair, since in self._absent(works.union(failing) - self.seen).items():
+                groups[Entry((), min(since, now), now, found=True)].append(pair)
         entries = [replace(times, pairs=tuple(sorted({*pairs}))) for times, pairs in groups.items()]
         seen = works.union(failing, () if complete else self.seen)
-        return _trimmed(Log(min(self.watched, now), tuple(entries), seen), now)
+        return _trimmed(Log(min(self.watched, now) if self.has_read else now, tuple(entries), seen), now)
+
+    def _absent(self, new: Iterable[Pair]) -> dict[Pair, int]:
+        """Return since when the node may have lacked these connections."""
+        since = dict.fromkeys(new, self.watched)
+        for entry in self.entries:
+            since |= {pair: max(since[pair], entry.end or 0) for pair in entry.pairs if pair in since}
+        return since
 
     def outages(self, places: Mapping[Pair, int]) -> Iterator[Outage]:
         """Yield the outages of the connections that have a place in the report."""
@@ -81,4 +92,4 @@ def _trimmed(log: Log, now: int) -> Log:
             watched = max(watched, end)
         elif abs(now - end) < KEPT_SECONDS:
             kept.append(entry)
-    return Log(watched, tuple(sorted(kept, key=lambda entry: (entry.start, entry.pairs))), log.seen)
+    return Log(watched, tuple(sorted(kept, key=lambda entry: (entry.start, entry.pairs))), log.seen, has_read=True)

@@ -161,8 +161,8 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     if cause.state == "isolated" or (cause.flapping and cause.flapping.blame.isolated):
         text = "Was a zone set changed?" if medium == "fc" and cause.kind not in AT_NODE else _ISOLATED[medium]
     if cause.state == "unsteady" and part:
-        wider = [each for each in cause.also_possible if each.through != part.through]
-        return _for_unsteady(cause, part, text, [part_name(each, graph, names) for each in wider if graph and names])
+        wider = next((each for each in cause.also_possible if each.through != part.through), None)
+        return _for_unsteady(cause, part, text, part_name(wider, graph, names) if wider and graph and names else "")
     of_fabrics = [each for each in causes if each.kind in ("switch", "fabric") and each.state != "unsteady"]
     return f"{text} Leave the other fabric alone." if of_fabrics == [cause] and cause.state == "down" else text
 
@@ -184,9 +184,9 @@ def _for_luns(cause: Cause) -> str:
     return f"Map {luns} {where} again on the array, or check {whose} ALUA state."
 
 
-def _for_unsteady(cause: Cause, part: Part, check: str, others: list[str]) -> str:
-    if others:
-        check += f" It can also be {' or '.join(others)}."
+def _for_unsteady(cause: Cause, part: Part, check: str, wider: str) -> str:
+    if wider:
+        check += f" It can also be {wider}."
     elif check in (_REMEDIES["host-port"], _REMEDIES["array-port"]):
         check = "Replace the cable or the transceiver before it fails."
     name = shlex.quote(part.id)

@@ -18,7 +18,7 @@
 
 <style>
   p {
-    padding: 0 var(--space-2) var(--space-1);
+    padding: var(--space-1) var(--space-2);
     font-size: var(--text-s);
     overflow-wrap: anywhere;
   }
