@@ -103,6 +103,7 @@ async def test_the_status_is_encoded_once_for_all_clients(monkeypatch: pytest.Mo
         ("?problems=1", {LUN1: ["a", "b"], LUN2: ["a"]}, ["a", "b"]),
         ("?node=a", {LUN1: ["a"], LUN2: ["a"]}, ["a"]),
         ("?node=a&problems=1", {LUN2: ["a"]}, ["a"]),
+        ("?node=A.example.org", {LUN1: ["a"], LUN2: ["a"]}, ["a"]),
         ("?node=nobody", {}, []),
     ],
 )

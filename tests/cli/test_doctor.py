@@ -113,6 +113,16 @@ async def test_a_hostile_name_cannot_control_the_terminal(node: Node) -> None:
     assert "`pathfleet storage retire WWID`" in ran.out
 
 
+async def test_a_subject_is_found_in_another_spelling_and_an_unknown_one_is_named(node):
+    mute = ("mute", "single-path", "--until", "2h", "--reason", "x", "--subject")
+    async with node.daemon(path("sda")):
+        assert "'aa' now (did you mean a?)" in (await node.run(*mute, "aa")).err
+        assert (await node.run(*mute, f"naa.{LUN[1:]}")).err == ""
+        assert (await node.run()).code == 0
+        assert (await node.run("unmute", "single-path", "--subject", LUN.upper())).code == 0
+        assert (await node.run()).code == 1
+
+
 async def test_a_muted_finding_does_not_change_the_exit_code(node: Node) -> None:
     async with node.daemon(path("sda")):
         muted = await node.run("mute", "single-path", "--subject", LUN, "--days", "3", "--reason", "one cable")

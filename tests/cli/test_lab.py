@@ -97,7 +97,7 @@ async def test_run_starts_the_steps_of_a_file(tmp_path: Path, lab: Demo) -> None
         (["break", "vm1", "--fault", "resize"], "resize vm1: add SIZE"),
         (["mend", "nothing"], "this lab has no LUN 'nothing'"),
         (["run", "bad.toml"], "step 1: name one of"),
-        (["run", "bytes.toml"], "cannot read bytes.toml"),
+        (["run", "bytes.toml"], "bytes.toml, line 1: invalid UTF-8"),
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else "",
 )
@@ -106,7 +106,7 @@ async def test_a_rejected_request_exits_with_78_and_a_reason(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "bad.toml").write_text("[[steps]]\nat = 1\n")
-    (tmp_path / "bytes.toml").write_bytes(b"\xff\xfe")
+    (tmp_path / "bytes.toml").write_bytes(b"\xff")
     ran = await ask(tmp_path, *arguments)
     assert (ran.code, ran.out) == (78, "")
     assert ran.err.startswith(f"pathfleet: {reason}")

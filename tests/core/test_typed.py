@@ -125,3 +125,9 @@ def test_times_are_read_as_logs_print_them(noon, minutes, texts):
 def test_an_unclear_time_is_refused(text):
     with pytest.raises(BadValue):
         quantities.moment(text, 1798110000)
+
+
+def test_an_end_is_after_a_duration_or_a_whole_day(noon):
+    hours = {"2h": 2, "14:00": 2, "today": 12, "2026-12-25": 36}
+    assert {text: (quantities.end(text, noon) - noon) / 3600 for text in hours} == hours
+    assert quantities.end("9999-12-31", noon) == 253402297200

@@ -17,6 +17,7 @@ from pathfleet.api.envelope import JSONResponse, envelope, takes_gzip
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
+from pathfleet.core import typed
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.matrix.matrix import is_calm
 from pathfleet.core.view import Status
@@ -78,7 +79,7 @@ async def version(call: Call) -> VersionDocument:  # noqa: ARG001 - every operat
 async def members(call: Call) -> list[ClusterEntry | MemberEntry]:
     """Return the cluster, then its nodes by name, in the format of Proxmox VE."""
     found = await call.service.store.members()
-    names = sorted(found.nodes)
+    names = typed.in_order(found.nodes)
     return [
         ClusterEntry("cluster", found.name or "pathfleet", len(names), found.quorate),
         *(_entry(name, found.nodes[name], local=name == call.service.node) for name in names),
@@ -126,13 +127,14 @@ def narrowed(document: StatusDocument, query: StatusQuery) -> StatusDocument:
     """Return the part of the matrix that the query selects."""
     luns, nodes, problems = document.luns, document.nodes, document.problems
     if query.node is not None:
-        problems = tuple(each for each in problems if query.node in each.nodes or not each.nodes)
-        nodes = [row for row in nodes if row.node == query.node]
-        luns = [
-            msgspec.structs.replace(lun, nodes={query.node: lun.nodes[query.node]})
-            for lun in luns
-            if query.node in lun.nodes
-        ]
+        known = [row.node for row in nodes]
+        node = typed.node(query.node, known)
+        if node not in known:
+            unknown = f"the cluster has no node {node[:127]!r}{typed.hint(node, known)}"
+            document = msgspec.structs.replace(document, warnings=(*document.warnings, unknown))
+        problems = tuple(each for each in problems if node in each.nodes or not each.nodes)
+        nodes = [row for row in nodes if row.node == node]
+        luns = [msgspec.structs.replace(lun, nodes={node: lun.nodes[node]}) for lun in luns if node in lun.nodes]
     if query.problems:
         luns = [lun for lun in luns if not is_calm(lun)]
     return msgspec.structs.replace(document, luns=luns, nodes=nodes, problems=problems)

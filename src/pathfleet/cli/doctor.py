@@ -6,7 +6,6 @@ import asyncio
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from datetime import datetime
 from itertools import groupby
 
 import click
@@ -18,6 +17,7 @@ from pathfleet.cli.peers import Peers
 from pathfleet.cli.render import Line
 from pathfleet.cluster import doctor as cluster_doctor
 from pathfleet.cluster.doctor import Diagnosis
+from pathfleet.core import quantities, typed
 from pathfleet.core.doctor.findings import Finding, listed
 from pathfleet.core.doctor.mutes import Mute, finding_of
 from pathfleet.core.doctor.rules import BY_CODE, RULES
@@ -59,7 +59,7 @@ def explain_(code: str | None, output: str) -> None:
     """Explain a finding. Without CODE, list all findings."""
     code = code and finding_of(code)
     if code is not None and code not in BY_CODE:
-        raise NotFound(f"unknown finding {code!r}; `pathfleet doctor explain` lists all")
+        raise NotFound(f"unknown finding {code!r}{typed.hint(code, BY_CODE)}; `pathfleet doctor explain` lists all")
     rules = [BY_CODE[code]] if code else sorted(RULES, key=lambda rule: rule.code)
     explained = [{key: getattr(rule, key) for key in ("code", "severity", "meaning", "remedy")} for rule in rules]
     if code:
@@ -72,15 +72,13 @@ def explain_(code: str | None, output: str) -> None:
 
 @doctor.command("mute")
 @click.argument("code")
-@click.option("--subject", help="Mute only findings about this node, WWID, storage or cause.")
+@click.option("--subject", help="Mute only findings about this node, LUN, storage or cause.")
 @click.option("--days", type=click.IntRange(1, 3650), help="Mute for this number of days.")
-@click.option(
-    "--until", metavar="YYYY-MM-DD", type=click.DateTime(["%Y-%m-%d"]), help="Mute until the end of this day."
-)
+@click.option("--until", metavar="TIME", help="Mute until the end of the day YYYY-MM-DD, until a time, or for 12h.")
 @click.option("--reason", required=True, help="Why the problem can wait. Others see it with the mute.")
 @click.pass_context
 def mute_(
-    ctx: click.Context, code: str, *, subject: str | None, days: int | None, until: datetime | None, reason: str
+    ctx: click.Context, code: str, *, subject: str | None, days: int | None, until: str | None, reason: str
 ) -> None:
     """Mute a finding until a date. Muted findings do not change the exit code.
 
@@ -90,9 +88,13 @@ def mute_(
     if (days is None) == (until is None):
         raise click.UsageError("enter either --days or --until, because every mute ends")
     now = int(time.time())
-    end = int(time.mktime(until.timetuple())) + _DAY_SECONDS if until else now + (days or 0) * _DAY_SECONDS
+    end = quantities.end(until, now) if until is not None else now + (days or 0) * _DAY_SECONDS
     mute = Mute(code, end, reason, subject)
-    local.in_store(ctx, lambda store: cluster_doctor.mute(store, mute, now))
+    local.in_store(ctx, lambda store: cluster_doctor.mute(store, mute, now, _warn))
+
+
+def _warn(text: str) -> None:
+    click.echo(f"warning: {render.clean(text)}", err=True)
 
 
 @doctor.command("unmute")

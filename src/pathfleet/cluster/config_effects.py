@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from pathfleet.cluster import proxmox
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, ask
+from pathfleet.core import typed
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.effects import Configured, Effect, Effects, Setup
 from pathfleet.core.config.renames import Rename
@@ -76,12 +77,13 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     `naming` is a LUN whose map gets the configured alias, even if the plan does not change that. Raises BadRequest for
     an alias that another device of a node has; StoreError.
     """
+    naming = naming and plan.before.configuration.wwid_of(naming)
     if not plan.changes and naming is None:
         return Review()
     file = await store.read(renames.FILE)
     confirmed = renames.decode(file.content if file else None)
     older = await proxmox.older_nodes(store) if plan.after.by_proxmox else []
-    answers, errors = await ask(nodes, sorted({*(await store.members()).nodes} - {*older}), tasks.ReadSetup())
+    answers, errors = await ask(nodes, typed.in_order({*(await store.members()).nodes} - {*older}), tasks.ReadSetup())
     found = await asyncio.to_thread(_effects, plan, answers, confirmed, naming)
     for node, each in found.items():
         for kept in each.taken:

@@ -6,6 +6,7 @@ It examines the reports of nodes, the files of the cluster, and the nodes themse
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
 
 from msgspec import Struct
@@ -15,7 +16,8 @@ from pathfleet.cluster import live, store_files
 from pathfleet.cluster.author import author
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
-from pathfleet.core.doctor import mutes
+from pathfleet.core import typed
+from pathfleet.core.doctor import mutes, subjects
 from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Finding
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
@@ -148,20 +150,18 @@ async def muted(store: Store) -> tuple[Mute, ...]:
     return mutes.decode(file.content if file else None)
 
 
-async def mute(store: Store, new: Mute, now: int) -> None:
+async def mute(store: Store, new: Mute, now: int, warn: Callable[[str], None] = lambda _: None) -> None:
     """Mute findings for a while. Raises BadRequest, Unfit, Malformed, StoreError."""
-    if mutes.finding_of(new.code) not in BY_CODE:
-        raise BadRequest({"code": f"unknown finding {new.code!r}; `pathfleet doctor explain` lists all"})
-    if new.until <= now:
-        raise Unfit({"until": "this time has passed"})
-    if not new.reason.strip() or len(new.reason) > REASON_LIMIT:
-        raise BadRequest({"reason": f"enter a reason of up to {REASON_LIMIT} characters"})
-    if new.subject is not None and not 0 < len(new.subject) <= SUBJECT_LIMIT:
-        raise BadRequest({"subject": f"enter a node, WWID, storage or cause of up to {SUBJECT_LIMIT} characters"})
+    _check(new, now)
     new = replace(new, code=mutes.mute_code(new.code), author=author().name)
+    examined = (await live.look(store, wall_clock=lambda: now)).view.examined(now)
+    if new.subject is not None:
+        subject, doubt = subjects.meant(new.subject, new.code, examined)
+        new = replace(new, subject=subject)
+        if doubt:
+            warn(doubt)
     if mutes.is_of_luns(new.code):
-        seen = await live.look(store, wall_clock=lambda: now)
-        new = replace(new, affected=seen.view.examined(now).affected(new.code, new.subject))
+        new = replace(new, affected=examined.affected(new.code, new.subject))
         if not new.affected:
             raise Unfit({"subject": _nothing_to_mute(new.code)})
 
@@ -175,6 +175,18 @@ async def mute(store: Store, new: Mute, now: int) -> None:
     await change_file(store, mutes.FILE, lambda content: mutes.encode(change(mutes.decode(content))))
 
 
+def _check(new: Mute, now: int) -> None:
+    if mutes.finding_of(new.code) not in BY_CODE:
+        hint = typed.hint(new.code, BY_CODE)
+        raise BadRequest({"code": f"unknown finding {new.code!r}{hint}; `pathfleet doctor explain` lists all"})
+    if new.until <= now:
+        raise Unfit({"until": "this time has passed"})
+    if not new.reason.strip() or len(new.reason) > REASON_LIMIT:
+        raise BadRequest({"reason": f"enter a reason of up to {REASON_LIMIT} characters"})
+    if new.subject is not None and not 0 < len(new.subject) <= SUBJECT_LIMIT:
+        raise BadRequest({"subject": f"enter a node, WWID, storage or cause of up to {SUBJECT_LIMIT} characters"})
+
+
 def _nothing_to_mute(code: str) -> str:
     if code in mutes.OF_CAUSES:
         return f"enter a cause that `pathfleet doctor` lists under {code} now"
@@ -183,11 +195,14 @@ def _nothing_to_mute(code: str) -> str:
 
 async def unmute(store: Store, code: str, subject: str | None) -> None:
     """Remove a mute. Raises NotFound, Malformed, StoreError."""
+    stored = [each.subject for each in await muted(store) if each.code == mutes.mute_code(code)]
+    if subject is not None and subject not in stored:
+        subject, _ = subjects.meant(subject, code, (await live.look(store)).view.examined(int(time.time())))
 
     def change(known: tuple[Mute, ...]) -> tuple[Mute, ...]:
         changed = tuple(each for each in known if (each.code, each.subject) != (mutes.mute_code(code), subject))
         if changed == known:
-            about = f" for {subject!r}" if subject else ""
+            about = f" for {subject!r}{typed.hint(subject, stored)}" if subject else ""
             raise NotFound(f"{code!r} is not muted{about}; `pathfleet doctor mutes` lists all mutes")
         return changed
 

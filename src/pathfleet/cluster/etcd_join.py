@@ -129,7 +129,7 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress) ->
         if mine.name and not data.exists():
             raise StoreError(
                 f"{node} was a member, but its data ({data}) is missing; on another node run `pathfleet cluster leave"
-                f" {node}`, then {again}"
+                f" {shlex.quote(node)}`, then {again}"
             )
         await check_ports(member for member in members if member is not mine)
         progress(f"certificates: {machine.directory}")

@@ -14,6 +14,7 @@ from pathfleet.cluster import config, proxmox, proxmox_change
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_record import recorded
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
+from pathfleet.core import typed
 from pathfleet.core.config.migration import Migration, migration
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.storage.proxmox_tasks import HandOver, writable
@@ -42,7 +43,7 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
             "Proxmox VE does not configure multipath in this cluster, so the configuration of pathfleet stays in use;"
             " upgrade a node to Proxmox VE 9.3 or later first"
         )
-    setups, errors = await ask(nodes, sorted((await store.members()).nodes), ReadSetup())
+    setups, errors = await ask(nodes, typed.in_order((await store.members()).nodes), ReadSetup())
     older = await proxmox.older_nodes(store)
     found = migration(before.text, before.overrides, setups)
     after = replace(before, content=found.content.encode(errors="surrogateescape"))

@@ -8,6 +8,7 @@ from typing import Final, Protocol, TypeVar
 
 from msgspec import Struct
 
+from pathfleet.core import typed
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -84,9 +85,11 @@ async def names(store: Store, without: Collection[str] = ()) -> list[str]:
     Raises Unfit for an unknown node, for one that is online, and if no node is left. Raises StoreError.
     """
     known = (await store.members()).nodes
+    without = [typed.node(name, known) for name in without]
     for name in without:
         if name not in known:
-            raise Unfit({"without": f"node {name!r} does not exist; nodes: {', '.join(sorted(known)) or 'none'}"})
+            hint, listed = typed.hint(name, known), ", ".join(typed.in_order(known)) or "none"
+            raise Unfit({"without": f"node {name!r} does not exist{hint}; nodes: {listed}"})
         # its executor may be down while a guest on it writes to the LUN
         if known[name].online:
             raise Unfit(
@@ -95,7 +98,7 @@ async def names(store: Store, without: Collection[str] = ()) -> list[str]:
                     " `systemctl status pathfleet-agent pathfleet-executor` there), or wait until it is offline"
                 }
             )
-    if not (left := sorted({*known} - {*without})):
+    if not (left := typed.in_order({*known} - {*without})):
         raise Unfit({"without": "no node is left to check whether the LUN is in use"})
     return left
 

@@ -80,6 +80,15 @@ def moment(text: str, now: int, *, parameter: str = "since") -> int:
         raise BadValue(parameter, text, _TIMES) from None
 
 
+def end(text: str, now: int) -> int:
+    """Return the epoch seconds of a time, of the end of a day, or of a duration after `now`. Raises BadValue."""
+    plain = text.strip().lower()
+    if (seconds := duration(text.strip())) is not None:
+        return now + seconds
+    is_day = plain in _DAYS or re.fullmatch(r"[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}", plain)
+    return moment(text, now, parameter="until") + (86400 if is_day else 0)
+
+
 def _date(text: str, now: datetime) -> datetime:
     if text.lower() == "now":
         return now

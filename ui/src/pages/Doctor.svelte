@@ -7,7 +7,6 @@
   import { session } from "../lib/session.svelte";
   import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
-  import { natural } from "../lib/typed";
   import { diagnosis, matches, SEVERITIES, type Diagnosis, type Finding, type Severity } from "./doctor/diagnosis";
   import FindingCard from "./doctor/FindingCard.svelte";
   import Muted from "./doctor/Muted.svelte";
@@ -35,7 +34,7 @@
   const muted = $derived((found?.muted ?? []).filter((each) => matches(each.finding, filters)));
   const may = $derived(session.may("operator"));
   const unexamined = $derived((found?.unexamined ?? []).filter((each) => !node || each.node === null || each.node === node));
-  const nodes = $derived([...new Set([...status.columns.keys(), ...(node ? [node] : [])])].sort(natural));
+  const nodes = $derived([...new Set([...status.columns.keys(), ...(node ? [node] : [])])]);
   const count = (of: Severity) => (found?.findings ?? []).filter((each) => matches(each, { ...filters, severity: of })).length;
 
   async function read() {

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from pathfleet.core import typed
 from pathfleet.core.config.proxmox import is_strict
 from pathfleet.core.doctor.findings import Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
 from pathfleet.core.facts import Disk
@@ -109,7 +110,7 @@ def duplicate_wwid(examined: Examined) -> Iterator[Match]:
             seen = "; ".join(f"{what} {listed(map(repr, sorted(values)))}" for what, values in differing.items())
             nodes = {node for values in differing.values() for of in values.values() for node in of}
             found.add(wwid)
-            yield Match("lun", wwid, seen, tuple(sorted(nodes)))
+            yield Match("lun", wwid, seen, tuple(typed.in_order(nodes)))
     flagged = (map_ for map_ in examined.flagged(Flag.DUPLICATE_WWID) if map_.wwid not in found)
     yield from per_lun(flagged, "two LUN numbers at one port")
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from pathfleet.core import typed
 from pathfleet.core.config import drift, render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.config.rollout import proves
@@ -45,7 +46,7 @@ def version_spread(examined: Examined) -> Iterator[Match]:
         seen = "; ".join(
             f"{listed(sorted(set(of.values())))} on {listed(sorted(of))}" for _, of in sorted(minors.items())
         )
-        yield Match("cluster", "cluster", seen, tuple(sorted(node for of in minors.values() for node in of)))
+        yield Match("cluster", "cluster", seen, tuple(typed.in_order(node for of in minors.values() for node in of)))
 
 
 def _versions(examined: Examined) -> Iterator[tuple[str, str]]:
@@ -188,7 +189,7 @@ def config_not_applied(examined: Examined) -> Iterator[Match]:
 )
 def rollout(examined: Examined) -> Iterator[Match]:
     behind = _behind(examined)
-    if waiting := tuple(sorted(node for node in behind if _awaits_turn(node, examined))):
+    if waiting := tuple(typed.in_order(node for node in behind if _awaits_turn(node, examined))):
         reports = [column.published.applied for column in examined.columns.values()]
         done = sum(proves(each, examined.digest) for each in reports if each)
         yield Match("cluster", "cluster", f"{done} of {done + len(behind)} nodes", waiting)

@@ -1,0 +1,66 @@
+"""The table of limits has the numbers of the code."""
+
+import re
+from pkgutil import resolve_name
+
+from tests.test_docs import DOCS, commands
+
+#: The number or the pattern that enforces each limit. Other rows name an option.
+SOURCES = {
+    "settings file": "settings.SIZE_LIMIT",
+    "tables, arrays and dots outside strings in a TOML file": "saved.TABLES_LIMIT",
+    "parts of a key in a TOML file": "saved.KEY_PARTS_LIMIT",
+    "file for `inspect`": "cli.inspect.SIZE_LIMIT",
+    "maps for `inspect`": "cli.inspect.MAPS_LIMIT",
+    "maps, path groups and paths together for `inspect`": "cli.inspect.OBJECTS_LIMIT",
+    "overrides, or a file for `config lint`": "core.config.lint.SIZE_LIMIT",
+    "each file for `config import`": "cluster.config_import.FILE_LIMIT",
+    "line of multipath.conf": "core.config.tokens.LINE_LIMIT",
+    "regular expression, with its repetitions written out": "core.config.ere.SIZE_LIMIT",
+    "nested groups in a regular expression": "core.config.ere._DEPTH_LIMIT",
+    "settings that a canary node of Proxmox VE tries": "core.storage.proxmox_tasks.TEXT_LIMIT",
+    "file in the store, such as `multipath.cfg`": "store.FILE_LIMIT",
+    "backup": "cluster.backup.SIZE_LIMIT",
+    "maps in the report of a node": "core.report.report.MAPS_LIMIT",
+    "token or URL on standard input": "saved.LINE_LIMIT",
+    "comment of a change or token": "cluster.author.COMMENT_LIMIT",
+    "WWID": "core.storage.volumes._WWID",
+    "name of a storage": "core.storage.storagecfg._NEW_ID",
+    "name of a volume group": "core.storage.volumes._GROUP",
+    "name of a volume": "core.storage.volumes._VOLUME",
+    "size of a volume": "core.quantities.SIZE_LIMIT",
+    "name of a node that joins": "cluster.etcd_join._NODE",
+    "name of a token": "cluster.access._NAME",
+    "name of a route": "core.alerts.routes.NAME",
+    "routes": "core.alerts.routes.LIMIT",
+    "URL of a route": "core.alerts.routes.URL_LIMIT",
+    "interval of reminders": "core.alerts.routes.REMIND_LIMIT",
+    "mutes": "core.doctor.mutes.LIMIT",
+    "reason of a mute": "cluster.doctor.REASON_LIMIT",
+    "subject of a mute": "core.doctor.findings.SUBJECT_LIMIT",
+    "body of a request": "api.parameters.BODY_LIMIT",
+    "parameters in a query or form": "api.parameters._FIELDS_LIMIT",
+    "event streams of an agent": "api.events.LISTENERS_LIMIT",
+    "SAN file of the lab": "lab.san_file.SIZE_LIMIT",
+    "ports or LUNs of the lab": "lab.san_file.PARTS_LIMIT",
+    "paths of the lab, counted without zones": "lab.san_file.PATHS_LIMIT",
+    "timeline of the lab": "lab.control.LINE_LIMIT",
+    "steps of a timeline, with each flap": "lab.timeline._STEPS_LIMIT",
+}
+UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "PiB": 1 << 50}
+
+
+def enforced(row):
+    if row not in SOURCES:
+        name, _, option = row.strip("`").rpartition(" ")
+        return next(each.type.max for each in dict(commands())[f"pathfleet {name}"].params if option in each.opts)
+    found = resolve_name(f"pathfleet.{SOURCES[row]}")
+    return found if isinstance(found, int) else max(size for size in range(300) if re.fullmatch(found, "a" * size))
+
+
+def test_the_reference_states_the_limits_that_the_code_enforces():
+    table = (DOCS / "reference/input.md").read_text().partition("| input | limit |\n")[2]
+    rows = re.findall(r"^\| (.+) \| \D*([0-9,]+) ?(\w*) \|$", table, re.MULTILINE)
+    stated = {row: int(number.replace(",", "")) * UNITS.get(unit, 1) for row, number, unit in rows}
+    assert len(stated) == table.count("\n| ")
+    assert stated == {row: enforced(row) for row in {*stated, *SOURCES}}
