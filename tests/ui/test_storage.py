@@ -453,3 +453,12 @@ async def test_phone_and_dark_mode(page: Page, here: Site) -> None:
     await page.get_by_role("link", name="san", exact=True).click()
     await expect(page.get_by_role("heading", name="san")).to_be_visible()
     assert await page.evaluate("document.documentElement.scrollWidth") == 390
+
+
+async def test_an_image_cannot_be_changed_and_a_removal_names_active_volumes(page: Page, here: Site, san: San) -> None:
+    san.volumes["vm-101-disk-0.qcow2"] = GIB
+    await as_admin(page, here, "vms")
+    await expect(row(page, "vm-101-disk-0.qcow2 (qcow2)").get_by_role("button", disabled=True)).to_have_count(2)
+    await page.get_by_role("button", name="Remove…").click()
+    await expect(page.get_by_role("dialog")).to_contain_text("pve1: vm-100-disk-0 is active")
+    await picture(page, "storage-remove")

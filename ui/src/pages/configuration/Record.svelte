@@ -50,13 +50,16 @@
 {#if why || failed}<Notice kind="error" title={t.unread}>{why || failed}</Notice>{/if}
 {#if found}
   <ul aria-label={t.title}>
-    {#each found as { id, time, author, node, comment } (id)}
+    {#each found as { id, time, author, node, comment, summary, before, after } (id)}
+      {@const isAction = before === after}
       <li>
         <span class="dim number">{moment(time)}</span>
-        <p><strong>{author ?? t.unknown}</strong> {node ? t.on(node) : ""} <span class="comment">{comment ?? (author ? "" : t.outside)}</span></p>
+        <p><strong>{author ?? t.unknown}</strong> {node ? t.on(node) : ""} <span class="summary">{summary}</span> <span class="comment">{isAction ? "" : (comment ?? (author ? "" : t.outside))}</span></p>
         <span class="actions">
-          <Button kind="quiet" aria-expanded={shown?.change.id === id} onclick={() => (shown?.change.id === id ? (shown = null) : show(id))}>{t.show}</Button>
-          <Button title={current.lack()} disabled={!!current.lack()} onclick={() => revert(id)}>{t.revert}</Button>
+          {#if !isAction}
+            <Button kind="quiet" aria-expanded={shown?.change.id === id} onclick={() => (shown?.change.id === id ? (shown = null) : show(id))}>{t.show}</Button>
+            <Button title={current.lack()} disabled={!!current.lack()} onclick={() => revert(id)}>{t.revert}</Button>
+          {/if}
         </span>
         {#if shown?.change.id === id}
           <div class="wide">
@@ -85,6 +88,9 @@
     padding: var(--space-1) 0;
     border-bottom: 1px solid var(--line);
     overflow-wrap: anywhere;
+  }
+  .summary {
+    margin-left: var(--space-2);
   }
   .comment {
     margin-left: var(--space-2);

@@ -33,13 +33,14 @@
         {@const name = storage["storage"] ?? ""}
         {@const room = known.rooms.get(name)}
         {@const sizes = typeof room === "object" ? room : null}
+        {@const space = storage["type"] === "lvm" ? sizes : null}
         <tr class:chosen={name === chosen}>
           <th scope="row"><a href={link(["storage", name], { node })} aria-current={name === chosen ? "true" : undefined}>{name}</a></th>
           <td>{storage["type"]}</td>
           <td title={typeof room === "string" ? room : (room?.reason ?? undefined)}>{word(storage, room)}</td>
           <td class="number">{sizes?.active && sizes.total === null ? t.sizeUnknown : bytes(sizes?.total)}</td>
-          <td class="number">{bytes(sizes?.used)}</td>
-          <td class="number">{bytes(sizes?.avail)}</td>
+          <td class="number">{bytes(space?.used)}</td>
+          <td class="number">{bytes(space?.avail)}</td>
           <td class="mono">{storage["base"] ?? ""}</td>
           <td>{storage["nodes"] ?? t.allNodes}</td>
         </tr>

@@ -36,15 +36,16 @@
     </thead>
     <tbody>
       {#each volumes as volume, at (at)}
+        {@const form = volume.kind && volume.kind !== "plain" ? volume.kind : volume.format}
         <tr>
-          <th scope="row">{volume.name}</th>
+          <th scope="row">{volume.name}{#if form !== "raw"}&nbsp;<span class="dim">({form})</span>{/if}</th>
           <td class="number">{bytes(volume.size)}</td>
           <td class="number minor">{volume.vmid ?? ""}</td>
           <td>{volume.active === null ? t.cannotTell : volume.active ? t.isActive : t.isInactive}</td>
           <td class="mono minor">{volume.path}</td>
           <td class="acts">
-            <Button kind="quiet" disabled={!mayGrow} aria-label={t.resize.openLong(volume.name)} onclick={() => (act = { kind: "resize", volume })}>{t.resize.open}</Button>
-            <Button kind="quiet" aria-label={t.free.openLong(volume.name)} onclick={() => (act = { kind: "free", volume })}>{t.free.open}</Button>
+            <Button kind="quiet" disabled={!mayGrow || form !== "raw"} aria-label={t.resize.openLong(volume.name)} onclick={() => (act = { kind: "resize", volume })}>{t.resize.open}</Button>
+            <Button kind="quiet" disabled={form !== "raw"} aria-label={t.free.openLong(volume.name)} onclick={() => (act = { kind: "free", volume })}>{t.free.open}</Button>
           </td>
         </tr>
       {:else}

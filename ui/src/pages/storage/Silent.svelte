@@ -2,6 +2,7 @@
 <script lang="ts">
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import { natural } from "../../lib/typed";
 
   interface Props {
     /** The reasons by node. */
@@ -20,7 +21,7 @@
   });
 </script>
 
-{#each Object.entries(reasons).sort() as [node, why], at (node)}
+{#each Object.entries(reasons).sort(([a], [b]) => natural(a, b)) as [node, why], at (node)}
   <div>
     {#if isOnline(node)}
       <p>{t.online(node)}</p>

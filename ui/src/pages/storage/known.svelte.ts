@@ -63,14 +63,14 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-const POWERS = "KMGT";
+const POWERS = " KMGTP";
 
-/** Return the bytes of a size like `32G`, or null. */
+/** Return the bytes of a size like `32G` or `1.5 TiB`, or null. */
 export function bytesOf(text: string): number | null {
-  const found = /^([1-9][0-9]{0,16})$|^([1-9][0-9]{0,5})([KMGT])$/.exec(text);
-  if (!found) return null;
-  const size = found[1] ? Number(found[1]) : Number(found[2]) * 1024 ** (POWERS.indexOf(found[3] ?? "") + 1);
-  return Math.ceil(size / 1048576) * 1048576;
+  const [, number = "", unit] = /^([0-9]{1,17}(?:\.[0-9]{1,9})?)[ \xa0]?(?:([KMGTP])I?)?B?$/.exec(text.toUpperCase()) ?? [];
+  if (!unit && number.includes(".")) return null;
+  const size = Number(number) * 1024 ** POWERS.indexOf(unit ?? " ");
+  return Math.ceil(size / 1048576) * 1048576 || null;
 }
 
 /** Return a name that is safe in a shell command, else the placeholder. */
