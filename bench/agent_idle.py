@@ -32,29 +32,37 @@ class _Cost(Struct, frozen=True):
 
 def rows() -> Iterator[Row]:
     with ExitStack() as stack:
-        nodes = {count: stack.enter_context(node.prepared(san.make(count))) for count in _COUNTS}
-        for one in nodes.values():
-            stack.enter_context(one.running())
-            asyncio.run(_published(one))
-        time.sleep(_WARM_UP_SECONDS)
-        began, before = time.monotonic(), {count: _cost(one.pid) for count, one in nodes.items()}
-        time.sleep(_SECONDS)
-        seconds, after = time.monotonic() - began, {count: _cost(one.pid) for count, one in nodes.items()}
-    for count in _COUNTS:
+        found = costs({stack.enter_context(node.prepared(san.make(count))): report.KEY for count in _COUNTS})
+    for count, cost in zip(_COUNTS, found, strict=True):
         what = f"{count:,} maps{'' if node.sees_sysfs() else ' (without sysfs: not root)'}, {{}}".format
-        cpu = after[count].cpu_seconds - before[count].cpu_seconds
-        yield Row(what("CPU"), cpu / seconds * 100, unit="% of a core", at_most=0.5)
-        yield Row(what("RSS"), after[count].rss_bytes / _MEGABYTE, unit="MiB", at_most=60)
-        yield Row(what("PSS"), after[count].pss_bytes / _MEGABYTE, unit="MiB")
+        yield Row(what("CPU"), cost.cpu_seconds * 100, unit="% of a core", at_most=0.5)
+        yield Row(what("RSS"), cost.rss_bytes / _MEGABYTE, unit="MiB", at_most=60)
+        yield Row(what("PSS"), cost.pss_bytes / _MEGABYTE, unit="MiB")
 
 
-async def _published(one: Node) -> None:
+def costs(nodes: dict[Node, str]) -> list[_Cost]:
+    """Run agents side by side, each from when it published its key. Return their memory, and CPU time per second."""
+    with ExitStack() as stack:
+        for one, key in nodes.items():
+            stack.enter_context(one.running())
+            asyncio.run(_published(one, key))
+        time.sleep(_WARM_UP_SECONDS)
+        began, before = time.monotonic(), [_cost(one.pid) for one in nodes]
+        time.sleep(_SECONDS)
+        seconds, after = time.monotonic() - began, [_cost(one.pid) for one in nodes]
+    return [
+        _Cost((new.cpu_seconds - old.cpu_seconds) / seconds, new.rss_bytes, new.pss_bytes)
+        for old, new in zip(before, after, strict=True)
+    ]
+
+
+async def _published(one: Node, key: str) -> None:
     """Wait until the agent created its store and published."""
     async with asyncio.timeout(_DEADLINE_SECONDS):
         while not (one.directory / "cluster.db").exists():  # noqa: ASYNC110 - another process makes it
             await asyncio.sleep(0.1)
         async with open_store(one.store_url, node="onlooker") as store:
-            while report.KEY not in await store.values(node.NAME):  # noqa: ASYNC110 - likewise
+            while key not in await store.values(node.NAME):  # noqa: ASYNC110 - likewise
                 await asyncio.sleep(0.1)
 
 

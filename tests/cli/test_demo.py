@@ -84,7 +84,7 @@ async def test_it_runs_a_topology_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        (None, "no topology '{file}': name a file, or one of demo, iscsi, large"),
+        (None, "no topology '{file}': name a file, or one of demo, iscsi, large, nvme"),
         ("switches", "{file}: not TOML"),
         ("name = 1", "{file}: not a topology: "),
         (SMALL.replace("pve", "../pve"), "host '../pve1': use letters"),

@@ -69,6 +69,7 @@ def test_json_has_everything_about_a_map(saved: Path) -> None:
         "paths-total": 2,
         "paths-standby": 0,
         "paths-expected": None,
+        "nvme": None,
         "queueing": None,
         "size": None,
         "transport": None,

@@ -18,7 +18,7 @@ import pytest
 from pathfleet.agent import loop as agent_loop
 from pathfleet.agent.collect import Collector
 from pathfleet.core.report import node as node_value
-from pathfleet.core.report import report
+from pathfleet.core.report import nvme, report
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.lab import san_file
 from pathfleet.lab.demo import Demo
@@ -76,7 +76,7 @@ async def states(directory: Path) -> dict[str, set[str]]:
             values = await store.all_values()
     except StoreError:
         return {}
-    reports = {host: report.decode(of_host) for host, of_host in values.items()}
+    reports = {host: report.decode(of_host) or report.decode(of_host, nvme.KEY) for host, of_host in values.items()}
     return {host: {map_.state for map_ in each.maps.values()} for host, each in reports.items() if each}
 
 

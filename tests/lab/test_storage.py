@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from pathfleet.cli.peers import Peers
-from pathfleet.core.storage.tasks import Volumes
+from pathfleet.core.storage.tasks import Holders, Volumes
 from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict, relieve
@@ -21,6 +21,7 @@ from pathfleet.settings import load
 from tests.cli.commands import Ran, run_beside
 from tests.lab.bench import SMALL
 from tests.lab.test_demo import running, until
+from tests.lab.test_nvme import NATIVE
 
 STORED = SMALL.replace("count = 3", "count = 2").replace(
     'size = "10G" }]', 'size = "10G" }, { name = "spare", size = "10G", in-use = false }]'
@@ -174,3 +175,28 @@ async def test_the_doctor_and_a_configuration_change_need_no_program(demo: Demo)
     await done(demo, "pve1", "config", "set", "no-path-retry=24", "--no-canary")
     await applied(demo, "pve2")
     assert demo.san.node("pve2").daemon.configuration.of(wwid(demo, "vm1"), "no_path_retry") == "24"
+
+
+async def test_a_namespace_has_a_storage_and_grows_without_multipathd(tmp_path: Path) -> None:
+    async def has_joined() -> bool:
+        with suppress(PathfleetError):
+            return bool(await Peers(load(demo.settings_file("n1"))).do("n2", Holders(lun)))
+        return False
+
+    async with running(tmp_path, NATIVE, speed=100) as demo:
+        lun, spare = wwid(demo, "lun1"), wwid(demo, "lun2")
+        inflict(demo.san, "dead", "n2")
+        await until(has_joined)
+        await done(demo, "n1", "storage", "add", "lvm", "flash", "--base", lun, "--vgname", "flash")
+        assert await done(demo, "n2", "storage", "path", f"luns:{lun}") == f"/dev/disk/by-id/nvme-{lun}\n"
+        inflict(demo.san, "resize", "lun1", "3G")
+        await on(demo, "n1", "storage", "grow", "flash")
+        await done(demo, "n1", "storage", "allocate", "flash", "2G", "--vmid", "100")
+        findings = json.loads((await on(demo, "n1", "doctor", "-o", "json")).out)["findings"]
+        assert {each["code"] for each in findings if each["severity"] != "info"} == {"nvme-ctrl-loss-tmo"}
+        for words in (("config", "lun", "add", spare, "--alias=fast"), ("storage", "retire", spare, "--yes")):
+            ran = await on(demo, "n1", *words)
+            assert (ran.code != 0, "is an NVMe namespace" in ran.err) == (True, True), ran.err
+        inflict(demo.san, "break", "a")
+        ran = await on(demo, "n1", "storage", "add", "lvm", "other", "--base", spare, "--vgname", "other")
+        assert "needs at least 2" in ran.err

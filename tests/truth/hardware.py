@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from types import SimpleNamespace
 
 from pathfleet.lab.connections import pair_of
 from pathfleet.lab.fabric import Access
 
 
-def reports(node):
-    """Return whether a host can read and publish its maps."""
-    return node.powered and node.agent_runs and node.daemon.works
+def reports(node, lun=None):
+    """Return whether a host can read and publish its maps, or this LUN. A namespace needs no multipathd."""
+    is_native = lun and any(array.native for array in node.kernel.fabric.topology.arrays if array.name == lun.array)
+    return node.powered and node.agent_runs and (node.daemon.works or bool(is_native))
 
 
 def paths(san):
@@ -22,6 +24,7 @@ def paths(san):
             if node.powered and path.lun is live and node.kernel.paths.get(path.name) is path
             if node.kernel.carries(path)
         ]
+        + [SimpleNamespace(nexus=nexus, lun=live) for nexus in node.kernel.nvme.usable(live) if node.powered]
         for name, node in san.nodes.items()
         for live in san.fabric.luns.values()
         if name in live.lun.hosts

@@ -70,6 +70,8 @@ class History:
 
     def _end(self, fault, name, value=""):
         relieve(self._san, fault, name, value)
+        for node in self._san.nodes.values():  # the kernel never connects a controller that it gave up
+            node.kernel.nvme.connect()
         if fault == "unmap":  # as on real hosts, a LUN that is presented again needs a scan
             for node in self._san.nodes.values():
                 node.kernel._find_again(Change("back"))

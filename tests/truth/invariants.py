@@ -82,7 +82,7 @@ class Watcher:
                 continue
             cell, wired = rows.get(lun.wwid, {}).get(host), self._wired[host, lun]
             shown = cell.state.value if cell else "absent"
-            if not hardware.reports(self._san.nodes[host]):
+            if not hardware.reports(self._san.nodes[host], lun):
                 right = ("unknown",)
             elif not paths:
                 right = ("failed", "missing")
@@ -125,7 +125,8 @@ class Watcher:
 
     def _is_sound(self, nexus):
         flaps = time.time() - self._flapped.get(hardware.connection_of(nexus), 0) < _UNSTEADY_SECONDS
-        return not flaps and not self._san.fabric.is_marginal(nexus)
+        # only multipathd finds marginal paths
+        return not flaps and (nexus.array.native or not self._san.fabric.is_marginal(nexus))
 
     def _blame(self, causes, fabric):
         """A loss can count against a part only if it took all working connections of that part, and no others."""

@@ -8,8 +8,9 @@ _VERSIONS = ("0.8.5", "0.9.4", "0.11.1", "0.14.3")
 _TWO = [{"name": "switch-a", "fabric": "a"}, {"name": "switch-b", "fabric": "b"}]
 _EDGES = [{"name": f"edge-{side}{n}", "fabric": side, "uplink": f"switch-{side}"} for side in "ab" for n in (1, 2)]
 _ISCSI = {"transport": "iscsi"}
+_NATIVE = {"transport": "nvme-tcp", "native": True}
 
-#: By shape, what it changes in the file, in its arrays, its hosts, and its first LUN.
+#: By shape, what it changes in the file, in its arrays or only in the second one, its hosts, and its first LUN.
 SHAPES = {
     "fc": {},
     "iscsi": {"array": _ISCSI},
@@ -29,6 +30,8 @@ SHAPES = {
     "vlan": {"array": _ISCSI, "host": {"network": "vlan"}},
     "bond": {"array": _ISCSI, "host": {"network": "bond"}},
     "disk without a map": {"array": _ISCSI, "lun": {"mount": "/mnt/data", "in-use": True}},
+    "native nvme": {"array": _NATIVE},
+    "maps and namespaces": {"array": _ISCSI, "box2": _NATIVE | {"ctrl-loss-tmo": -1}},
 }
 
 
@@ -37,7 +40,7 @@ def drawn(shape: str, random: Random) -> dict:
     own = SHAPES[shape]
     hosts = [f"n{number}" for number in range(1, random.choice((1, 2, 3, 3, 3, 4)) + 1)]
     users = random.sample(hosts, len(hosts) - (len(hosts) > 1 and random.random() < 0.25))
-    arrays = ["box1", "box2"][: random.choice((1, 1, 1, 2))]
+    arrays = ["box1", "box2"][: 2 if "box2" in own else random.choice((1, 1, 1, 2))]
     luns = [
         {
             "name": f"lun{number}",
@@ -53,7 +56,9 @@ def drawn(shape: str, random: Random) -> dict:
         "name": "drawn",
         "defaults": {"no_path_retry": random.choice((6, "queue", "fail")), "dev_loss_tmo": random.choice((20, 600))},
         "switches": _TWO,
-        "arrays": [{"name": name, "ports": random.choice((1, 2, 2))} | own.get("array", {}) for name in arrays],
+        "arrays": [
+            {"name": name, "ports": random.choice((1, 2, 2))} | own.get(name, own.get("array", {})) for name in arrays
+        ],
         "hosts": [{"name": name, "version": random.choice(_VERSIONS)} | own.get("host", {}) for name in hosts],
         "luns": luns,
     } | own.get("file", {})

@@ -29,6 +29,7 @@ class Baseline:
     """The accepted numbers in `baseline.json` in the state directory. All methods raise SettingsError."""
 
     def __init__(self, state_directory: Path) -> None:
+        self.directory = state_directory
         self._file = StateFile(state_directory, "baseline.json", Counts)
 
     def read(self) -> Counts:

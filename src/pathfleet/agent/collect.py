@@ -1,4 +1,4 @@
-"""Collect the current maps of this node from multipathd and the kernel."""
+"""Collect the current maps and NVMe namespaces of this node from multipathd and the kernel."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from pathfleet.agent.baseline import Baseline, Counts, counts
 from pathfleet.agent.connections import Connections
 from pathfleet.agent.kernel import SETTLE_SECONDS, Kernel, KernelPaths
 from pathfleet.agent.known_maps import KnownMaps
+from pathfleet.agent.namespaces import NvmeSource
 from pathfleet.core.paths import arrays
 from pathfleet.core.paths.health import Verdict, judge_all
 from pathfleet.core.paths.maps import Daemon, Map
@@ -24,6 +25,7 @@ from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, SettingsError
 from pathfleet.system import devicemapper
+from pathfleet.system.nvme import Namespaces
 from pathfleet.system.state_file import written
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.uevents import Uevent
@@ -65,11 +67,18 @@ class Collector:
         self._kernel = Kernel(self._sysfs, kernel_paths=kernel_paths, settle_seconds=settle_seconds)
         self._baseline = baseline
         self._known = known or KnownMaps()
+        directory = baseline.directory if baseline else None
+        self._nvme = NvmeSource(Namespaces(self._sysfs), self._known.for_namespaces(), directory)
         self._connections = connections
         self._looking = asyncio.Lock()
         self._troubles: dict[str, str] = {}
         self._unread_baseline: str | None = None
         self._stalls = Stalls()
+        #: The last result, its part from multipathd, its LUNs, and the last known verdicts of any source.
+        self._whole: Snapshot | None = None
+        self._of_maps = self._luns = Snapshot(Daemon.NOT_RESPONDING)
+        self._verdicts: tuple[Verdict, ...] | None = None
+        #: The last reading in which multipathd responded.
         self._last: Snapshot | None = None
         self._counted: tuple[Verdict, ...] = ()
         self._maps: tuple[Map, ...] = ()
@@ -79,17 +88,28 @@ class Collector:
 
     async def collect(self) -> Snapshot:
         """Return the current snapshot. It is the same object as before if nothing changed."""
-        before, found = self._last, await self._collect()
+        maps = await self._collect()
+        async with self._looking:
+            await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
+        nvme = self._nvme.snapshot(maps.facts.baseline if maps.daemon is Daemon.RUNNING else self._accepted())
+        unread = tuple(filter(None, (self._known.unread, self._nvme.known.unread, self._unread_baseline)))
+        found = before = self._whole
+        if found is None or maps != self._of_maps or nvme is not found.nvme or unread != found.unread_state:
+            found = msgspec.structs.replace(maps, nvme=nvme, unread_state=unread)
+            self._of_maps, self._luns = maps, found.luns
+            if self._luns.daemon is Daemon.RUNNING:
+                self._verdicts = self._luns.verdicts
         if self._connections:
             # failed paths without the failed connection under them would be a failure of the LUNs
             if found is not before or not self._connections.has_looked:
-                await self.connections_changed()
-            verdicts = found.verdicts if found.daemon is Daemon.RUNNING else None
-            content = self._connections.content(verdicts, found.facts, found.gone)
+                async with self._looking:
+                    await asyncio.to_thread(self._connections.look, self._verdicts)
+            luns = self._luns
+            verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
+            content = self._connections.content(verdicts, luns.facts, luns.gone, complete=not found.failing)
             if content is not found.connections:
                 found = msgspec.structs.replace(found, connections=content)
-                if verdicts is not None:
-                    self._last = found
+        self._whole = found
         return found
 
     def stall_lasts(self) -> bool:
@@ -97,11 +117,12 @@ class Collector:
         return self._stalls.expire(asyncio.get_running_loop().time())
 
     async def connections_changed(self) -> bool:
-        """Read links and sessions; return whether any changed."""
-        if self._connections is None:
-            return False
+        """Read links, sessions and NVMe paths; return whether any changed."""
         async with self._looking:
-            return await asyncio.to_thread(self._connections.look, self._last.verdicts if self._last else None)
+            return await asyncio.to_thread(self._look, asyncio.get_running_loop().time())
+
+    def _look(self, now: float) -> bool:
+        return self._nvme.look(now) | bool(self._connections and self._connections.look(self._verdicts))
 
     async def _collect(self) -> Snapshot:
         self._known.begin_reading()
@@ -132,9 +153,8 @@ class Collector:
             told = arrays.arrays(verdict.map for verdict in verdicts)
             last, self._maps = Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=told), maps
         self._known.update(last.verdicts, self._sysfs.running_luns)
-        unread = tuple(filter(None, (self._known.unread, self._unread_baseline)))
-        if last.gone is not self._known.lost or last.unread_state != unread:
-            last = msgspec.structs.replace(last, gone=self._known.lost, unread_state=unread)
+        if last.gone is not self._known.lost:
+            last = msgspec.structs.replace(last, gone=self._known.lost)
         self._last = last
         return last
 
@@ -143,10 +163,12 @@ class Collector:
         self._known.hear(event)
         if event.of_map and event.dm_action is None:
             self._kernel.expect_change()
+        if event.of_nvme:
+            self._nvme.reader.expect_change()
 
     def expected(self, snapshot: Snapshot) -> tuple[ExpectedLun, ...]:
         """Return the LUNs that are expected on the node because it had them."""
-        return node_luns.luns(snapshot.verdicts, self._known.lost, self._accepted())
+        return node_luns.luns(snapshot.luns.verdicts, {**self._known.lost, **self._nvme.known.lost}, self._accepted())
 
     async def accept(self, snapshot: Snapshot, wwids: Collection[str] | None) -> tuple[ExpectedLun, ...]:
         """Accept the current maps and paths of these LUNs, or of all. Return what was expected before.
@@ -157,20 +179,23 @@ class Collector:
         if self._baseline:
             paths = {lun.wwid: lun.paths_total for lun in accepted}
             await written(partial(self._baseline.accept, paths, forget_others=wwids is None))
-        self._known.accept([lun.wwid for lun in accepted])
-        if wwids is None:
-            self._known.unread = None
-        await self._known.keep()
+        for known in (self._known, self._nvme.known):
+            known.accept([lun.wwid for lun in accepted])
+            if wwids is None:
+                known.unread = None
+            await known.keep()
         log.info("luns-accepted wwids=%s", ",".join(lun.wwid for lun in accepted))
         return accepted
 
     async def keep(self, snapshot: Snapshot) -> None:
         """Write the current maps and their highest path counts to the state directory. Logs errors."""
-        if self._baseline and snapshot.verdicts and snapshot.verdicts is not self._counted:
-            seen = counts(snapshot.verdicts, snapshot.facts.ports)
+        luns = snapshot.luns
+        if self._baseline and luns.verdicts and luns.verdicts is not self._counted:
+            seen = counts(luns.verdicts, luns.facts.ports)
             if await self._kept("baseline", written(partial(self._baseline.raise_to, seen))):
-                self._counted = snapshot.verdicts
+                self._counted = luns.verdicts
         await self._kept("maps", self._known.keep())
+        await self._kept("namespaces", self._nvme.keep())
         if self._connections:
             await self._kept("connections", self._connections.keep())
 

@@ -131,7 +131,11 @@ class Connections:
         if verdicts is not self._paths[0]:
             paths = [path for verdict in verdicts for group in verdict.map.path_groups for path in group.paths]
             failed = [path.dev for path in paths if not usable(path) and path.dev_st == "running"]
-            self._paths = verdicts, frozenset(path.dev for path in paths), failed
+            self._paths = (
+                verdicts,
+                frozenset((*(path.dev for path in paths), *(each.map.sysfs for each in verdicts))),
+                failed,
+            )
         _, mapped, failed = self._paths
         busy = {session.initiator.name for session in sessions}
         unmapped = reader.unmapped(mapped, self._devices.unmapped)
@@ -142,18 +146,33 @@ class Connections:
             tuple(reader.attachment(disk.device) for disk in unmapped),
         )
 
-    def content(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports) -> Content:
-        """Return the content of `pathfleet-fabric`. `verdicts` is None while the maps are unknown."""
-        made_of = (self._sessions, self._unsteady, self._returned, self._devices, verdicts, gone, facts.baseline)
+    def content(
+        self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports, *, complete: bool = True
+    ) -> Content:
+        """Return the content of `pathfleet-fabric`. `verdicts` is None while all LUNs are unknown.
+
+        Unless `complete`, either the maps or the NVMe namespaces are unknown.
+        """
+        complete = complete and verdicts is not None
+        made_of = (
+            complete,
+            self._sessions,
+            self._unsteady,
+            self._returned,
+            self._devices,
+            verdicts,
+            gone,
+            facts.baseline,
+        )
         if len(made_of) != len(self._made_of) or any(a is not b for a, b in zip(made_of, self._made_of, strict=True)):
-            found = self._observe(verdicts, facts, gone)
+            found = self._observe(verdicts, facts, gone, complete)
             failing, now = found.failing(), int(self._clock())
-            self._log = self._log.after(found.states.keys() - failing, failing, now, complete=verdicts is not None)
+            self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)
             self._made_of = made_of
         return self._content
 
-    def _observe(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports) -> Observation:
+    def _observe(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports, complete: bool) -> Observation:
         portals, before, read = self._portals(), self._known, self._devices
         paths = observation.paths_of(verdicts or (), facts.ports, portals, read.access)
         unmapped = [(disk, portals.pair(disk.port.initiator, disk.port.target)) for disk in read.unmapped]
@@ -164,9 +183,9 @@ class Connections:
         expected |= {wwid: expected.get(wwid, 0) - surplus for wwid, surplus in paths.surplus.items()}
         found = observation.observe(self._all_sessions(devices), letters, expected, before, read.idle)
         self._known = now = found.known
-        if verdicts is None:  # for when the maps are known again
+        if not complete:  # for when the maps are known again
             self._known = Known(
-                {**before.initiators, **now.initiators}, {**before.targets, **now.targets}, before.luns
+                {**before.initiators, **now.initiators}, {**before.targets, **now.targets}, {**before.luns, **now.luns}
             )
         return replace(found, unmapped=unmapped, unnamed=paths.unnamed)
 

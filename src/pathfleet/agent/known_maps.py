@@ -49,6 +49,7 @@ class _Content(Struct, frozen=True, omit_defaults=True):
     seen: int
     maps: dict[str, MapReport]
     removed: dict[str, MapReport] = {}
+    version: int = 0
 
 
 class KnownMaps:
@@ -60,8 +61,14 @@ class KnownMaps:
         *,
         clock: Callable[[], float] = time.time,
         boot_id: Callable[[], str] = lambda: _BOOT_ID.read_text("ascii").strip(),
+        of_namespaces: bool = False,
     ) -> None:
-        self._file = StateFile(directory, "maps.json", _Content) if directory else None
+        name = "namespaces.json" if of_namespaces else "maps.json"
+        self._file = StateFile(directory, name, _Content) if directory else None
+        self._directory = directory
+        self._version = 1 if of_namespaces else 0
+        #: A node without NVMe gets no file of namespaces.
+        self._needs_file = not of_namespaces
         self._clock = clock
         self._boot = boot_id()
         self._departures = Departures()
@@ -80,6 +87,10 @@ class KnownMaps:
         self._writing = asyncio.Lock()
         self._written: tuple[Collection[str], Reports, Reports, float] | None = None
         self._read()
+
+    def for_namespaces(self) -> KnownMaps:
+        """Return the same for NVMe namespaces. They have their own file, because release 0.2 would miss them."""
+        return KnownMaps(self._directory, clock=self._clock, boot_id=lambda: self._boot, of_namespaces=True)
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. It may tell why a map is gone."""
@@ -137,10 +148,11 @@ class KnownMaps:
             if now - self._removed_at >= _LEAVING_SECONDS:
                 self._removed = {}
             present, removed = self.present, dict(self._removed)
-            if self._file is None or self.unread or self._is_written(present, removed, now):
+            self._needs_file |= bool(present or lost)
+            if self._file is None or not self._needs_file or self.unread or self._is_written(present, removed, now):
                 return
             maps = {**self._former, **_reports(self._verdicts), **lost}
-            await written(partial(self._file.replace, _Content(self._boot, self._seen, maps, removed)))
+            await written(partial(self._file.replace, _Content(self._boot, self._seen, maps, removed, self._version)))
             self._written = (present, removed, lost, now)
 
     def _is_written(self, present: Collection[str], removed: Reports, now: float) -> bool:
@@ -155,9 +167,10 @@ class KnownMaps:
             content = self._file.read() if self._file else None
         except SettingsError as error:
             log.warning("maps-unknown error=%s next=repair-or-remove-it-and-restart", error)
-            self.unread = str(error)
+            self.unread, self._needs_file = str(error), True
             return
         if content is not None:
+            self._needs_file = True
             self._is_new_boot = content.boot != self._boot
             self.lost = {wwid: map_ for wwid, map_ in content.maps.items() if map_.since}
             had = {**(content.removed if self._is_new_boot else {}), **content.maps}

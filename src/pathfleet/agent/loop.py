@@ -19,7 +19,7 @@ from pathfleet.agent.collect import Collector, Snapshot
 from pathfleet.agent.publish import Publisher
 from pathfleet.core.paths.health import rank
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.errors import CannotTell, NotRunning, StoreError
 from pathfleet.store import Store
@@ -154,9 +154,9 @@ class Agent:
         found = self.snapshot
         if found is None:
             raise CannotTell(NOT_COLLECTING)
-        if found.daemon is not Daemon.RUNNING:
-            kind = CannotTell if found.daemon is Daemon.NOT_RESPONDING else NotRunning
-            raise kind(f"the maps of this node are unknown: {found.reason}")
+        if failing := found.failing:
+            kind = CannotTell if failing.daemon is Daemon.NOT_RESPONDING else NotRunning
+            raise kind(f"the maps of this node are unknown: {failing.reason}")
         return found
 
     def check(self, stored: Mapping[str, bytes]) -> None:
@@ -167,7 +167,8 @@ class Agent:
     async def _cycle(self) -> tuple[Snapshot, bool]:
         async with self._looking:
             snapshot = self.snapshot = await self._collector.collect()
-            published = await self._publisher.publish(snapshot, self._info(snapshot))
+            info = self._introduce(snapshot.info(self._start, __version__))
+            published = await self._publisher.publish(snapshot, info)
         self._looked.set()
         self._say(snapshot)
         return snapshot, published
@@ -210,7 +211,7 @@ class Agent:
                 event = await uevents.next()
                 log.debug("uevent action=%s device=%s dm-action=%s", event.action, event.device, event.dm_action)
                 self._collector.hear(event)
-                if event.of_map:
+                if event.of_map or event.of_nvme:
                     self._wake.set()
 
     async def _watch_connections(self) -> None:
@@ -240,34 +241,21 @@ class Agent:
             return error
         return None
 
-    def _info(self, snapshot: Snapshot) -> NodeInfo:
-        versions = Versions(__version__, snapshot.version)
-        info = NodeInfo(
-            snapshot.daemon.value,
-            self._start,
-            versions,
-            snapshot.reason,
-            arrays=snapshot.arrays,
-            unchecked_maps=snapshot.unchecked_maps,
-            unread_state=snapshot.unread_state,
-        )
-        return self._introduce(info)
-
     def _say(self, snapshot: Snapshot) -> None:
         """Log the summary if it changed, and show it in systemd's status."""
         line = summary(snapshot)
         if line != self._seen:
             self._seen = line
-            level = logging.INFO if snapshot.daemon is Daemon.RUNNING else logging.WARNING
+            level = logging.WARNING if snapshot.failing else logging.INFO
             log.log(level, "maps %s", line)
             self._notifier.status(line)
 
 
 def summary(snapshot: Snapshot) -> str:
     """Return a snapshot in one line."""
-    if snapshot.daemon is not Daemon.RUNNING:
-        return f"{snapshot.daemon.value}: {snapshot.reason}"
-    if not snapshot.verdicts:
-        return "none: multipathd runs and has no maps"
-    healths = Counter(verdict.health for verdict in snapshot.verdicts)
+    if failing := snapshot.failing:
+        return f"{failing.daemon.value}: {failing.reason}"
+    if not snapshot.luns.verdicts:
+        return "none: all namespaces are lost" if snapshot.has_namespaces else "none: multipathd runs and has no maps"
+    healths = Counter(verdict.health for verdict in snapshot.luns.verdicts)
     return ", ".join(f"{healths[health]} {health.value}" for health in sorted(healths, key=rank))

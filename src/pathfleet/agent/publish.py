@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 
 from pathfleet.cluster.node_values import NodeValues
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import node, proxmox, report
+from pathfleet.core.report import node, nvme, proxmox, report
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.wire import Content
@@ -54,6 +54,8 @@ class Publisher:
         leftovers = {key for key in stored if report.is_chunk(key, report.EXPECTED_KEY) and key not in wanted}
         if snapshot.daemon is not Daemon.NOT_RESPONDING:
             leftovers |= {key for key in stored if _is_of_a_report(key) and key not in wanted}
+        if snapshot.nvme is None or snapshot.nvme.daemon is Daemon.RUNNING:
+            leftovers |= {key for key in stored if key.startswith(nvme.KEY) and key not in wanted}
         unwritten: list[str] = []
         for key, content in {**wanted, **dict.fromkeys(sorted(leftovers))}.items():
             # the first value refers to its chunks, so it is written only after all of them

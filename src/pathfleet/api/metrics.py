@@ -136,7 +136,8 @@ class Scrape(Collector):
         yield gauge(
             "pathfleet_store_up", "Whether this node can read and write the store.", (), [((), self._store_up)]
         )
-        word = Daemon.RUNNING.value if self._answer.answer == "maps" else self._answer.answer
+        answer = self._answer.multipathd or self._answer.answer
+        word = Daemon.RUNNING.value if answer == "maps" else answer
         states = one_of(_DAEMON_WORDS, [((), word)])
         yield gauge("pathfleet_multipathd_state", "1 for the state of multipathd on this node.", ("state",), states)
         maps = self._kept("map", self._answer.maps, lambda row: row.wwid)

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import luns
-from pathfleet.cluster.access import Role
+from pathfleet.cluster.access import NODE, Role
 from pathfleet.cluster.luns import LunsSeen
 from pathfleet.core import typed
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.matrix import NodeRow
+from pathfleet.core.paths.health import Flag
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.errors import NotFound, PathfleetError, Unreachable
 
 T = TypeVar("T")
+
+_LATER_FLAGS = (Flag.STANDBY_ONLY, Flag.MIXED_PRIORITIES, Flag.READ_ONLY)
 
 
 class NodeEntry(NodeRow, frozen=True, kw_only=True, rename="kebab"):
@@ -67,12 +70,13 @@ async def one_map(call: Call, node: str, wwid: str) -> MapRow:
     """Return the map with this WWID or alias."""
     if node != call.service.node:
         return await forwarded(call, node, ("disks", "multipath", wwid), MapRow)
-    found = own_maps(call)
+    found = _readable(call, call.service.maps().maps)
     names = [(row.wwid, name) for row in found for name in (row.alias, row.device)]
     meant = typed.lun(wwid, names)
     for row in found:
         if row.wwid == meant:
             return row
+    own_maps(call)  # namespaces are known without multipathd, but an absent map is not
     hint = typed.lun_hint(wwid, names)
     raise NotFound(f"node {node} has no map {wwid!r}{hint}; GET /nodes/{node}/disks/multipath lists all maps")
 
@@ -85,7 +89,15 @@ def own_maps(call: Call) -> list[MapRow]:
             f"the maps of node {call.service.node} are unknown: multipathd is {answer.answer}",
             answer.reason or "no reason reported",
         )
-    return answer.maps
+    return _readable(call, answer.maps)
+
+
+def _readable(call: Call, rows: list[MapRow]) -> list[MapRow]:
+    """Return the rows, for a node of release 0.2 without the flags for which it rejects the whole response."""
+    column = call.service.live.columns.get(call.principal.name.removeprefix(NODE)) if call.principal.is_node else None
+    if column is None or column.published.info is None or column.published.info.nvme:
+        return rows
+    return [replace(row, flags=tuple(flag for flag in row.flags if flag not in _LATER_FLAGS)) for row in rows]
 
 
 async def forwarded(

@@ -25,7 +25,7 @@ from pathfleet.lab.demo import Demo
     default="demo",
     show_default=True,
     metavar="NAME|FILE",
-    help="The SAN: a topology file, or one of demo, iscsi, large.",
+    help="The SAN: a topology file, or one of demo, iscsi, large, nvme.",
 )
 @click.option("--seconds", type=click.FloatRange(min=0), help="Exit after this time. Default: at Ctrl-C.")
 @click.option(

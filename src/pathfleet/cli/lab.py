@@ -150,7 +150,7 @@ def import_(ctx: click.Context, to: Path | None) -> None:
     """
     current = local.settings(ctx)
     snapshot, others = asyncio.run(_snapshots(current))
-    if not snapshot.verdicts:
+    if not snapshot.luns.verdicts:
         raise CannotTell(snapshot.reason or "cannot make a topology: multipathd has no maps")
     topology = survey(current.node, snapshot, others)
     text = san_file.dump(topology)

@@ -31,6 +31,15 @@ _PATH_COLUMNS = {
     "H:C:T:L": "hctl",
     "MEANING": "meaning",
 }
+_NVME_COLUMNS = {
+    "STATE": "state",
+    "PATH": "path",
+    "CONTROLLER": "device",
+    "ANA": "checker",
+    "INITIATOR": "initiator",
+    "TARGET": "target",
+    "MEANING": "meaning",
+}
 
 
 def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -41,7 +50,7 @@ def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
         return []
     names = {
         name: f"{verdict.health.value} {verdict.active}/{verdict.total}"
-        for verdict in snapshot.verdicts
+        for verdict in snapshot.luns.verdicts
         for name in (verdict.map.uuid, verdict.map.name)
     }
     return render.completions(names, incomplete)
@@ -52,7 +61,7 @@ def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
 @render.output_option()
 @click.pass_context
 def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
-    """Show the multipath maps of this node. The worst come first.
+    """Show the multipath maps and NVMe namespaces of this node. The worst come first.
 
     With a WWID or an alias, show that map with its path groups and paths, what their states mean, and what to do.
     Reads multipathd and the kernel directly, without the agent and without root.
@@ -68,7 +77,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     else:
         row = _named(found, wwid)
         render.show(row, output, lambda: print_map(row))
-    if not found.maps:
+    if found.answer != "maps" and (wwid is None or not found.maps):
         ctx.exit(exit_code(found))
 
 
@@ -84,7 +93,7 @@ def _named(found: Answer, name: str) -> MapRow:
 
 def exit_code(found: Answer) -> int:
     """Return 0 for optimal or no maps, 1 degraded, 2 failed, 3 unknown or not responding, 4 not running."""
-    return _HEALTH_CODES[found.maps[0].health] if found.maps else _ANSWER_CODES[found.answer]
+    return _HEALTH_CODES[found.maps[0].health] if found.answer == "maps" else _ANSWER_CODES[found.answer]
 
 
 def _paths(row: MapRow) -> str:
@@ -99,8 +108,9 @@ def _flags(row: MapRow) -> str:
 
 def print_maps(found: Answer) -> None:
     """Print a table of all maps."""
-    if not found.maps:
+    if found.answer != "maps":
         render.print_line(f"{found.answer}: {found.reason}")
+    if not found.maps:
         return
     render.print_table(
         None,
@@ -125,12 +135,14 @@ def print_map(row: MapRow, node: str | None = None) -> None:
     render.print_line(f"{row.alias or row.wwid}: {row.health.value}, {_paths(row)} paths usable")
     facts = (row.wwid, row.device, row.vendor, row.product, render.size(row.size), row.transport)
     render.print_line("  " + "  ".join(fact for fact in facts if fact))
+    columns = _NVME_COLUMNS if row.nvme else _PATH_COLUMNS
+    title = row.nvme and f"namespace {row.nvme.nsid or '?'} of {row.nvme.nqn}, I/O policy {row.nvme.iopolicy or '?'}"
     for place, group in enumerate(row.path_groups, 1):
         render.put("")
         render.print_table(
-            f"path group {place}: {group.state}, priority {group.priority}",
-            ("", *_PATH_COLUMNS),
-            [(" ", *(getattr(path, field) or "?" for field in _PATH_COLUMNS.values())) for path in group.paths],
+            title or f"path group {place}: {group.state}, priority {group.priority}",
+            ("", *columns),
+            [(" ", *(getattr(path, field) or "?" for field in columns.values())) for path in group.paths],
         )
     if advice := list(_advice(row)):
         render.put("")
@@ -142,6 +154,9 @@ def print_map(row: MapRow, node: str | None = None) -> None:
 def _advice(row: MapRow) -> Iterable[str]:
     meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, glossary.HEALTH[row.health])]
     meanings += [(flag.value, glossary.FLAGS[flag]) for flag in row.flags]
+    if row.nvme:
+        meanings = [(word, glossary.OF_NAMESPACES.get(word, meaning)) for word, meaning in meanings]
+        yield from (f"the kernel does not reconnect a lost controller; run `{each}`" for each in row.nvme.reconnect)
     for word, meaning in meanings:
         yield f"{word}: {meaning}".replace("WWID", shlex.quote(row.wwid))
     for group in row.path_groups:

@@ -12,6 +12,7 @@ from pathfleet.cli import confirm, local, render
 from pathfleet.cli.config_change import warn
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, without_option
+from pathfleet.cluster import namespaces
 from pathfleet.cluster import storage as cluster_storage
 from pathfleet.cluster.volumes import Volume, Volumes, Wanted, logical
 from pathfleet.core import quantities
@@ -115,7 +116,8 @@ def path(ctx: click.Context, volume: str) -> None:
 
     async def find(store: Store) -> str:
         volid = await cluster_storage.volume_named(store, volume)
-        return cluster_storage.path_of((await cluster_storage.read(store)).storages.storages, volid)
+        native = await namespaces.is_native(store, volid.partition(":")[2])
+        return cluster_storage.path_of((await cluster_storage.read(store)).storages.storages, volid, native=native)
 
     render.print_line(local.in_store(ctx, find, writing=False))
 

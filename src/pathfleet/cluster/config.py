@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack
 
 from msgspec.structs import replace
 
-from pathfleet.cluster import old_releases, proxmox, rollout_state
+from pathfleet.cluster import namespaces, old_releases, proxmox, rollout_state
 from pathfleet.cluster.config_plan import Current, Plan, Published, examined
 from pathfleet.cluster.config_record import recorded
 from pathfleet.core.config import configuration, renames
@@ -114,6 +114,7 @@ async def _examined(store: Store, before: Current, after: Current, *, strict: bo
         news := old_releases.news(after.configuration) - old_releases.news(before.configuration)
     ):
         await old_releases.refuse_unread(store, news)
+    await namespaces.refuse_properties(store, before.configuration, after.configuration, by_proxmox=after.by_proxmox)
     return await asyncio.to_thread(examined, before, after, await published(store), strict=strict)
 
 

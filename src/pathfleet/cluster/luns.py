@@ -228,6 +228,11 @@ def map_names(values: Mapping[str, bytes]) -> dict[str, str]:
 
 def _reported(values: Mapping[str, bytes]) -> _Maps:
     last = column.read(values)
+    maps, native = _maps_in(last), last.nvme.report.maps if last.nvme and last.nvme.report else ()
+    return _Maps(maps.wwids.union(filter(_is_wwid, native)), maps.all)
+
+
+def _maps_in(last: column.Published) -> _Maps:
     if last.trouble:
         return _NOTHING
     if last.report is None and last.proxmox:

@@ -108,6 +108,11 @@ def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...]
 
     Unless `force`, a volume group with volumes, or one of the `storages`, also counts as use.
     """
+    if any(use.native for use in uses.values()):
+        raise Refused(
+            f"LUN {wwid} is an NVMe namespace, which a node cannot remove, nothing was changed; stop its users, unmap"
+            f" it on the array, then {_ACCEPT.format(wwid)} on each node"
+        )
     if users := {node: use.users for node, use in uses.items() if use.users}:
         raise InUse(
             f"LUN {wwid} is in use, nothing was changed: {users_by_node(users)}. Stop or unmount what uses it,"

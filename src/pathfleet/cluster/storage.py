@@ -8,7 +8,7 @@ from shlex import quote
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, locks, luns, proxmox
+from pathfleet.cluster import config, locks, luns, namespaces, proxmox
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, ask, names, refuse_silent, users_by_node
 from pathfleet.core import typed
@@ -236,7 +236,9 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
         wwid = storagecfg.base_of(known, plan.base)
         _refuse_elsewhere(plan.name, known[below].nodes, plan.node)
     _refuse_elsewhere(plan.name, frozenset(plan.nodes.split(",")) if plan.nodes else None, plan.node)
-    if wwid not in (await config.read(store)).configuration.wwids:
+    if await namespaces.is_native(store, wwid):
+        await namespaces.refuse_unread(store, wwid)
+    elif wwid not in (await config.read(store)).configuration.wwids:
         hint = await luns.hint(store, wwid)
         raise Refused(
             f"LUN {wwid} is not on the allowlist{hint}; add it with `pathfleet config lun add {quote(wwid)}`"
@@ -311,11 +313,11 @@ async def volume_named(store: Store, volid: str) -> str:
     return f"{storage.id}:{await luns.wwid_of(store, name)}" if storage.kind == "multipath" else volid
 
 
-def path_of(storages: Mapping[str, Storage], volid: str) -> str:
-    """Return the path of a volume, which is the same on every node. Raises Unfit, NotFound."""
+def path_of(storages: Mapping[str, Storage], volid: str, *, native: bool = False) -> str:
+    """Return the path of a volume, which is the same on every node. `native`: a namespace. Raises Unfit, NotFound."""
     storage, name = split(storages, volid)
     if storage.kind == "multipath":
-        return volumes.map_path(name)
+        return volumes.map_path(name, native=native)
     return volumes.volume_path(group_of(storage), name)
 
 

@@ -12,7 +12,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from pathfleet.cluster import config, locks, storage
+from pathfleet.cluster import config, locks, namespaces, storage
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.core import typed
@@ -123,7 +123,8 @@ class Volumes:
         consumers = await config.consumers(self._store)
         return [
             Volume(
-                f"{place.id}:{row.wwid}", row.alias or row.wwid, row.size, volumes.map_path(row.wwid),
+                f"{place.id}:{row.wwid}", row.alias or row.wwid, row.size,
+                volumes.map_path(row.wwid, native=row.nvme is not None),
                 health=row.health, storages=consumers.get(row.wwid, []),
             )
             for row in await maps()
@@ -240,7 +241,7 @@ class Volumes:
         place, name = await self._found(volid)
         if place.kind == "multipath":
             await self._nodes.do(self._here, tasks.ActivateMap(name))
-            return volumes.map_path(name)
+            return volumes.map_path(name, native=await namespaces.is_native(self._store, name))
         if name.startswith(DOOMED):
             raise Refused(
                 f"volume {volid} is being overwritten; finish that with `pathfleet storage free {quote(volid)}`"

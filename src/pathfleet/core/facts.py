@@ -10,6 +10,7 @@ import re
 from msgspec import Struct
 
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.paths.nvme import SubsystemFacts
 from pathfleet.core.wire import Bytes, Count, Time
 
 
@@ -127,6 +128,7 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     effective: str | None = None
     unexamined: tuple[Unexamined, ...] = ()
     key_checksums: dict[str, str] = {}
+    subsystems: tuple[SubsystemFacts, ...] = ()
 
 
 #: The replacement for a reservation key.

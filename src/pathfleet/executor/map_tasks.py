@@ -11,9 +11,11 @@ from typing import Final
 
 from pathfleet.core.fabric import naming
 from pathfleet.core.paths.health import Facts, Verdict, judge
+from pathfleet.core.paths.maps import Map
+from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.storage import volumes
 from pathfleet.core.storage.tasks import Discovered, Holder, MapUse, Paths, PathSeen, SeenLun, Sizes
-from pathfleet.errors import Busy, CannotTell, NotFound, PathfleetError, Refused
+from pathfleet.errors import Busy, CannotTell, NotFound, NotRunning, PathfleetError, Refused
 from pathfleet.system import program
 from pathfleet.system.lun import FoundMap, Lun
 from pathfleet.system.lvm import LVM, run_tool
@@ -26,6 +28,8 @@ _AGAIN_SECONDS: Final = 0.2
 _SETTLE_SECONDS: Final = 10.0
 _RESCAN_SECONDS: Final = 30.0
 _DISCOVER_SECONDS: Final = 50.0
+#: The kernel scans an NVMe controller in the background, and does not report the end.
+_NVME_SCAN_SECONDS: Final = 1.0
 _LOOK_SECONDS: Final = 10.0
 _DELETE_SECONDS: Final = 20.0
 #: The paths of a LUN that are rescanned in parallel. system.waiting allows more calls to block.
@@ -55,8 +59,22 @@ class MapWork:
 
     async def lvm(self) -> LVM:
         """Return an LVM that ignores maps without a usable path, because it would wait for them indefinitely."""
-        verdicts = [judge(found, Facts()) for found in await self._multipathd.maps()]
-        return self._lvm.avoiding(verdict.map.uuid for verdict in verdicts if not verdict.active)
+        verdicts = [judge(found, Facts()) for found in await self._luns()]
+        native = [verdict.map.uuid for verdict in verdicts if isinstance(verdict.map, Namespace)]
+        return self._lvm.avoiding((verdict.map.uuid for verdict in verdicts if not verdict.active), native)
+
+    async def _luns(self) -> list[Map]:
+        """Return the maps and the NVMe namespaces. A node with only namespaces needs no multipathd."""
+        namespaces = await asyncio.to_thread(self._lun.namespaces)
+        try:
+            maps = await self._multipathd.maps()
+        except NotRunning:
+            unchecked = await asyncio.to_thread(self._lun.mapped)
+            if unchecked or not namespaces:
+                raise
+            maps = ()
+        mapped = {each.uuid for each in maps}
+        return [*maps, *(each for wwid, each in namespaces.items() if wwid not in mapped)]
 
     def node(self, device: str) -> Path:
         """Return the device node of `dm-N`, or an absolute path unchanged."""
@@ -86,7 +104,9 @@ class MapWork:
         return tuple(sorted({disk.group for disk in await (await self.lvm()).disks(wwid) if disk.group}))
 
     async def holders(self, device: str) -> tuple[Holder, ...]:
-        """Return the users of a device-mapper device, or how often it is open if they are hidden."""
+        """Return the users of a namespace or a device-mapper device, or how often it is open if they are hidden."""
+        if device.startswith("nvme"):
+            return await asyncio.to_thread(self._lun.namespace_users, device)
         users = await asyncio.to_thread(self._lun.users, device)
         if users:
             return users
@@ -102,7 +122,7 @@ class MapWork:
 
     async def verdict(self, wwid: str) -> Verdict | None:
         """Return the health of a map, None if multipathd has none. Raises NotRunning, CannotTell."""
-        found = next((found for found in await self._multipathd.maps() if found.uuid == wwid), None)
+        found = next((found for found in await self._luns() if found.uuid == wwid), None)
         return judge(found, Facts()) if found else None
 
     async def found(self, wwid: str) -> FoundMap:
@@ -114,7 +134,8 @@ class MapWork:
 
     async def discover(self, *, dry_run: bool = False) -> Discovered:
         """Look for new LUNs on all adapters in parallel. One that does not respond becomes a remark."""
-        adapters = await asyncio.to_thread(self._lun.adapters)
+        controllers = await asyncio.to_thread(self._lun.controllers)
+        adapters = await asyncio.to_thread(self._lun.adapters) | controllers
         names = tuple(f"{name} ({transport})" for name, transport in adapters.items())
         if dry_run:
             return Discovered(names)
@@ -128,12 +149,17 @@ class MapWork:
             return None
 
         remarks = await asyncio.gather(*map(scan, adapters))
+        if controllers:
+            await asyncio.sleep(_NVME_SCAN_SECONDS)
         return Discovered(names, await asyncio.to_thread(self._seen, before), tuple(filter(None, remarks)))
 
     def _seen(self, before: Collection[str]) -> tuple[SeenLun, ...]:
-        maps = self._lun.mapped()
+        native = {wwid: len(each.paths) for wwid, each in self._lun.namespaces().items()}
+        maps = {*self._lun.mapped(), *native}
         return tuple(
-            SeenLun(wwid, self._lun.path(names[0]).size, len(names), wwid in maps, wwid not in before)
+            SeenLun(
+                wwid, self._lun.path(names[0]).size, native.get(wwid, len(names)), wwid in maps, wwid not in before
+            )
             for wwid, names in self._lun.disks().items()
         )
 
@@ -148,6 +174,11 @@ class MapWork:
             _RESCAN_SECONDS, CannotTell(f"{late}; see `pathfleet maps` for paths that do not respond")
         ):
             remarks = await self._rescanned(wwid, names)
+        if found.native:
+            await asyncio.sleep(_NVME_SCAN_SECONDS)
+            verdict = await self.verdict(wwid)
+            if verdict is None or verdict.active < verdict.total:  # the kernel skips them without an error
+                remarks += ("some paths are not usable; see `pathfleet maps`",)
         return Paths(await asyncio.to_thread(lambda: tuple(map(self._lun.path, names))), remarks)
 
     async def _rescanned(self, wwid: str, names: list[str]) -> tuple[str, ...]:
@@ -173,6 +204,8 @@ class MapWork:
         (wanted,) = sizes
         if found.size is None or wanted is None or wanted < found.size:
             raise Refused(f"the map of LUN {wwid} has {found.size} bytes and its paths {wanted}; maps cannot shrink")
+        if wanted > found.size and found.native:
+            raise Refused(f"namespace {wwid} has not followed the size of its paths yet; try again")
         if wanted > found.size:
             await self._command(f"resize map {named(found.name)}", f"cannot grow the map of LUN {wwid}")
             await self._until(lambda: self._size_of(wwid) == wanted, f"the map of LUN {wwid} did not grow to {wanted}")
@@ -197,6 +230,8 @@ class MapWork:
         found = await asyncio.to_thread(self._lun.find, wwid)
         if found is None:
             return Paths((), (f"LUN {wwid} had no map",))
+        if found.native:
+            raise Refused(f"LUN {wwid} is an NVMe namespace, which has no map to flush")
         use = await self.use(wwid)
         if use.users:
             raise Busy(f"LUN {wwid} is in use by {listed(use.users)}; stop that first")
@@ -247,7 +282,8 @@ class MapWork:
                 break
             await asyncio.sleep(_AGAIN_SECONDS)
         lack = (
-            "map" if not found else "usable path" if not (verdict and verdict.active) else volumes.map_path(wwid)
+            "map" if not found else "usable path" if not (verdict and verdict.active) else
+            volumes.map_path(wwid, native=found.native)
         )  # fmt: skip
         raise CannotTell(
             f"LUN {wwid} has no {lack} on this node after {seconds:g} s; check that it is allowed (`pathfleet config"

@@ -18,7 +18,7 @@ from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration
 from pathfleet.core.config.render import wanted
 from pathfleet.core.fabric import report as fabric
-from pathfleet.core.report import detail, node, report
+from pathfleet.core.report import detail, node, nvme, report
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage import store_tasks as tasks
 from pathfleet.core.storage.store_tasks import AnyStoreTask, Stored
@@ -27,12 +27,14 @@ from pathfleet.errors import Conflict, Refused
 from pathfleet.store import LEASE_SECONDS, aside_name
 from pathfleet.store.pmxcfs import PmxcfsStore
 
-_REPORTS: Final = (report.KEY, report.OWN_KEY, report.EXPECTED_KEY)
+_REPORTS: Final = (report.KEY, report.OWN_KEY, report.EXPECTED_KEY, nvme.KEY, nvme.EXPECTED_KEY)
 #: The other values of a node, with the functions that raise Malformed for an invalid one.
 _VALUES: Final[Mapping[str, Callable[[bytes], object]]] = {
     node.KEY: node.decode,
     detail.KEY: detail.decode,
     fabric.KEY: fabric.decode,
+    nvme.DETAIL_KEY: detail.decode,
+    nvme.FABRIC_KEY: fabric.decode,
 }
 #: Proxmox VE has no JSON files in this directory, and none of its locks has such a name.
 _JSON: Final = re.compile(r"[a-z]+(-[a-z]+){0,4}\.json")

@@ -157,7 +157,10 @@ class Demo:
 
     @property
     def _is_small(self) -> bool:
-        return sum(len(node.kernel.paths) for node in self.san.nodes.values()) <= _SHOWN_PATHS
+        return (
+            sum(len(node.kernel.paths) + len(node.kernel.nvme.devices) for node in self.san.nodes.values())
+            <= _SHOWN_PATHS
+        )
 
     def _on_store(self, lost: bool) -> None:
         """Disconnect or reconnect the store. The link needs a target, because agents create a missing directory."""
@@ -183,8 +186,8 @@ class Demo:
     async def _show_sysfs(self, node: Node) -> None:
         """Write a host's sysfs tree after each change of devices or tables. It has no path states."""
         while True:
-            written = node.channel.changes
-            await _until(lambda: node.channel.changes != written)  # noqa: B023 - called at once
+            written = node.channel.changes, node.kernel.nvme.devices
+            await _until(lambda: (node.channel.changes, node.kernel.nvme.devices) != written)  # noqa: B023
             self._trees[node.name].write()
 
     async def _executor(self, node: Node) -> None:

@@ -24,8 +24,10 @@ from pathfleet.executor.naming import read_setup
 from pathfleet.executor.proxmox import unavailable
 from pathfleet.executor.service import Executor, TaskSocket
 from pathfleet.lab.control import Question, ask
+from pathfleet.lab.devices import Map
 from pathfleet.lab.kernel import Kernel
-from pathfleet.lab.node import Node
+from pathfleet.lab.node import LabSysfs, Node
+from pathfleet.lab.nvme import Head
 from pathfleet.lab.storage import Groups, Tools
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -50,6 +52,7 @@ class LabLun(Lun):
     def __init__(self, kernel: Kernel, groups: Groups, tools: Tools, blank: Path) -> None:
         nowhere = blank.with_name("nowhere")
         super().__init__(nowhere, nowhere, nowhere)
+        self._sysfs = LabSysfs(kernel)
         self._kernel = kernel
         self._groups = groups
         self._tools = tools
@@ -59,7 +62,7 @@ class LabLun(Lun):
     def find(self, wwid: str) -> FoundMap | None:
         map_ = self._kernel.maps.get(wwid)
         if map_ is None:
-            return None
+            return self._namespace(wwid)
         return FoundMap(f"dm-{map_.minor}", map_.name, map_.size, tuple(self.path(path.name) for path in map_.paths))
 
     def node(self, device: str) -> Path:
@@ -74,14 +77,17 @@ class LabLun(Lun):
     def path(self, name: str) -> PathSeen:
         path = self._kernel.paths.get(name)
         if path is None:
-            return PathSeen(name, None, None)
+            return PathSeen(name, None, self._sysfs.size_bytes(name))
         return PathSeen(name, None if name.startswith("nvme") else path.hctl, path.size)
 
     def paths_of(self, wwid: str) -> tuple[PathSeen, ...]:
         return tuple(self.path(path.name) for path in [*self._kernel.by_wwid.get(wwid, ())])
 
     def disks(self) -> dict[str, tuple[str, ...]]:
-        return {wwid: tuple(path.name for path in paths) for wwid, paths in [*self._kernel.by_wwid.items()] if paths}
+        heads = {wwid: (each.sysfs,) for wwid, each in self.namespaces().items()}
+        return heads | {
+            wwid: tuple(path.name for path in paths) for wwid, paths in [*self._kernel.by_wwid.items()] if paths
+        }
 
     def mapped(self) -> dict[str, MapDevice]:
         return {wwid: MapDevice(f"dm-{map_.minor}", map_.name, None) for wwid, map_ in [*self._kernel.maps.items()]}
@@ -97,7 +103,12 @@ class LabLun(Lun):
         asyncio.run_coroutine_threadsafe(scan(), self._loop).result()
 
     def users(self, device: str) -> tuple[Holder, ...]:
-        map_ = self._kernel.by_minor.get(int(device.removeprefix("dm-")))
+        return self._users(self._kernel.by_minor.get(int(device.removeprefix("dm-"))), device)
+
+    def namespace_users(self, device: str) -> tuple[Holder, ...]:
+        return self._users({head.name: head for head in [*self._kernel.nvme.heads.values()]}.get(device), device)
+
+    def _users(self, map_: Map | Head | None, device: str) -> tuple[Holder, ...]:
         if map_ is None or not map_.open:
             return ()
         group = self._groups.on(map_.wwid)
@@ -115,6 +126,8 @@ class LabLun(Lun):
         return ()  # only maps have users
 
     def rescan(self, name: str) -> None:
+        if self._sysfs.names(f"block/{name}"):  # a namespace follows its size automatically
+            return
         path = self._kernel.paths.get(name)
         if path is None or not self._kernel.carries(path):
             raise CannotTell(f"cannot rescan path {name}: Input/output error; check its state with `pathfleet maps`")

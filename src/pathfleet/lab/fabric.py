@@ -190,7 +190,7 @@ class Fabric:
     def set_sessions(self, name: str, *, logged_in: bool) -> None:
         """Close or open the sessions through a component; the kernel removes or finds their devices."""
         for nexus in self.through(name):
-            if nexus.logged_in is not logged_in:
+            if nexus.logged_in is not logged_in or nexus.array.native:  # the kernel may have given it up
                 nexus.logged_in = logged_in
                 self._tell(nexus.host, Change("back" if logged_in else "gone", nexus))
 

@@ -14,6 +14,7 @@ from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.lab.clock import Clock
 from pathfleet.lab.devices import Map, Path
 from pathfleet.lab.fabric import Access, Change, Fabric, LiveLun, Nexus
+from pathfleet.lab.nvme import NvmeHost
 from pathfleet.system.uevents import Uevent
 
 #: I/O finds a failed path that carries it within this time (simulated seconds).
@@ -75,6 +76,7 @@ class Kernel:
         self.dev_loss_seconds = math.inf
         self._io: dict[str, None] = {}
         self._away: dict[Nexus, float] = {}
+        self.nvme = NvmeHost(fabric, host, clock, emit)
         self.boot()
         fabric.listen(host, self._changed)
 
@@ -83,6 +85,7 @@ class Kernel:
         for known in (self.paths, self.maps, self._by_nexus, self.by_minor, self.by_wwid, self._io, self._away):
             known.clear()
         self.mounts.clear()
+        self.nvme.boot()
         self._numbers = {"sd": _Numbers(), "nvme": _Numbers(), "dm": _Numbers()}
         for nexus in self.fabric.nexuses[self.host]:
             if self.fabric.reachable(nexus):
@@ -100,7 +103,11 @@ class Kernel:
 
     def listed(self) -> list[Nexus]:
         """Return the connections that the kernel has found and not given up."""
-        return [nexus for nexus in self.fabric.nexuses[self.host] if nexus.logged_in and nexus in self._by_nexus]
+        return [
+            nexus
+            for nexus in self.fabric.nexuses[self.host]
+            if nexus.logged_in and (nexus in self._by_nexus or nexus in self.nvme.controllers)
+        ]
 
     def scan(self, adapter: str) -> None:
         """Find the absent devices behind the SCSI host `hostN`."""
@@ -215,6 +222,8 @@ class Kernel:
         self._recheck([path])
 
     def _changed(self, change: Change) -> None:
+        if change.nexus is None or change.nexus.array.native:
+            self.nvme.changed(change)
         if change.what == "back":
             self._find_again(change)
         elif change.what == "gone":
@@ -276,6 +285,8 @@ class Kernel:
             self.observer.devices_came(found)
 
     def _find(self, nexus: Nexus, luns: Iterable[LiveLun]) -> list[Path]:
+        if nexus.array.native:
+            return []
         found = []
         self._away.pop(nexus, None)
         known = self._by_nexus.setdefault(nexus, {})

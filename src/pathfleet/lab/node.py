@@ -8,7 +8,7 @@ from pathlib import Path
 from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
-from pathfleet.lab import configuration, devices
+from pathfleet.lab import configuration, devices, nvme
 from pathfleet.lab.assembly import Bindings
 from pathfleet.lab.clock import Clock
 from pathfleet.lab.configuration import DEFAULTS, Configuration
@@ -29,6 +29,21 @@ class LabSysfs(Sysfs):
         super().__init__()
         self._kernel = kernel
         self._ports: dict[devices.Path, Port] = {}
+        self._nvme: tuple[object, dict[str, dict[str, str]]] = (), {}
+
+    def names(self, path: str) -> tuple[str, ...] | None:
+        """Return the names in a directory. Only those of native NVMe exist."""
+        return tuple(sorted(self._directory(path))) or None
+
+    def content(self, path: str) -> bytes | None:
+        """Return the bytes of a file. Only those of native NVMe exist."""
+        directory, _, name = path.rpartition("/")
+        return self._directory(directory).get(name, "").encode() or None
+
+    def _directory(self, path: str) -> dict[str, str]:
+        if (current := self._kernel.nvme.devices) is not self._nvme[0]:
+            self._nvme = current, nvme.directories(current)
+        return self._nvme[1].get(path, {})
 
     def ports(self, devices: Iterable[str]) -> dict[str, Port]:
         """Return the ports of each path device that exists."""
@@ -44,9 +59,9 @@ class LabSysfs(Sysfs):
         return port
 
     def size_bytes(self, dm: str) -> int | None:
-        """Return the size of `dm-N`."""
+        """Return the size of `dm-N`, or of a namespace or one of its paths."""
         map_ = self._map(dm)
-        return map_.size if map_ else None
+        return map_.size if map_ else super().size_bytes(dm)
 
     def map_slaves(self, dm: str) -> tuple[str, ...] | None:
         """Return the names of the path devices of `dm-N`."""

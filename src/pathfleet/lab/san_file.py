@@ -89,6 +89,8 @@ class ArrayEntry(_Entry, frozen=True):
     sessions: int = 1
     redirect: bool = False
     group_address: str | None = None
+    native: bool = False
+    ctrl_loss_tmo: int = 600
 
     @property
     def is_direct(self) -> bool:
@@ -224,6 +226,8 @@ class _Expansion:
         of_iscsi = array.target_per_lun or array.redirect or array.group_address or array.sessions != 1
         if of_iscsi and array.transport != "iscsi":
             raise SettingsError(f"array {array.name}: only iSCSI has target-per-lun, sessions and redirect")
+        if array.native and array.transport != "nvme-tcp":
+            raise SettingsError(f'array {array.name}: native needs transport = "nvme-tcp"')
         if array.standby and (not array.alua or array.transport == "nvme-tcp"):
             raise SettingsError(f"array {array.name}: standby needs a SCSI array with ALUA")
         controllers = array.controllers
@@ -246,6 +250,8 @@ class _Expansion:
             array.target_per_lun,
             array.sessions,
             array.group_address or (self._target(PortEntry(array.name), array).address if array.redirect else None),
+            array.native,
+            array.ctrl_loss_tmo,
         )
 
     def _array_node(self, array: ArrayEntry) -> str:
@@ -318,7 +324,7 @@ class _Expansion:
                     lun.hosts,
                     lun.aliases[place] if place < len(lun.aliases) else lun.alias,
                     lun.in_use,
-                    lun.listed and not lun.mount,
+                    lun.listed and not lun.mount and not array.native,
                     lun.mount if lun.count is None else lun.mount and f"{lun.mount}{place + 1}",
                 )
 

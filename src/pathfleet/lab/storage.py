@@ -17,6 +17,7 @@ from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.errors import BadRequest
 from pathfleet.lab import devices
 from pathfleet.lab.kernel import Kernel
+from pathfleet.lab.nvme import Head
 from pathfleet.lab.topology import Lun, Topology
 from pathfleet.system.program import Ended
 
@@ -132,10 +133,14 @@ class Tools:
             return []
         return [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
 
-    def _maps(self, group: Group) -> list[devices.Map]:
-        """Return the maps of a group's LUNs that LVM can read."""
-        found = (self._kernel.maps.get(wwid) for wwid in group.disks)
-        return [map_ for map_ in found if map_ and any(path.active for path in map_.paths)]
+    def _maps(self, group: Group) -> list[devices.Map | Head]:
+        """Return the maps and namespaces of a group's LUNs that LVM can read."""
+        readable = self._readable()
+        return [readable[wwid] for wwid in group.disks if wwid in readable]
+
+    def _readable(self) -> dict[str, devices.Map | Head]:
+        maps = {wwid: map_ for wwid, map_ in [*self._kernel.maps.items()] if any(path.active for path in map_.paths)}
+        return {**maps, **self._kernel.nvme.readable()}
 
     def _seen(self, names: Sequence[str] = ()) -> list[Group]:
         return [
@@ -149,7 +154,7 @@ class Tools:
         by_id = "--config" in options
         rows = [
             {
-                "pv_name": volumes.map_path(map_.wwid) if by_id else f"/dev/dm-{map_.minor}",
+                "pv_name": _path(map_, by_id=by_id),
                 "pv_uuid": map_.wwid, "vg_name": group.name, "pv_size": group.disks[map_.wwid],
                 "dev_size": map_.size, "pv_missing": "", "pv_duplicate": 0,
             }
@@ -189,13 +194,13 @@ class Tools:
     def _vgcreate(self, _: dict[str, str], words: list[str]) -> Ended:
         name, path = words
         wwid = volumes.wwid_in(path) or ""
-        self._groups.add(name, wwid, self._kernel.maps[wwid].size)
+        self._groups.add(name, wwid, self._readable()[wwid].size)
         return _DONE
 
     def _pvresize(self, _: dict[str, str], words: list[str]) -> Ended:
         wwid = volumes.wwid_in(words[0]) or ""
         if group := self._groups.on(wwid):
-            group.disks[wwid] = usable(self._kernel.maps[wwid].size)
+            group.disks[wwid] = usable(self._readable()[wwid].size)
         return _DONE
 
     def _lvcreate(self, options: dict[str, str], words: list[str]) -> Ended:
@@ -241,6 +246,12 @@ class Tools:
     def _volume(self, path: str) -> tuple[Group, Volume]:
         group, _, name = path.partition("/")
         return self._groups.by_name[group], self._groups.by_name[group].volumes[name]
+
+
+def _path(disk: devices.Map | Head, *, by_id: bool) -> str:
+    if by_id:
+        return volumes.map_path(disk.wwid, native=isinstance(disk, Head))
+    return f"/dev/{disk.name}" if isinstance(disk, Head) else f"/dev/dm-{disk.minor}"
 
 
 def _parsed(arguments: Iterable[str]) -> tuple[dict[str, str], list[str]]:

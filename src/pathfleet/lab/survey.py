@@ -17,6 +17,7 @@ from msgspec import Struct
 from pathfleet.agent.collect import Snapshot
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.health import Verdict
+from pathfleet.core.paths.nvme import Namespace
 from pathfleet.errors import SettingsError
 from pathfleet.lab import san_file
 from pathfleet.lab.devices import letters
@@ -37,7 +38,7 @@ class _Seen(Struct, frozen=True):
 
 def survey(node: str, snapshot: Snapshot, others: Sequence[Column]) -> Topology:
     """Return the topology. Raises SettingsError if no path has two known ports."""
-    seen = [path for verdict in snapshot.verdicts for path in _paths(verdict, snapshot)]
+    seen = [path for verdict in snapshot.luns.verdicts for path in _paths(verdict, snapshot)]
     if not seen:
         raise SettingsError(
             "cannot make a topology: sysfs shows both ports of no path; only Fibre Channel, iSCSI and NVMe/TCP work"
@@ -68,12 +69,14 @@ def survey(node: str, snapshot: Snapshot, others: Sequence[Column]) -> Topology:
 
 def _paths(verdict: Verdict, snapshot: Snapshot) -> Iterable[_Seen]:
     best = max((group.pri for group in verdict.map.path_groups), default=0)
+    has_optimized = any(path.chk_st == "optimized" for group in verdict.map.path_groups for path in group.paths)
     for group in verdict.map.path_groups:
         for path in group.paths:
-            port = snapshot.facts.ports.get(path.dev)
+            port = snapshot.luns.facts.ports.get(path.dev)
             if port and port.initiator and port.target and port.transport in ("fc", "iscsi", "nvme-tcp"):
                 transport = msgspec.convert(port.transport, SanTransport)
-                yield _Seen(verdict.map.uuid, transport, port.initiator, port.target, group.pri == best)
+                is_best = group.pri == best and (path.chk_st == "optimized" or not has_optimized)
+                yield _Seen(verdict.map.uuid, transport, port.initiator, port.target, is_best)
 
 
 def _joined(pairs: Iterable[tuple[str, str]]) -> dict[str, int]:
@@ -94,7 +97,7 @@ def _arrays(
 ) -> tuple[list[ArrayEntry], dict[str, tuple[str, str]]]:
     """Return the arrays, and the array and controller of each WWID."""
     parts = _joined((path.wwid, path.target) for path in seen)
-    maps = {verdict.map.uuid: verdict.map for verdict in snapshot.verdicts}
+    maps = {verdict.map.uuid: verdict.map for verdict in snapshot.luns.verdicts}
     arrays: list[ArrayEntry] = []
     owners: dict[str, tuple[str, str]] = {}
     for number in sorted(set(parts.values())):
@@ -121,6 +124,7 @@ def _arrays(
                 vendor=first.vend.strip() or "EXAMPLE",
                 product=first.prod.strip() or "ARRAY",
                 alua=len(controllers) > 1,
+                native=isinstance(first, Namespace),
             )
         )
     return arrays, owners
@@ -167,7 +171,7 @@ def _luns(
     reported: Mapping[str, set[str]],
 ) -> Iterable[LunEntry]:
     counts: Counter[str] = Counter()
-    for verdict in sorted(snapshot.verdicts, key=lambda each: each.map.uuid):
+    for verdict in sorted(snapshot.luns.verdicts, key=lambda each: each.map.uuid):
         wwid = verdict.map.uuid
         if wwid not in owners:
             continue

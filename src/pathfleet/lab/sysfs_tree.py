@@ -69,7 +69,11 @@ def _entries(kernel: Kernel) -> Entries:
     for nexus in kernel.fabric.nexuses[kernel.host]:
         write_port(tree, nexus, initiator_of(kernel.fabric, nexus))
     for nexus, session in LabConnections(kernel).listed():
-        write_session(tree, nexus, session)
+        if not nexus.array.native:
+            write_session(tree, nexus, session)
+    for device in kernel.nvme.devices:
+        write_texts(tree, device.directory, **device.files)
+        tree[device.link] = "../" * device.link.count("/") + device.directory
     for path in kernel.paths.values():
         _write_path(tree, path, kernel)
     if any(lun.mount for lun in kernel.fabric.topology.luns):

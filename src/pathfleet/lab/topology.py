@@ -8,6 +8,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
+from pathfleet.core.paths.nvme import is_namespace
 from pathfleet.errors import SettingsError
 
 SanTransport = Literal["fc", "iscsi", "nvme-tcp", "sas"]
@@ -43,7 +44,8 @@ class Array(Struct, frozen=True, rename="kebab"):
     """An array. `node` is the WWNN, IQN or NQN of all its ports. Without `alua` all ports are equal.
 
     `standby`: only a LUN's controller serves it. Of iSCSI: `target_per_lun`, the number of `sessions` for each pair of
-    ports, and the `group_address` from which logins are redirected to the ports.
+    ports, and the `group_address` from which logins are redirected to the ports. Of NVMe: `native`, the kernel
+    handles the paths itself, and gives up a controller after `ctrl_loss_tmo` seconds (-1: never).
     """
 
     name: str
@@ -58,6 +60,8 @@ class Array(Struct, frozen=True, rename="kebab"):
     target_per_lun: bool = False
     sessions: int = 1
     group_address: str | None = None
+    native: bool = False
+    ctrl_loss_tmo: int = 600
 
     def ports(self) -> Iterator[Target]:
         """Yield the ports of all controllers."""
@@ -155,9 +159,12 @@ def checked(topology: Topology) -> Topology:
     components = {name for name, _ in named(topology)}
     _check_uplinks(topology)
     _check_cables(topology)
+    native = {array.name for array in topology.arrays if array.native}
     for lun in topology.luns:
         if lun.controller not in controllers.get(lun.array, ()):
             raise SettingsError(f"lun {lun.name}: array {lun.array!r} has no controller {lun.controller!r}")
+        if lun.array in native and (lun.alias or lun.mount or not is_namespace(lun.wwid)):
+            raise SettingsError(f"lun {lun.name}: a namespace has no alias or mount, and a WWID like `uuid.…`")
         _check_known("host", f"lun {lun.name}", lun.hosts, hosts)
     for zone in topology.zones:
         _check_known("component", f"zone {zone.name}", zone.members, components)

@@ -21,7 +21,7 @@ from pathfleet.core.facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined,
 from pathfleet.core.paths.health import Facts, KernelMap, flags, judge
 from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
-from pathfleet.system import examine_disks, examine_lvm, program, wwids
+from pathfleet.system import examine_disks, examine_lvm, nvme, program, wwids
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Runner
 from pathfleet.system.sysfs import MapDevice, Sysfs
@@ -61,7 +61,8 @@ async def examine(
         daemon = await _daemon(multipathd, ask_seconds)
         kernel = await asyncio.to_thread(_look, Sysfs(sysfs), daemon.maps or ())
     maps = _maps(daemon.maps, kernel)
-    found, why_not = await _lvm(maps, sysfs, run, lvm)
+    subsystems = await asyncio.to_thread(nvme.subsystems, Sysfs(sysfs))
+    found, why_not = await _lvm(maps, [wwid for each in subsystems for wwid in each.unusable], sysfs, run, lvm)
     files = await asyncio.to_thread(_files, sysfs.parent)
     disks, why_no_disks = await asyncio.to_thread(examine_disks.disks, sysfs, kernel.maps or {}, kernel.targets)
     unexamined = [*daemon.unexamined, *files.unexamined]
@@ -82,6 +83,7 @@ async def examine(
         daemon.effective and without_keys(daemon.effective),
         tuple(replace(each, node=node) for each in unexamined),
         key_checksums=checksums,
+        subsystems=subsystems,
     )
 
 
@@ -191,7 +193,7 @@ def _listed(map_: Map, kernel: _Kernel, device: MapDevice | None) -> MapFacts:
 
 
 async def _lvm(
-    maps: tuple[MapFacts, ...] | None, sysfs: Path, run: Runner | None, lvm: Path | None
+    maps: tuple[MapFacts, ...] | None, unusable: list[str], sysfs: Path, run: Runner | None, lvm: Path | None
 ) -> tuple[Lvm | None, str | None]:
     """Return LVM's view or the reason why it is unexamined. Returns neither if LVM is not installed."""
     if lvm is None and sysfs != SYSFS:
@@ -203,7 +205,7 @@ async def _lvm(
     # LVM would hang in the kernel on a map that queues I/O, and nothing could stop it
     if any(map_.listed is None for map_ in maps):
         return None, "multipathd does not respond, and LVM would hang on a map without a usable path"
-    waiting = [map_.wwid for map_ in maps if map_.listed and not map_.paths_active]
+    waiting = [map_.wwid for map_ in maps if map_.listed and not map_.paths_active] + unusable
     if waiting:
         return None, f"LVM would hang because {', '.join(waiting[:3])} has no usable path"
     return await examine_lvm.view(run, lvm)

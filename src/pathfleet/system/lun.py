@@ -18,27 +18,30 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.paths.dmstatus import unmangled
+from pathfleet.core.paths.nvme import Namespace, is_namespace
 from pathfleet.core.storage import volumes
 from pathfleet.core.storage.tasks import Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell
+from pathfleet.system.nvme import Namespaces
 from pathfleet.system.sysfs import MapDevice, Sysfs
 
 _HCTL: Final = re.compile(r"[0-9]+:[0-9]+:[0-9]+:[0-9]+")
 _OCTAL: Final = re.compile(r"\\([0-7]{3})")
 _DEPTH: Final = 8
-#: The transports whose adapters find new LUNs by a scan. NVMe controllers report new namespaces themselves.
+#: The transports whose adapters find new LUNs by a scan.
 _SCANNED: Final = ("fc", "iscsi", "sas")
 #: Errors from opening a disk that does not respond or disappears. The kernel checks for an exclusive holder first.
 _SILENT: Final = (errno.ENXIO, errno.ENODEV, errno.EIO, errno.ENOMEDIUM)
 
 
 class FoundMap(Struct, frozen=True):
-    """A map in the kernel: `dm-N`, its name, its size in bytes, its path devices."""
+    """A map or a namespace in the kernel: `dm-N` or `nvmeXnY`, its name, its size in bytes, its path devices."""
 
     device: str
     name: str
     size: int | None
     paths: tuple[PathSeen, ...]
+    native: bool = False
 
 
 class Lun:
@@ -50,17 +53,36 @@ class Lun:
         #: Includes partitions.
         self._all = sysfs / "class/block"
         self._scsi_hosts = sysfs / "class/scsi_host"
+        self._controllers = sysfs / "class/nvme"
         self._proc = proc
         self._dev = dev
         self._nodes = dev.resolve()
 
     def find(self, wwid: str) -> FoundMap | None:
-        """Return a LUN's map, or None if the kernel has none. Raises CannotTell."""
+        """Return a LUN's map or namespace, or None if the kernel has none. Raises CannotTell."""
         found = self.mapped().get(wwid)
         if found is None:
-            return None
+            return self._namespace(wwid)
         paths = tuple(map(self.path, found.slaves or ()))
         return FoundMap(found.dm, found.name or wwid, self._sysfs.size_bytes(found.dm), paths)
+
+    def _namespace(self, wwid: str) -> FoundMap | None:
+        found = self.namespaces().get(wwid) if is_namespace(wwid) else None
+        if found is None:
+            return None
+        paths = tuple(self.path(path.dev) for path in found.paths)
+        return FoundMap(found.sysfs, wwid, self._sysfs.size_bytes(found.sysfs), paths, native=True)
+
+    def namespaces(self) -> dict[str, Namespace]:
+        """Return by WWID the NVMe namespaces with a disk whose paths the kernel handles. Raises CannotTell."""
+        reading = Namespaces(self._sysfs).read()
+        if reading.error:
+            raise CannotTell(reading.error)
+        return {each.uuid: each for each in reading.namespaces if each.uuid and each.sysfs}
+
+    def controllers(self) -> dict[str, str]:
+        """Return the NVMe controllers of fabrics with their transport."""
+        return {each.name: f"nvme-{each.association.transport}" for each in Namespaces(self._sysfs).read().controllers}
 
     def mapped(self) -> dict[str, MapDevice]:
         """Return the maps in the kernel by WWID. Raises CannotTell."""
@@ -82,7 +104,7 @@ class Lun:
 
     def link(self, wwid: str, device: str) -> bool:
         """Check whether udev's link to the LUN's map leads to this device."""
-        link = self._dev / volumes.map_path(wwid).removeprefix("/dev/")
+        link = self._dev / volumes.map_path(wwid, native=device.startswith("nvme")).removeprefix("/dev/")
         return link.resolve().name == device
 
     def path(self, name: str) -> PathSeen:
@@ -106,7 +128,10 @@ class Lun:
         return {name: kind for kind, names in found.items() for name in names}
 
     def scan(self, adapter: str) -> None:
-        """Look for new LUNs on all targets of a SCSI host. Raises CannotTell."""
+        """Look for new LUNs on all targets of a SCSI host, or on an NVMe controller. Raises CannotTell."""
+        if adapter.startswith("nvme"):
+            self._put(self._controllers / adapter / "rescan_controller", b"1", f"scan {adapter}")
+            return
         self._put(self._scsi_hosts / adapter / "scan", b"- - -", f"scan {adapter}")
 
     def _wwids(self) -> dict[str, tuple[str, ...]]:
@@ -121,6 +146,8 @@ class Lun:
         found = [Holder(self._kind(name), title, device) for name, title in above.items() if name != device]
         # guests and backup tools can use a disk as /dev/sgN
         generic = dict.fromkeys(self._names(device, "device/scsi_generic"), device)
+        if device.startswith("nvme"):
+            generic[device.replace("nvme", "ng")] = device
         return (*found, *self._mounts(above), *self._swaps(above), *self._processes(above | generic))
 
     def rescan(self, name: str) -> None:
@@ -165,6 +192,16 @@ class Lun:
         partitions = sorted(name for name in entries if name.startswith(device))
         found = [user for name in (device, *partitions) for user in self.users(name)]
         return tuple(replace(user, kind="device") if user.kind == "partition" else user for user in found)
+
+    def namespace_users(self, device: str) -> tuple[Holder, ...]:
+        """Return the users of a namespace, also those that sysfs and /proc do not list. Raises CannotTell."""
+        if users := self.holding(device):
+            return users
+        try:
+            self._refuse_held(device)
+        except Busy:
+            return (Holder("opened", "by the kernel, for example by ZFS or Btrfs", device),)
+        return ()
 
     def _refuse_held(self, device: str) -> None:
         """Raise Busy for holders that sysfs and /proc do not list, such as ZFS, Btrfs and LIO."""

@@ -1,4 +1,4 @@
-"""Run LVM's commands on multipath maps only.
+"""Run LVM's commands on multipath maps and NVMe namespaces only.
 
 Each command carries its own filter, so LVM never uses a single path as a disk, whatever lvm.conf contains. See
 lvm.conf(5) and lvmreport(7). `--setautoactivation` needs LVM 2.03.12.
@@ -14,7 +14,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.storage import volumes
-from pathfleet.core.storage.volumes import BY_ID, Disk, Group, LogicalVolume
+from pathfleet.core.storage.volumes import BY_ID, NVME_BY_ID, Disk, Group, LogicalVolume
 from pathfleet.errors import Busy, CannotTell, NotFound, PathfleetError, Refused
 from pathfleet.system import program, waiting
 from pathfleet.system.program import Ended, NotDone, Runner, StillRunning
@@ -39,30 +39,34 @@ _ESCAPED: Final = r"\\\g<0>"
 _NO_HINTS: Final = 'hints="none"'
 
 
-def config(avoided: Iterable[str] = (), more: str = "") -> str:
-    """Return settings for `--config` that accept only maps by WWID, except the LUNs `avoided`.
+def config(avoided: Iterable[str] = (), more: str = "", native: Collection[str] = ()) -> str:
+    """Return settings for `--config` that accept only maps and the `native` namespaces, except the LUNs `avoided`.
 
-    They turn off the devices file (lvmdevices(8)), which would override the filter.
+    They turn off the devices file (lvmdevices(8)), which would override the filter. Each namespace is named, because
+    local disks have the same kind of link.
     """
-    patterns = (*_refusing(avoided), _quoted(f"a|^{BY_ID}|"), _quoted("r|.*|"))
+    names = "|".join(_SPECIAL.sub(_ESCAPED, wwid) for wwid in sorted(native) if _MAP_PATH.fullmatch(wwid))
+    namespaces = [_quoted(f"a!^{NVME_BY_ID}({names})$!")] if names else []
+    patterns = (*_refusing(avoided, native), _quoted(f"a|^{BY_ID}|"), *namespaces, _quoted("r|.*|"))
     accepted = f"[ {', '.join(patterns)} ]"
+    preferred = f'"^{BY_ID}"' + (f', "^{NVME_BY_ID}(uuid|eui|nvme)[.]"' if names else "")
     return (
         f"devices {{ use_devicesfile=0 filter={accepted} global_filter={accepted}"
-        f' preferred_names=[ "^{BY_ID}" ] multipath_component_detection=1 {more} }}'
+        f" preferred_names=[ {preferred} ] multipath_component_detection=1 {more} }}"
     )
 
 
-def everywhere(avoided: Iterable[str] = ()) -> str:
-    """Return settings for `--config` that accept all disks of the node, except the maps of the LUNs `avoided`."""
-    refused = ", ".join(_refusing(avoided))
+def everywhere(avoided: Iterable[str] = (), native: Collection[str] = ()) -> str:
+    """Return settings for `--config` that accept all disks of the node, except those of the LUNs `avoided`."""
+    refused = ", ".join(_refusing(avoided, native))
     # without an accepting pattern, the node's global_filter still decides about all other disks
     choice = f"use_devicesfile=0 filter=[ {refused} ] " if refused else ""
     return f"devices {{ {choice}{_NO_HINTS} }}"
 
 
-def _refusing(wwids: Iterable[str]) -> list[str]:
+def _refusing(wwids: Iterable[str], native: Collection[str]) -> list[str]:
     # A device can make multipathd report a map that does not exist. Its name could add settings.
-    paths = filter(_MAP_PATH.fullmatch, map(volumes.map_path, sorted(wwids)))
+    paths = filter(_MAP_PATH.fullmatch, (volumes.map_path(wwid, native=wwid in native) for wwid in sorted(wwids)))
     return [_quoted(f"r|^{_SPECIAL.sub(_ESCAPED, path)}$|") for path in paths]
 
 
@@ -71,25 +75,31 @@ def _quoted(pattern: str) -> str:
 
 
 class LVM:
-    """The LVM of this node, on all maps except those of the LUNs `avoided`.
+    """The LVM of this node, on all maps and the `native` namespaces, except those of the LUNs `avoided`.
 
     `run` runs commands that read, `change` those that write. All methods raise CannotTell if LVM fails or hangs,
     StillRunning if it continues after its deadline, and Refused with LVM's message if it rejects a change.
     """
 
     def __init__(
-        self, run: Runner = program.ended, change: Runner = program.patient, *, avoided: Collection[str] = ()
+        self,
+        run: Runner = program.ended,
+        change: Runner = program.patient,
+        *,
+        avoided: Collection[str] = (),
+        native: Collection[str] = (),
     ) -> None:
         self._run = run
         self._run_change = change
-        self._config = config(avoided, _NO_HINTS)
-        self._everywhere = everywhere(avoided)
+        self._native = native
+        self._config = config(avoided, _NO_HINTS, native)
+        self._everywhere = everywhere(avoided, native)
         # vgcreate reads no hints, and with hints turned on it invalidates the node's old ones
-        self._making = config(avoided)
+        self._making = config(avoided, native=native)
 
-    def avoiding(self, wwids: Iterable[str]) -> LVM:
-        """Return an LVM that ignores the maps of these LUNs."""
-        return LVM(self._run, self._run_change, avoided=frozenset(wwids))
+    def avoiding(self, wwids: Iterable[str], native: Iterable[str] = ()) -> LVM:
+        """Return an LVM that ignores these LUNs, on a node with the `native` namespaces."""
+        return LVM(self._run, self._run_change, avoided=frozenset(wwids), native=frozenset(native))
 
     async def disks(self, wwid: str | None = None) -> tuple[Disk, ...]:
         """Return the physical volumes on all maps, or on the map of one LUN."""
@@ -117,7 +127,7 @@ class LVM:
     async def create_group(self, name: str, wwid: str) -> Group:
         """Create a group on an empty map. Raises Busy if the node has a group of this name."""
         await self._refuse_name_in_use(name)
-        path = volumes.map_path(wwid)
+        path = volumes.map_path(wwid, native=wwid in self._native)
         # with the system ID of this node, other nodes would refuse the group (lvmsystemid(7))
         options = ("--metadatasize", _METADATA, "--setautoactivation", "n", "--systemid", "")
         # a single command, so an interruption leaves no physical volume without a group
@@ -194,7 +204,7 @@ class LVM:
 
     async def resize_disk(self, wwid: str) -> None:
         """Grow the physical volume on a map to the size of the map."""
-        await self._change("pvresize", volumes.map_path(wwid))
+        await self._change("pvresize", volumes.map_path(wwid, native=wwid in self._native))
 
     async def _report(self, command: str, fields: str, *arguments: str) -> str:
         done = await run_tool(

@@ -1,4 +1,4 @@
-"""Receive uevents about multipath maps from the kernel and udev, over netlink.
+"""Receive uevents about multipath maps and NVMe devices from the kernel and udev, over netlink.
 
 A uevent only triggers a new reading of the maps. Exception: only uevents show the order in which devices disappear.
 The kernel's copy arrives first, udev's copy after multipathd could process the change. ALUA and checker states cause
@@ -37,6 +37,7 @@ _UDEV_HEADER_BYTES = 40
 
 _DM_DEVPATH = re.compile(r"/devices/virtual/block/(dm-[0-9]{1,9})")
 _WORD = re.compile(r"[A-Za-z0-9_:.-]{1,64}")
+_NVME = re.compile(r"nvme[0-9]{1,9}(n[0-9]{1,9})?")
 _PATH_ACTIONS = ("PATH_FAILED", "PATH_REINSTATED")
 
 
@@ -58,6 +59,11 @@ class Uevent(Struct, frozen=True):
     def of_map(self) -> bool:
         """Whether a map may have changed. A removed disk changes one only when multipathd removes the path."""
         return self.device is None or self.device.startswith("dm-")
+
+    @property
+    def of_nvme(self) -> bool:
+        """Whether an NVMe namespace or controller may have changed."""
+        return self.device is None or self.device.startswith("nvme")
 
 
 LOST = Uevent("lost")
@@ -130,12 +136,14 @@ def concerns_multipath(properties: Mapping[str, str], uuid_of: Callable[[str], s
 
 
 def _disk(properties: Mapping[str, str]) -> str | None:
-    """Return the name of the disk that was added or removed, None for any other uevent."""
+    """Return the name of the disk that was added or removed, or of any NVMe device; else None."""
+    name = properties["DEVPATH"].rpartition("/")[2]
+    if _NVME.fullmatch(name):
+        return name
     if properties["ACTION"] not in ("add", "remove"):
         return None
     if (properties.get("SUBSYSTEM"), properties.get("DEVTYPE")) != ("block", "disk"):
         return None
-    name = properties["DEVPATH"].rpartition("/")[2]
     return None if name.startswith("dm-") else _word(name)
 
 

@@ -1,8 +1,8 @@
 """Read this node's values in the store, or write a file of the store without checks.
 
 `values.py SECONDS CONDITION` prints the values as JSON once a condition holds. The condition is a Python expression.
-It can use `values` (text by key), `maps`, `expected`, `detail`, `info` and `applied` (decoded, empty if missing), and
-`wanted` (the digest that nodes must apply).
+It can use `values` (text by key), `maps`, `nvme`, `expected`, `detail`, `info` and `applied` (decoded, empty if
+missing), and `wanted` (the digest that nodes must apply).
 `values.py --write NAME` writes standard input to a file of the store.
 """
 
@@ -43,6 +43,7 @@ async def main(seconds: float, condition: str) -> int:
             "maps": decoded(values, "multipath").get("maps", {}),
             "expected": decoded(values, "pathfleet-expected").get("maps", {}),
             "detail": decoded(values, "multipath-detail").get("maps", {}),
+            "nvme": decoded(values, "pathfleet-nvme").get("maps", {}),
             "fabric": decoded(values, "pathfleet-fabric"),
             "info": decoded(values, "pathfleet"),
             "applied": decoded(values, "multipath-apply"),

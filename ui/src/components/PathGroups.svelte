@@ -3,14 +3,15 @@
   import type { Schema } from "../lib/api";
   import { texts } from "../lib/texts";
 
-  let { groups, causes, wide = false }: { groups: Schema["GroupRow"][]; causes: Schema["CauseEntry"][]; wide?: boolean } = $props();
+  let { map, causes, wide = false }: { map: Schema["MapRow"]; causes: Schema["CauseEntry"][]; wide?: boolean } = $props();
+  const { nvme, "path-groups": groups } = $derived(map);
   const SIGNS: Record<string, string> = { usable: "✓", standby: "◦", down: "✕" };
   const heads = $derived([
     texts.maps.path,
     texts.maps.state,
-    texts.maps.checker,
-    texts.maps.kernel,
-    ...(wide ? [texts.maps.priority, texts.maps.hctl, texts.maps.initiator, texts.maps.target] : []),
+    ...(nvme ? [texts.maps.controller, texts.maps.ana] : [texts.maps.checker, texts.maps.kernel]),
+    ...(wide && !nvme ? [texts.maps.priority, texts.maps.hctl] : []),
+    ...(wide ? [texts.maps.initiator, texts.maps.target] : []),
   ]);
 
   /** Return the causes of the map that have the ports of a path. Some have one end of their connections, or none. */
@@ -33,7 +34,11 @@
       <tbody>
         <tr class="group">
           <th scope="rowgroup" colspan={heads.length}>
-            {texts.maps.group(place + 1)}<span>{group.state}, {texts.maps.priority.toLowerCase()} {group.priority}</span>
+            {#if nvme}
+              {texts.maps.namespace(nvme.nsid)}{#if wide}<span>{texts.maps.subsystem(nvme.nqn, nvme.iopolicy)}</span>{/if}
+            {:else}
+              {texts.maps.group(place + 1)}<span>{group.state}, {texts.maps.priority.toLowerCase()} {group.priority}</span>
+            {/if}
           </th>
         </tr>
         {#each group.paths as path (path.path)}
@@ -42,11 +47,13 @@
             <td class={path.state}>
               <span aria-hidden="true">{SIGNS[path.state] ?? "?"}</span> {path.state}{path.marginal ? `, ${texts.maps.marginal}` : ""}
             </td>
-            <td>{path.checker}</td>
-            <td>{path.dm}, {path.device}</td>
-            {#if wide}
+            <td>{nvme ? path.device : path.checker}</td>
+            <td>{nvme ? path.checker : `${path.dm}, ${path.device}`}</td>
+            {#if wide && !nvme}
               <td class="number">{path.priority}</td>
               <td class="mono">{path.hctl ?? ""}</td>
+            {/if}
+            {#if wide}
               <td class="mono">{path.initiator ?? ""}</td>
               <td class="mono">{path.target ?? ""}</td>
             {/if}
@@ -65,8 +72,16 @@
     {/each}
   </table>
 </div>
+{#if nvme?.reconnect.length}
+  <p>{texts.maps.reconnect}</p>
+  {#each nvme.reconnect as command (command)}<p class="mono">{command}</p>{/each}
+{/if}
 
 <style>
+  p {
+    margin-top: var(--space-2);
+    overflow-wrap: anywhere;
+  }
   .scroll {
     margin-top: var(--space-2);
     overflow-x: auto;

@@ -40,6 +40,14 @@ _MUTED_TOGETHER = (
     ("daemon-not-running", "daemon-cannot-tell"),
     ("node-not-reporting", "report-stale", "node-unknown"),
 )
+#: For NVMe namespaces, these replace remedies with commands for SCSI or multipathd.
+_NVME_REMEDIES = {
+    "luns-failed": "Run `pathfleet node NODE --paths` to see the controllers and ANA states. Check network and array.",
+    "luns-missing": "Check that the array maps the namespace to the host NQN of NODE, and that `nvme list-subsys` "
+    "there has its subsystem. If you removed the namespace on purpose, run `pathfleet baseline accept WWID`.",
+    "luns-read-only": "If that is not intended, remove the write protection on the array.",
+    "size-differs": "Run `pathfleet storage grow WWID`.",
+}
 #: Names that are safe to paste into a root shell.
 _PLAIN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+-]{0,127}")
 
@@ -149,9 +157,16 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
     @cached_property
     def provided(self) -> frozenset[str]:
-        """The LUNs that Proxmox VE maps without an entry: those of its storages, and NVMe namespaces."""
+        """The LUNs that need no entry: those of Proxmox VE's storages, and NVMe namespaces."""
         reported = reported_luns(self.columns.values())
-        return frozenset(lun.wwid for luns in reported for lun in luns if lun.storages or lun.native)
+        return self.namespaces.union(lun.wwid for luns in reported for lun in luns if lun.storages or lun.native)
+
+    @cached_property
+    def namespaces(self) -> frozenset[str]:
+        """The LUNs whose paths the kernel of some node handles itself."""
+        return frozenset[str]().union(
+            *(of for each in self.columns.values() for of in (each.nvme.maps, each.nvme.had))
+        )
 
     @cached_property
     def proxmox_nodes(self) -> list[str]:
@@ -195,8 +210,11 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
                     yield NodeMap(
                         node, each.wwid, each.name, each.size, each.paths_active, each.paths_total, each.flags
                     )
-            elif column is not None and column.doubt is None:
-                yield from _reported(column, sorted(self.noticed.disputed) if self.noticed else column.maps)
+            for source in column.sources if column else ():
+                is_examined = column and source is column.dm and facts is not None and facts.maps is not None
+                if column and source.doubt is None and not is_examined:
+                    luns = sorted(self.noticed.disputed) if self.noticed else source.maps
+                    yield from _reported(column, filter(source.maps.__contains__, luns))
 
     def flagged(self, flag: str, but: Mapping[str, Collection[str]] = {}) -> Iterator[NodeMap]:
         """Yield every map with a flag, `but` not those of these LUNs by node."""
@@ -257,7 +275,16 @@ class Rule(Struct, frozen=True):
         for match in self.find(examined):
             subject = shortened(match.subject, SUBJECT_LIMIT)
             covering = (each for each in examined.mutes for code in codes if each.covers(code, subject, match.nodes))
-            yield replace(match, subject=subject, mute=match.mute or next(covering, None))
+            yield replace(
+                self._for_namespaces(match, examined), subject=subject, mute=match.mute or next(covering, None)
+            )
+
+    def _for_namespaces(self, match: Match, examined: Examined) -> Match:
+        """Return a match with the remedy for NVMe namespaces, if it has no other LUNs."""
+        remedy = _NVME_REMEDIES.get(self.code)
+        if remedy and examined.namespaces.issuperset([each.wwid for each in match.broken] or [match.subject]):
+            return replace(match, remedy=_filled(remedy, match))
+        return match
 
     def finding(self, match: Match, aliases: Mapping[str, str]) -> Finding:
         """Return the finding of a match."""

@@ -30,6 +30,7 @@ from pathfleet.core.fabric.report import (
     portal_of,
 )
 from pathfleet.core.fabric.report import Pair as Pair  # noqa: PLC0414 - importable from here too
+from pathfleet.core.paths import nvme
 from pathfleet.core.paths.health import Verdict, initiator_of, target_of, usable
 from pathfleet.core.paths.maps import Path
 from pathfleet.core.paths.ports import Port
@@ -300,7 +301,10 @@ def paths_of(
         for path in (path for group in verdict.map.path_groups for path in group.paths):
             pair = portals.pair(initiator_of(path, ports), target_of(path, ports))
             letter = _letter(path, access)
-            if pair is None:
+            if nvme.is_unknown(path):  # it has neither failed nor gone
+                unnamed += 1
+                found.surplus[verdict.map.uuid] += 1
+            elif pair is None:
                 unnamed += letter in USABLE
             elif pair in of_map:
                 of_map[pair] = min(of_map[pair], letter, key=_BEST_FIRST.index)
@@ -319,7 +323,8 @@ def letters(verdicts: Iterable[Verdict], ports: Mapping[str, Port]) -> dict[str,
 
 def _letter(path: Path, access: Mapping[str, str | None]) -> str:
     if not usable(path):
-        return _LETTER_OF.get(access.get(path.dev) or "", "d")
+        state = nvme.REFUSING.get(path.chk_st) if path.dev_st == nvme.LIVE else access.get(path.dev)
+        return _LETTER_OF.get(state or "", "d")
     if path.marginal_st == "marginal":
         return "m"
     return "s" if path.chk_st == _GHOST else "u"

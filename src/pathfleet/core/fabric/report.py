@@ -18,10 +18,11 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from pathfleet.core import wire
+from pathfleet.core.report.report import FABRIC_KEY
 from pathfleet.core.wire import Content, Count, Time
 from pathfleet.errors import Malformed
 
-KEY: Final = "pathfleet-fabric"
+KEY: Final = FABRIC_KEY
 
 #: States of a link or a session. GONE: the node had the connection, and the kernel no longer lists it.
 UP: Final = "up"

@@ -14,7 +14,7 @@ from pathfleet.core.fabric.impact import Impact, answers, impact
 from pathfleet.core.fabric.lookup import find
 from pathfleet.core.fabric.naming import UNPLACED, Names
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
-from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, digest, is_same, profiles_of
+from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.matrix.column import Column
@@ -94,8 +94,8 @@ class Fabric:
         if before and before.current == current and is_same(before.report, found):
             found = before.report
         started = column.published.info.start if column.published.info else 0
-        wwids = tuple(sorted({*column.maps, *column.had})) if found.luns else ()
-        if found.of == digest(wwids):  # without multipathd there are ports and sessions only
+        wwids = column.counted_by(found)
+        if wwids is not None:  # without multipathd there are ports and sessions only
             made = Testimony(column.node, found, wwids, current, started, _lacks(column, found, wwids))
         elif before and before.wwids is not None:
             made = Testimony(column.node, before.report, before.wwids, current, started, UNPLACED)
@@ -171,8 +171,8 @@ _STOPPED = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
 
 def _lacks(column: Column, report: FabricReport, wwids: tuple[str, ...]) -> str | None:
     """Return why the connections of a node do not account for all its maps."""
-    if not report.luns:
-        return UNPLACED if column.maps or column.had else None
+    if len(wwids) < len({*column.maps, *column.had}):
+        return UNPLACED
     nowhere = (wwid for profile, luns in profiles_of(report, wwids) if not profile.strip(NO_PATH) for wwid in luns)
     return UNNAMED if any(wwid in column.maps and column.maps[wwid].paths_active for wwid in nowhere) else None
 
@@ -204,7 +204,7 @@ def _troubles(columns: Iterable[Column], *, is_store_lost: bool) -> Iterator[Sto
         if not (column.is_unheard or column.is_misjudged):
             stopped = column.online and column.daemon in _STOPPED
             daemon = Daemon(column.daemon) if stopped else None
-            yield NodeTrouble(column.node, column.doubt or "", _luns([column]), daemon, is_ahead=column.is_ahead)
+            yield NodeTrouble(column.node, column.doubt or "", column.unknown_luns, daemon, is_ahead=column.is_ahead)
 
 
 def _luns(columns: Iterable[Column]) -> tuple[str, ...]:

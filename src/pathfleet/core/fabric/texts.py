@@ -10,6 +10,7 @@ from pathfleet.core.fabric.effects import Affected, Left, affected
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.naming import Names, count, disk_use, gap_name, listed, part_name
 from pathfleet.core.fabric.parts import AT_ARRAY, AT_NODE, DIRECT_CABLES
+from pathfleet.core.paths import nvme
 
 __all__ = ["Affected", "affected", "effect", "ports", "remedy", "title"]
 
@@ -68,7 +69,7 @@ _DISKS_NAMED = 3
 def title(cause: Cause, graph: Graph, names: Names) -> str:
     """Return the title of a cause."""
     text = _of_luns(cause, graph, names) if cause.kind in ("lun", "path") else _of_part(cause, graph, names)
-    text += f" (ALUA state: {listed(cause.access)})" if cause.access else ""
+    text += f" ({_access(cause)})" if cause.access else ""
     node = cause.part and (cause.part.name if cause.part.kind == "node" else cause.part.of)
     return text if node and text.startswith(node) else text[:1].upper() + text[1:]
 
@@ -120,6 +121,12 @@ def _unsteady(cause: Cause, name: str) -> str:
     if cause.kind == "node" or (cause.flapping and cause.flapping.blame.isolated):
         return f"the storage connections of {name} come and go"
     return f"{name} comes and goes"
+
+
+def _access(cause: Cause) -> str:
+    if all(map(nvme.is_namespace, cause.luns)):
+        return f"ANA state: {' or '.join(word for word, state in nvme.REFUSING.items() if state in cause.access)}"
+    return f"ALUA state: {listed(cause.access)}"
 
 
 def effect(cause: Cause, found: Affected, names: Names) -> str:
@@ -181,7 +188,8 @@ def _for_luns(cause: Cause) -> str:
     if cause.part and cause.kind == "path":
         return f"Run `pathfleet node {shlex.quote(cause.part.of or '')} --paths`."
     where = "there" if cause.part else "to the nodes"
-    return f"Map {luns} {where} again on the array, or check {whose} ALUA state."
+    access = "ANA" if all(map(nvme.is_namespace, cause.luns)) else "ALUA"
+    return f"Map {luns} {where} again on the array, or check {whose} {access} state."
 
 
 def _for_unsteady(cause: Cause, part: Part, check: str, wider: str) -> str:

@@ -5,10 +5,11 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from pathfleet.core.matrix import reason
-from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.column import Column, Source
 from pathfleet.core.matrix.expectation import Expectations, Expected
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.paths.health import Flag, Health, corrected
+from pathfleet.core.paths.nvme import is_namespace
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
 
@@ -25,49 +26,46 @@ def cells(column: Column, expectations: Expectations) -> dict[str, Cell]:
     A LUN has a cell if the node reports or had its map, or if the cluster expects it there. All other LUNs are not
     mapped on the node, or unknown if the column is in doubt.
     """
-    found = {**_namespaces(column), **_reported(column, expectations)}
+    found: dict[str, Cell] = {}
+    if column.by_proxmox and column.published.proxmox and column.doubt is None:
+        found |= dict.fromkeys(column.published.proxmox.missing, Cell(State.MISSING, None, None, _UNMAPPED))
+    for source in column.sources:
+        found |= _reported(source, expectations, native=source is column.nvme)
     made: dict[object, Cell] = {}
     had = column.had
     for wwid in (*had, *(wwid for wwid, expected in expectations.items() if expected.on(column.node))):
         if wwid not in found:
             expected = expectations.get(wwid, _NOTHING)
-            key = had.get(wwid), reason.expecting(column.node, expected), expected.native
+            key = had.get(wwid), reason.expecting(column.node, expected), _kinds(column, wwid, expected)
             if key not in made:
                 made[key] = _without_map(column, *key)
             found[wwid] = made[key]
     return found
 
 
-def _namespaces(column: Column) -> dict[str, Cell]:
-    """Return the cells of NVMe namespaces, and of LUNs that Proxmox VE reports as missing."""
-    theirs = column.published.proxmox
-    if theirs is None:
-        return {}
-    found = {
-        wwid: _told_by_proxmox(_with_map(map_, theirs.details.get(wwid, _NO_DETAIL), column.namespaces_doubt))
-        for wwid, map_ in theirs.namespaces.items()
-    }
-    if column.by_proxmox and column.doubt is None:
-        found |= dict.fromkeys(theirs.missing, Cell(State.MISSING, None, None, _UNMAPPED))
-    return found
+def _kinds(column: Column, wwid: str, expected: Expected) -> tuple[bool, ...]:
+    """Return for each source that could report a LUN whether it is that of namespaces."""
+    if expected.native or wwid in column.nvme.had:
+        return (True,)
+    return (False, True) if is_namespace(wwid) and wwid not in column.had else (False,)
 
 
 def _told_by_proxmox(cell: Cell) -> Cell:
     return replace(cell, reason=f"{cell.reason}; {_BY_PROXMOX}")
 
 
-def _reported(column: Column, expectations: Expectations) -> dict[str, Cell]:
+def _reported(source: Source, expectations: Expectations, *, native: bool) -> dict[str, Cell]:
     made: dict[object, Cell] = {}
     found: dict[str, Cell] = {}
-    details, doubt = column.details, column.doubt
-    for wwid, map_ in column.maps.items():
+    details, doubt = source.details, source.doubt
+    for wwid, map_ in source.maps.items():
         detail = details.get(wwid, _NO_DETAIL)
         paths = expectations[wwid].paths if wwid in expectations else None
         key = (map_.state, map_.paths_active, map_.paths_total, detail.flags, detail.expected, detail.brief, paths)
         cell = made.get(key)
         if cell is None:
-            cell = _with_map(map_, detail if paths is None else _compared(map_, detail, paths), doubt)
-            cell = made[key] = _told_by_proxmox(cell) if column.by_proxmox and not doubt else cell
+            cell = _with_map(map_, detail if paths is None else _compared(map_, detail, paths), doubt, native)
+            cell = made[key] = _told_by_proxmox(cell) if source.by_proxmox and not doubt else cell
         found[wwid] = cell
     return found
 
@@ -80,7 +78,7 @@ def _compared(map_: MapReport, detail: MapDetail, paths: int) -> MapDetail:
     )
 
 
-def _with_map(map_: MapReport, detail: MapDetail, doubt: str | None) -> Cell:
+def _with_map(map_: MapReport, detail: MapDetail, doubt: str | None, native: bool) -> Cell:
     flags, health = reason.known_flags(detail), _REPORTED.get(map_.state)
     state = corrected(health, flags, brief=detail.brief).value if health else map_.state
     active, total = map_.paths_active, max(map_.paths_total, detail.expected)
@@ -88,16 +86,18 @@ def _with_map(map_: MapReport, detail: MapDetail, doubt: str | None) -> Cell:
     if doubt:
         return Cell(State.UNKNOWN, active, total, reason.of_doubt(doubt, shown))
     if health is None:
-        return Cell(State.UNKNOWN, active, total, reason.of_word(state), flags)
+        return Cell(State.UNKNOWN, active, total, reason.of_word(state, native=native), flags)
     return Cell(State(state), active, total, reason.of_report(shown, detail), flags)
 
 
-def _without_map(column: Column, had: MapReport | None, expecting: str, native: bool) -> Cell:
+def _without_map(column: Column, had: MapReport | None, expecting: str, kinds: tuple[bool, ...]) -> Cell:
     """Return the cell of a LUN that is expected but not reported."""
     since = had.since if had else None
-    doubt = column.absence_doubt(native=native)
+    doubt = next(filter(None, (column.absence_doubt(native=native) for native in kinds)), None)
     if doubt is None:
-        why = reason.of_absence(column.daemon, expecting, lost=had is not None, reported=bool(column.maps))
+        why = reason.of_absence(
+            column.daemon, expecting, lost=had is not None, reported=bool(column.maps), native=any(kinds)
+        )
         return Cell(State.MISSING, None, None, why, since=since)
     if had:
         why = reason.of_doubt(doubt, had)

@@ -231,22 +231,13 @@ def _timeless(head: NodeHead) -> NodeHead:
 
 def _is_refresh(old: Column, new: Column) -> bool:
     """Return whether only the time of the column changed, so that all cells stay."""
-    return (
-        old.report is not None
-        and new.report is not None
-        and old.maps is new.maps
-        and old.had is new.had
-        and old.details is new.details
-        and old.namespaces is new.namespaces
-        and _arrays(old) == _arrays(new)
-        and (old.doubt, old.gap, old.namespaces_doubt) == (new.doubt, new.gap, new.namespaces_doubt)
-        and old.daemon == new.daemon
-    )
+    missing = [each.published.proxmox and each.published.proxmox.missing for each in (old, new)]
+    return (old.sources, old.daemon, _arrays(old), missing[0]) == (new.sources, new.daemon, _arrays(new), missing[1])
 
 
 def _luns_with_new_facts(old: Column, new: Column) -> frozenset[str]:
     """Return the LUNs whose size, transport, array or name changed on the node."""
-    luns = {*old.maps, *old.had, *old.namespaces, *new.maps, *new.had, *new.namespaces}
+    luns = {*old.maps, *old.had, *new.maps, *new.had}
     return frozenset(wwid for wwid in luns if _facts(old, wwid) != _facts(new, wwid))
 
 

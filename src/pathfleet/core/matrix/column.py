@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from functools import cached_property
+from typing import TypeVar
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from pathfleet.core.fabric.report import FabricReport, connections_of, digest
 from pathfleet.core.matrix.clock import WrongClock
 from pathfleet.core.matrix.published import Published, read
 from pathfleet.core.matrix.reason import shortened
@@ -17,7 +20,7 @@ from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.wire import STALE
 
-__all__ = ["NO_MAPS", "UNKNOWN", "Column", "Published", "again", "judge", "read", "reported_luns"]
+__all__ = ["NO_MAPS", "UNKNOWN", "Column", "Published", "Source", "again", "judge", "read", "reported_luns"]
 
 #: Further values of a column's `daemon`: multipathd runs without maps, and the node does not report its state.
 NO_MAPS = "no-maps"
@@ -29,16 +32,33 @@ UNACCEPTED = "the store does not accept this node's reports; `pathfleet maps` on
 #: The start of the warning about a state file that cannot be read.
 UNREAD_STATE = "lost LUNs and paths may not be shown"
 
+T = TypeVar("T")
+
 _WORDS = frozenset(word.value for word in Daemon)
+
+
+class Source(Struct, frozen=True):
+    """The LUNs of a node from multipathd, or its NVMe namespaces, as pathfleet or Proxmox VE reports them.
+
+    `doubt` says why they are unknown now, and `gap` why the node may have further ones.
+    """
+
+    maps: Mapping[str, MapReport]
+    had: Mapping[str, MapReport]
+    details: Mapping[str, MapDetail]
+    doubt: str | None
+    gap: str | None = None
+    by_proxmox: bool = False
 
 
 class Column(Struct, frozen=True, dict=True):
     """A node at a point in time. `online` is None if the store cannot determine it.
 
-    `daemon` is a word of Daemon, NO_MAPS or UNKNOWN. `doubt` says why the current maps of the node are unknown, None
+    `daemon` is a word of Daemon, NO_MAPS or UNKNOWN. `doubt` says why some current LUNs of the node are unknown, None
     if they are known. It contains no changing numbers, because each change is an event. `by_proxmox`: the maps are
     those that Proxmox VE reports, because no agent does. `namespaces_doubt` is the doubt about NVMe namespaces.
-    `clock` is that of the node that judges, if it is wrong.
+    `clock` is that of the node that judges, if it is wrong. `maps_are_known`: `doubt` is only about namespaces.
+    `proxmox_is_current`: Proxmox VE's report of the node, if any, is up to date.
     """
 
     node: str
@@ -49,6 +69,8 @@ class Column(Struct, frozen=True, dict=True):
     by_proxmox: bool = False
     namespaces_doubt: str | None = None
     clock: WrongClock | None = None
+    maps_are_known: bool = False
+    proxmox_is_current: bool = True
 
     @property
     def is_clock_wrong(self) -> bool:
@@ -82,47 +104,82 @@ class Column(Struct, frozen=True, dict=True):
         return self.published.proxmox.report if self.by_proxmox and self.published.proxmox else self.published.report
 
     @cached_property
-    def maps(self) -> Mapping[str, MapReport]:
-        """The last reported maps by WWID, without NVMe namespaces."""
-        return self.report.maps if self.report else _NO_MAPS
+    def dm(self) -> Source:
+        """The maps of multipathd."""
+        own = _source(self.published, None if self.maps_are_known else self.doubt)
+        theirs = self.published.proxmox
+        if not (self.by_proxmox and theirs):
+            return own
+        had, gap = (_joined(own.maps, own.had), _PARTIAL) if theirs.leaves_out else (own.had, None)
+        return Source(theirs.report.maps, had, theirs.details, own.doubt, gap, by_proxmox=True)
 
     @cached_property
-    def namespaces(self) -> Mapping[str, MapReport]:
-        """The NVMe namespaces that the kernel handles itself. Only Proxmox VE reports them."""
-        return self.published.proxmox.namespaces if self.published.proxmox else _NO_MAPS
+    def nvme(self) -> Source:
+        """The NVMe namespaces whose paths the kernel handles itself."""
+        own = _source(self.published.nvme or _NOTHING, self.namespaces_doubt)
+        theirs = self.published.proxmox
+        if theirs is None or (self.published.nvme and not self.by_proxmox):
+            return own
+        is_partial = bool(own.maps.keys() - theirs.namespaces.keys())
+        gap = _NO_NAMESPACES if not theirs.knows_namespaces else _PARTIAL if is_partial else None
+        return Source(theirs.namespaces, _joined(own.maps, own.had), theirs.details, own.doubt, gap, by_proxmox=True)
+
+    @property
+    def sources(self) -> tuple[Source, Source]:
+        """Both sources. If they have the same LUN, the last one counts."""
+        return self.dm, self.nvme
+
+    @cached_property
+    def maps(self) -> Mapping[str, MapReport]:
+        """The last reported maps and namespaces by WWID."""
+        return _joined(self.dm.maps, self.nvme.maps)
 
     @cached_property
     def details(self) -> Mapping[str, MapDetail]:
-        """The details of the maps by WWID."""
-        return self.published.proxmox.details if self.by_proxmox and self.published.proxmox else self.published.details
+        """The details of the maps and namespaces by WWID."""
+        native = self.nvme.details
+        return _joined(self.dm.details, {wwid: native[wwid] for wwid in self.nvme.maps if wwid in native})
 
     @cached_property
     def had(self) -> Mapping[str, MapReport]:
-        """The maps that the node had, by WWID. Those that are not in `maps` are lost."""
-        had = self.published.had.maps if self.published.had else _NO_MAPS
-        if self.gap and self.published.report:
-            return {**self.published.report.maps, **had}  # Proxmox VE may leave them out
-        return had
+        """The maps and namespaces that the node had, by WWID. Those that are not in `maps` are lost."""
+        return _joined(self.dm.had, self.nvme.had)
 
     @property
+    def is_nvme_only(self) -> bool:
+        """Whether the node has only namespaces, and so does not need the multipathd that it lacks."""
+        is_absent = self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_INSTALLED)
+        return is_absent and self.dm.doubt is None and _uses_nvme(self.published)
+
+    @property
+    def unknown_luns(self) -> tuple[str, ...]:
+        """The WWIDs of the LUNs whose source is in doubt."""
+        return _wwids(*(source for source in self.sources if source.doubt))
+
+    def counted_by(self, connections: FabricReport) -> tuple[str, ...] | None:
+        """Return the WWIDs that the node's connections count: those of the sources that work. None if none fit."""
+        choices = (_wwids(*sources) for sources in (self.sources, [self.dm], [self.nvme], []))
+        return next((wwids for wwids in choices if digest(wwids) == connections.of), None)
+
+    @cached_property
     def gap(self) -> str | None:
         """Why LUNs that are not in the report are unknown, None if the report is complete."""
-        is_partial = self.by_proxmox and self.published.proxmox is not None and self.published.proxmox.leaves_out
-        return _PARTIAL if is_partial else None
+        connections = self.published.fabric
+        if self.namespaces_doubt != _UNREPORTED or connections is None:
+            return self.dm.gap
+        hides = any(
+            each.initiator.transport.startswith("nvme") and not each.luns for each in connections_of(connections)
+        )
+        return _UNREPORTED if hides else None
 
     def absence_doubt(self, *, native: bool) -> str | None:
-        """Return why a LUN that is not in the report may exist on the node, None if it does not.
-
-        `native`: the LUN is an NVMe namespace, which only Proxmox VE reports.
-        """
-        if not native:
-            return self.doubt or self.gap
-        is_complete = self.published.proxmox is not None and self.published.proxmox.knows_namespaces
-        return self.namespaces_doubt or (None if is_complete else _NO_NAMESPACES)
+        """Return why a map, or a namespace if `native`, may exist although it is not reported; None if it does not."""
+        source = self.sources[native]
+        return source.doubt or source.gap
 
     def map_of(self, wwid: str) -> MapReport | None:
         """Return the report of a LUN, None without one."""
-        return self.maps.get(wwid) or self.namespaces.get(wwid)
+        return self.maps.get(wwid)
 
     def array_of(self, wwid: str) -> str | None:
         """Return vendor and product of a LUN as the node reports them, None if it does not."""
@@ -149,17 +206,24 @@ def judge(name: str, online: bool | None, published: Published, now: int, clock:
         doubt = _unreachable(online) or published.trouble or _age(theirs.report.time, now) or theirs.published.error
     else:
         doubt = _doubt(online, published, now)
-    if clock and clock.node != name and doubt == (_STALE if clock.is_ahead else _AHEAD):
-        doubt = clock.says
+    is_own = published.nvme is not None and not theirs
+    of_proxmox = _age(published.proxmox.report.time, now) if published.proxmox else _UNREPORTED
+    of_nvme = _unreachable(online) or (_nvme_doubt(published, now) if is_own else of_proxmox)
+    if clock and clock.node != name:
+        misjudged = _STALE if clock.is_ahead else _AHEAD
+        doubt, of_nvme = (clock.says if each == misjudged else each for each in (doubt, of_nvme))
+    whole = doubt or (of_nvme if is_own and _uses_nvme(published) else None)
     return Column(
         name,
         online,
         published,
         _daemon_by(theirs) if theirs else _daemon(published),
-        doubt and shortened(doubt),
+        whole and shortened(whole),
         theirs is not None,
-        _unreachable(online) or _namespaces_doubt(published, now),
+        of_nvme and shortened(of_nvme),
         clock,
+        maps_are_known=doubt != whole,
+        proxmox_is_current=bool(online) and of_proxmox is None,
     )
 
 
@@ -169,19 +233,27 @@ def again(column: Column, now: int, clock: WrongClock | None = None) -> Column:
     A clock that is ahead stays a doubt until the next report, else it would change with each report.
     """
     later = judge(column.node, column.online, column.published, now, clock)
-    is_same = (later.by_proxmox, later.namespaces_doubt, clock) == (
-        column.by_proxmox,
-        column.namespaces_doubt,
-        column.clock,
-    )
-    if is_same and (later.doubt == column.doubt or (later.doubt is None and column.doubt == _AHEAD)):
-        return column
-    return later
+    was_ahead = column.doubt == _AHEAD and later.doubt is None
+    same = replace(later, doubt=column.doubt, namespaces_doubt=column.namespaces_doubt) if was_ahead else later
+    return column if same == column else later
+
+
+def _source(published: Published, doubt: str | None) -> Source:
+    maps, had = (each.maps if each else _NO_MAPS for each in (published.report, published.had))
+    return Source(maps, had, published.details, doubt)
+
+
+def _joined(first: Mapping[str, T], second: Mapping[str, T]) -> Mapping[str, T]:
+    return {**first, **second} if first and second else second or first
+
+
+def _wwids(*sources: Source) -> tuple[str, ...]:
+    return tuple(sorted({wwid for source in sources for wwid in (*source.maps, *source.had)}))
 
 
 def reported_luns(columns: Iterable[Column]) -> tuple[tuple[proxmox.Lun, ...], ...]:
     """Return the LUNs in each current report of Proxmox VE."""
-    known = (column.published.proxmox for column in columns if column.namespaces_doubt is None)
+    known = (column.published.proxmox for column in columns if column.proxmox_is_current)
     return tuple(status.luns for status in known if status)
 
 
@@ -226,11 +298,20 @@ def _doubt(online: bool | None, published: Published, now: int) -> str | None:
     return _unreachable(online) or published.trouble or _unreported(published, now) or too_old
 
 
-def _namespaces_doubt(published: Published, now: int) -> str | None:
-    """Return why the NVMe namespaces of a node are unknown."""
-    if published.proxmox is None:
-        return "only Proxmox VE reports NVMe namespaces, and its report is missing"
-    return _age(published.proxmox.report.time, now)
+def _nvme_doubt(published: Published, now: int) -> str | None:
+    """Return why the namespaces that the agent reports are unknown."""
+    info, nvme = published.info, published.nvme
+    if not (info and info.nvme and nvme):
+        return _UNREPORTED
+    unaccepted = UNACCEPTED if published.trouble == UNACCEPTED else None
+    return (
+        unaccepted or nvme.trouble or _age(info.time, now) or info.nvme.error or _age((nvme.report or info).time, now)
+    )
+
+
+def _uses_nvme(published: Published) -> bool:
+    info, nvme = published.info, published.nvme
+    return bool(info and info.nvme and nvme and (nvme.report or nvme.had or nvme.trouble or info.nvme.error))
 
 
 def _unreported(published: Published, now: int) -> str | None:
@@ -242,6 +323,8 @@ def _unreported(published: Published, now: int) -> str | None:
         return None
     if info.multipathd == Daemon.NOT_RESPONDING:
         return f"multipathd is not responding: {shortened(info.reason or 'no reason reported')}"
+    if _uses_nvme(published) and not (told or published.had or info.unchecked_maps):
+        return None  # a node with only namespaces needs no multipathd
     is_newer = told is None or told.time <= info.time
     if info.multipathd == Daemon.NOT_RUNNING and is_newer:
         return shortened(info.reason or "multipathd is not running")
@@ -258,6 +341,8 @@ def _age(time: int, now: int) -> str | None:
 
 
 _NO_MAPS: Mapping[str, MapReport] = {}
+_NOTHING = Published()
+_UNREPORTED = "the node does not report NVMe namespaces; upgrade pathfleet there"
 _PARTIAL = "Proxmox VE reports only the LUNs that it manages; install pathfleet on the node to see all"
 _NO_NAMESPACES = "Proxmox VE could not read the NVMe namespaces of the node"
 _AHEAD = f"the node's clock is more than {STALE} s ahead of this node's"

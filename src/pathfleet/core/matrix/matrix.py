@@ -15,6 +15,7 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import Aliases, LunFacts, taken, warnings
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.paths import health
+from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import Versions
 from pathfleet.core.typed import in_order
 
@@ -75,12 +76,19 @@ class Lun(LunHead, frozen=True, rename="kebab"):
     nodes: dict[str, AgedCell] = {}
 
 
-class NodeHead(Struct, frozen=True, rename="kebab"):
+class _Judged(Struct, frozen=True, kw_only=True):
+    """A field by keyword, so that those of subclasses keep their positions."""
+
+    state: State = State.OPTIMAL
+
+
+class NodeHead(_Judged, frozen=True, rename="kebab"):
     """A node without its age.
 
     `maps_known`: if false, every LUN without a cell on this node is unknown there, else it is not mapped.
     `reason` says why the maps are not known, why multipathd does not run, or that Proxmox VE reports the node.
     `by_proxmox`: its cells are current and reported by Proxmox VE, because no agent reports the node.
+    `state` is optimal if its LUNs are reported, failed if it needs a multipathd that does not run, else unknown.
     """
 
     node: str
@@ -145,20 +153,26 @@ def head(
 def node_head(column: Column) -> NodeHead:
     """Return the head of a column."""
     info = column.published.info
+    why_not = info.reason if info and not column.is_nvme_only else None
     doubt = column.doubt or column.gap
     return NodeHead(
         column.node,
         column.online,
         column.daemon,
-        doubt
-        or (_BY_PROXMOX if column.by_proxmox else info and info.reason and reason.shortened(info.reason))
-        or None,
+        doubt or (_BY_PROXMOX if column.by_proxmox else why_not and reason.shortened(why_not)) or None,
         _applied(column),
         info.versions if info else Versions(),
         (*column.published.warnings, *column.unread_state, *_of_clock(column), *_of_proxmox(column)),
         doubt is None,
         column.by_proxmox and column.doubt is None,
+        state=_state_of(column),
     )
+
+
+def _state_of(column: Column) -> State:
+    if column.doubt is None:
+        return State.UNKNOWN if column.gap and not column.by_proxmox else State.OPTIMAL
+    return State.FAILED if column.online and column.daemon == Daemon.NOT_RUNNING else State.UNKNOWN
 
 
 def _applied(column: Column) -> Applied | None:
@@ -177,7 +191,7 @@ def _of_proxmox(column: Column) -> Iterator[str]:
     theirs = column.published.proxmox
     if column.by_proxmox and column.published.info:
         yield "its agent of pathfleet has stopped reporting; see `systemctl status pathfleet-agent` there"
-    if theirs and theirs.published.apply_error and column.namespaces_doubt is None:
+    if theirs and theirs.published.apply_error and column.proxmox_is_current:
         why = " ".join(theirs.published.apply_error.split())
         yield f"Proxmox VE has not applied its multipath configuration: {reason.shortened(why)}"
 

@@ -15,6 +15,7 @@ from pathfleet.core.config.applied import Applied
 from pathfleet.core.fabric import report as fabric
 from pathfleet.core.fabric.report import FabricReport
 from pathfleet.core.report import detail, node, proxmox, report
+from pathfleet.core.report import nvme as nvme_keys
 from pathfleet.core.report.detail import Detail, MapDetail
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
@@ -36,6 +37,8 @@ class Published(Struct, frozen=True):
 
     `details` are by WWID and belong to the report with the fingerprint `details_of`; `cut` did not fit. `has_names`:
     the name of a map without a detail is its WWID. `values` are the encoded values.
+
+    `nvme` has the same for NVMe namespaces. It is None if the agent of the node does not read them.
     """
 
     report: Report | None = None
@@ -52,6 +55,7 @@ class Published(Struct, frozen=True):
     proxmox: proxmox.Status | None = None
     has_names: bool = False
     values: Mapping[str, bytes] = {}
+    nvme: Published | None = None
 
 
 def read(values: Mapping[str, bytes], before: Published | None = None) -> Published:
@@ -62,25 +66,53 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
     """
     before = before or Published()
     warnings: list[str] = []
-    key = report.key_of(values)
-    is_theirs = proxmox.wrote(values.get(report.KEY, b""))
-    own, had, theirs = before.report, before.had, before.proxmox
+    info = _of_key(values, node.KEY, node.decode, warnings)
+    found, nvme = _maps(values, before), None
+    # after a downgrade, the values about namespaces stay in the store
+    if info and info.nvme and info.nvme.version == nvme_keys.VERSION:
+        nvme = _source(values, before.nvme or Published(), nvme_keys.KEY, nvme_keys.EXPECTED_KEY, nvme_keys.DETAIL_KEY)
+    fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
+    return replace(
+        found,
+        info=info,
+        applied=_of_key(values, applied.KEY, applied.decode, warnings),
+        fabric=_of_key(values, fabric_key, fabric.decode, warnings),
+        warnings=(*found.warnings, *warnings, *(each for each in (nvme.warnings if nvme else ()) if each != CUT)),
+        torn=found.torn or bool(nvme and nvme.torn),
+        has_names=found.has_names and info is not None,
+        nvme=nvme,
+    )
+
+
+def _maps(values: Mapping[str, bytes], before: Published) -> Published:
+    """Return the maps that pathfleet reports, and the report of Proxmox VE."""
+    key, is_theirs = report.key_of(values), proxmox.wrote(values.get(report.KEY, b""))
+    found = _source(values, before, None if is_theirs and key == report.KEY else key, report.EXPECTED_KEY, detail.KEY)
+    try:
+        return replace(found, proxmox=_of_proxmox(values, before)) if is_theirs else found
+    except Malformed as error:
+        return replace(found, proxmox=before.proxmox, trouble=str(error), values={})
+
+
+def _source(
+    values: Mapping[str, bytes], before: Published, key: str | None, expected_key: str, detail_key: str
+) -> Published:
+    """Return the LUNs under these keys."""
+    warnings: list[str] = []
+    own, had = before.report, before.had
     trouble, torn = None, False
     try:
-        theirs = _of_proxmox(values, before) if is_theirs else None
-        own = None if is_theirs and key == report.KEY else _report(values, key, before, before.report)
-        had = _report(values, report.EXPECTED_KEY, before, before.had)
+        own = _report(values, key, before, before.report) if key else None
+        had = _report(values, expected_key, before, before.had)
     except Malformed as error:
         trouble, torn = str(error), isinstance(error, Torn)
-    more = _of_key(values, detail.KEY, lambda value: _detail(value, own, before), warnings)
+    more = _of_key(values, detail_key, lambda value: _detail(value, detail_key, own, before), warnings)
     if more and own and abs(more.time - own.time) > STALE:
-        warnings.append(f"`{detail.KEY}` and `{key}` have different times, so flags and names are missing")
+        warnings.append(f"`{detail_key}` and `{key}` have different times, so flags and names are missing")
         more = None
     details = more.maps if more else {}
     if more and more.cut:
         warnings.append(CUT)
-    torn = torn or _is_of_another_report(more, own, before)
-    info = _of_key(values, node.KEY, node.decode, warnings)
     return Published(
         report=own,
         had=had,
@@ -88,13 +120,9 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         details=before.details if details == before.details else details,
         details_of=more.report if more else None,
         cut=more.cut if more else 0,
-        info=info,
-        applied=_of_key(values, applied.KEY, applied.decode, warnings),
-        fabric=_of_key(values, fabric.KEY, fabric.decode, warnings),
         warnings=tuple(warnings),
-        torn=torn,
-        proxmox=theirs,
-        has_names=info is not None and (more is not None or detail.KEY not in values) and not (more and more.cut),
+        torn=torn or _is_of_another_report(more, own, before),
+        has_names=(more is not None or detail_key not in values) and not (more and more.cut),
         # without a readable report they are useless, and their size has no limit
         values={} if trouble else values,
     )
@@ -137,9 +165,9 @@ def _report(values: Mapping[str, bytes], key: str, before: Published, old: Repor
     return Report(old.maps if old and old.maps == found.maps else _shared(found.maps), found.time)
 
 
-def _detail(value: bytes, own: Report | None, before: Published) -> Detail:
+def _detail(value: bytes, key: str, own: Report | None, before: Published) -> Detail:
     """Return the details. Equal maps are the objects of `before`. Raises Malformed."""
-    time = _refreshed_at(value, before.values.get(detail.KEY)) if before.details else None
+    time = _refreshed_at(value, before.values.get(key)) if before.details else None
     if time and (not before.cut or (own and before.report and own.maps is before.report.maps)):
         return Detail(time, before.details, before.cut, before.details_of)
     found = detail.decode(value)

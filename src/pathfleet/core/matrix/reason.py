@@ -6,7 +6,7 @@ A reason contains no changing numbers, because each change is an event. Texts of
 from __future__ import annotations
 
 from pathfleet.core.matrix.expectation import Expected
-from pathfleet.core.paths.glossary import FLAGS, HEALTH
+from pathfleet.core.paths.glossary import FLAGS, HEALTH, OF_NAMESPACES
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.detail import MapDetail
@@ -38,8 +38,10 @@ def known_flags(detail: MapDetail) -> tuple[str, ...]:
     return tuple(shortened(flag, 40) for flag in detail.flags[: 2 * len(Flag)])
 
 
-def of_word(state: str) -> str:
-    """Return why a reported map is unknown."""
+def of_word(state: str, *, native: bool = False) -> str:
+    """Return why a reported map is unknown. `native`: it is an NVMe namespace."""
+    if native and state == Health.UNKNOWN:
+        return OF_NAMESPACES[Health.UNKNOWN].says
     return _SAYS_UNKNOWN if state == Health.UNKNOWN else f"unknown state {shortened(state, 40)!r} of another release"
 
 
@@ -48,10 +50,14 @@ def of_doubt(doubt: str, map_: MapReport) -> str:
     return f"{doubt}{_LAST}{shortened(map_.state, 40)} {map_.paths_active}/{map_.paths_total}"
 
 
-def of_absence(daemon: str, expecting: str, *, lost: bool, reported: bool) -> str:
-    """Return why a LUN is missing."""
+def of_absence(daemon: str, expecting: str, *, lost: bool, reported: bool, native: bool = False) -> str:
+    """Return why a LUN is missing. `native`: it is an NVMe namespace."""
     if lost:
-        return "; ".join(filter(None, ("the node lost all paths and the map", expecting)))
+        return "; ".join(
+            filter(None, (f"the node lost all paths and the {'namespace' if native else 'map'}", expecting))
+        )
+    if native:
+        return f"{expecting}, but the node does not have the namespace"
     if daemon == Daemon.NOT_INSTALLED:
         return f"{expecting}, but multipathd is not installed on this node"
     return f"{expecting}, but the node has no {'map of it' if reported else 'maps'}"

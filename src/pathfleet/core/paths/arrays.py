@@ -24,7 +24,7 @@ def arrays(maps: Iterable[Map]) -> dict[str, str]:
     found: dict[str, set[tuple[str, str]]] = {}
     for map_ in maps:
         if map_.uuid and map_.vendor:
-            found.setdefault(map_.uuid[:_PREFIX], set()).add((map_.vendor, map_.product or ""))
+            found.setdefault(_prefix(map_.uuid), set()).add((map_.vendor, map_.product or ""))
     named = {prefix: _name(inquiries) for prefix, inquiries in sorted(found.items())[:_LIMIT]}
     return {prefix: name for prefix, name in named.items() if name}
 
@@ -36,7 +36,14 @@ def array_of_map(map_: Map) -> str | None:
 
 def array_of(wwid: str, told: Mapping[str, str]) -> str | None:
     """Return vendor and product of a LUN from the published ones, None if unknown."""
-    return told.get(wwid[:_PREFIX])
+    return told.get(_prefix(wwid)) or told.get(wwid[:_PREFIX])
+
+
+def _prefix(wwid: str) -> str:
+    """Return the part of a WWID that the LUNs of a vendor share. A UUID has none, and an NGUID has it inside."""
+    if wwid.startswith("uuid."):
+        return "uuid."
+    return f"eui.{wwid[20:26]}" if wwid.startswith("eui.") and len(wwid) == len("eui.") + 32 else wwid[:_PREFIX]
 
 
 def _name(inquiries: set[tuple[str, str]]) -> str | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from pathfleet.core.paths import nvme
 from pathfleet.core.paths.health import USABLE_CHECKS, Flag, Health, usable
 from pathfleet.core.paths.maps import Path
 
@@ -109,11 +110,48 @@ _STILL_ACTIVE = Meaning(
     "the path check fails, but the path is still active in the kernel", "run this again in a second"
 )
 
+#: For namespaces, these replace the entries of HEALTH and FLAGS.
+OF_NAMESPACES: dict[str, Meaning] = {
+    Health.UNKNOWN: Meaning("the states of its paths cannot be read or have new words", "see `nvme list-subsys`"),
+    Flag.QUEUEING: Meaning(FLAGS[Flag.QUEUEING].says, "repair a path before `ctrl_loss_tmo` ends"),
+    Flag.READ_ONLY: Meaning(
+        "the namespace is read-only, so writes fail", "if that is not intended, remove the write protection"
+    ),
+}
+_ANA = {
+    "optimized": Meaning("usable"),
+    nvme.NO_ANA: Meaning("usable"),
+    "non-optimized": Meaning("usable; it carries I/O if no optimized path is left"),
+    "inaccessible": Meaning("the array does not serve the namespace on this port now", "check its controllers"),
+    "persistent-loss": Meaning("the array has lost the namespace on this port for good", "check its controllers"),
+    "change": Meaning("the array is moving the namespace", "wait; if this stays, check its controllers"),
+}
+_CONTROLLERS = {
+    nvme.CONNECTING: Meaning(
+        "the connection is lost, so the ANA state is out of date",
+        "check the network and the target port; the kernel reconnects until `ctrl_loss_tmo` ends",
+    ),
+    "resetting": Meaning("the kernel is resetting the controller", "wait; if this repeats, see `dmesg`"),
+    "new": Meaning("the controller is starting", "run this again in a second"),
+}
+_REMOVED = Meaning("the kernel is removing the controller", "connect it again with `nvme connect`")
+_UNREAD = Meaning(
+    "a state is unreadable or has a new word, so the path counts as not usable", "see `nvme list-subsys`"
+)
+
+
+def _of_nvme(path: nvme.NvmePath) -> Meaning:
+    if nvme.is_unknown(path):
+        return _UNREAD
+    return _ANA[path.chk_st] if path.dev_st == nvme.LIVE else _CONTROLLERS.get(path.dev_st, _REMOVED)
+
 
 def of_path(path: Path) -> Meaning:
     """Return the meaning of the combined states of a path."""
+    if isinstance(path, nvme.NvmePath):
+        return _of_nvme(path)
     if usable(path):
-        return FLAGS[Flag.MARGINAL] if path.marginal_st == "marginal" else CHECKS[path.chk_st]
+        return FLAGS[Flag.MARGINAL] if path.marginal_st == "marginal" else CHECKS.get(path.chk_st) or _ANA[path.chk_st]
     if path.dev_st == "offline":
         return _OFFLINE
     if path.chk_st in USABLE_CHECKS:

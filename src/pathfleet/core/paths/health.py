@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
+from pathfleet.core.paths import nvme
 from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.core.paths.maps import Map, Path, PathGroup, known
 from pathfleet.core.paths.ports import Port
@@ -54,6 +55,7 @@ STALLING = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY))
 
 #: The checker states of a usable path (`ghost`: usable after a failover). With any other state, it is not usable.
 USABLE_CHECKS = frozenset(("ready", "ghost", "i/o pending"))
+_USABLE = USABLE_CHECKS | nvme.SERVING
 
 
 class KernelMap(Struct, frozen=True, gc=False):
@@ -68,6 +70,7 @@ class Facts(Struct, frozen=True):
 
     `sizes` are bytes by `dm-N`, `ports` are by path device, all others by WWID. `baseline` has the accepted number of
     paths. `transports` has the last known transport, for a map without paths. `brief` is as in `stalls`.
+    `given_up` has the NVMe controllers that are gone, each with the namespaces that lack its paths.
     """
 
     sizes: Mapping[str, int] = {}
@@ -76,6 +79,7 @@ class Facts(Struct, frozen=True):
     baseline: Mapping[str, int] = {}
     transports: Mapping[str, str] = {}
     brief: frozenset[str] = frozenset()
+    given_up: Mapping[nvme.Association, frozenset[str]] = {}
 
 
 class Verdict(Struct, frozen=True, gc=False):
@@ -99,7 +103,7 @@ class Verdict(Struct, frozen=True, gc=False):
 
 def usable(path: Path) -> bool:
     """Return whether a path can carry I/O, by the kernel and by the path checker."""
-    return path.dm_st == "active" and path.chk_st in USABLE_CHECKS
+    return path.dm_st == "active" and path.chk_st in _USABLE
 
 
 def initiator_of(path: Path, ports: Mapping[str, Port]) -> str | None:
@@ -124,20 +128,21 @@ def judge(map_: Map, facts: Facts) -> Verdict:
         for path in group.paths:
             total += 1
             # the same as `usable`, but a call for each path would double the time
-            if path.dm_st == "active" and (path.chk_st == "ready" or path.chk_st in USABLE_CHECKS):
+            if path.dm_st == "active" and (path.chk_st == "ready" or path.chk_st in _USABLE):
                 active += 1
                 if path.chk_st == "ghost":
                     standby += 1
     kernel = None if total else facts.kernel.get(map_.uuid)
     if kernel and kernel.count:
         return _judge_unmanaged(map_, kernel, facts)
+    is_unknown = not active and any(nvme.is_unknown(path) for group in map_.path_groups for path in group.paths)
     return Verdict(
         map_,
-        health_of(active, total),
+        Health.UNKNOWN if is_unknown else health_of(active, total),
         active,
         total,
         standby,
-        None if active else _waiting(map_),
+        None if active or is_unknown else _waiting(map_),
         facts.sizes.get(map_.sysfs),
         _transport(map_, facts),
     )

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import shlex
+from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
 
@@ -20,10 +21,14 @@ from pathfleet.core.paths.health import (
     usable,
 )
 from pathfleet.core.paths.maps import Daemon, Path, PathGroup
+from pathfleet.core.paths.nvme import Namespace, is_unknown
 
 
 class PathRow(Struct, frozen=True, rename="kebab"):
-    """A path and what its states mean. `state` is usable, standby or down."""
+    """A path and what its states mean. `state` is usable, standby, down or unknown.
+
+    For a path of an NVMe namespace, `device` is the state of its controller and `checker` its ANA state.
+    """
 
     path: str
     state: str
@@ -47,10 +52,20 @@ class GroupRow(Struct, frozen=True, rename="kebab"):
     paths: list[PathRow]
 
 
+class NvmeRow(Struct, frozen=True, rename="kebab"):
+    """The subsystem of a namespace. `reconnect` has a command for each controller that the kernel gave up."""
+
+    nqn: str
+    nsid: int | None
+    iopolicy: str | None
+    reconnect: list[str]
+
+
 class MapRow(Struct, frozen=True, rename="kebab"):
     """A map with its health. `alias` is null if the name is the WWID. `size` is in bytes.
 
-    `paths_expected` is null unless the map has fewer paths than expected.
+    `paths_expected` is null unless the map has fewer paths than expected. `nvme` is null unless it is an NVMe
+    namespace whose paths the kernel handles itself.
     """
 
     wwid: str
@@ -68,14 +83,19 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     product: str | None
     path_groups: list[GroupRow]
     paths_expected: int | None = None
+    nvme: NvmeRow | None = None
 
 
-class Answer(Struct, frozen=True, rename="kebab"):
-    """The maps with the worst first. `answer`: maps, no-maps, or a word of Daemon. `reason`: why there are none."""
+class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):
+    """The maps with the worst first. `answer`: maps, no-maps, or a word of Daemon. `reason`: why there are none.
+
+    NVMe namespaces are listed whatever the state of multipathd. Only then `multipathd` has its own `answer`.
+    """
 
     answer: str
     reason: str | None
     maps: list[MapRow]
+    multipathd: str | None = None
 
 
 def answer_of(daemon: Daemon, reason: str | None, verdicts: Sequence[Verdict], facts: Facts) -> Answer:
@@ -84,8 +104,12 @@ def answer_of(daemon: Daemon, reason: str | None, verdicts: Sequence[Verdict], f
         return Answer(daemon.value, reason, [])
     if not verdicts:
         return Answer("no-maps", "multipathd has no maps", [])
-    rows = (_map_row(verdict, facts) for verdict in verdicts)
-    return Answer("maps", None, sorted(rows, key=lambda row: (rank(row.health), row.alias or row.wwid)))
+    return Answer("maps", None, worst_first(_map_row(verdict, facts) for verdict in verdicts))
+
+
+def worst_first(rows: Iterable[MapRow]) -> list[MapRow]:
+    """Return the rows by health and name."""
+    return sorted(rows, key=lambda row: (rank(row.health), row.alias or row.wwid))
 
 
 def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
@@ -106,7 +130,13 @@ def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
         map_.product,
         [_group_row(group, facts) for group in map_.path_groups],
         facts.baseline[map_.uuid] if Flag.BELOW_EXPECTED in found else None,
+        _nvme_row(map_, facts) if isinstance(map_, Namespace) else None,
     )
+
+
+def _nvme_row(namespace: Namespace, facts: Facts) -> NvmeRow:
+    commands = [each.command for each, wwids in facts.given_up.items() if namespace.uuid in wwids]
+    return NvmeRow(namespace.subsystem.nqn, namespace.nsid, namespace.subsystem.iopolicy, commands)
 
 
 def _group_row(group: PathGroup, facts: Facts) -> GroupRow:
@@ -119,7 +149,7 @@ def _path_row(path: Path, facts: Facts) -> PathRow:
     state = "down" if not usable(path) else "standby" if path.chk_st == "ghost" else "usable"
     return PathRow(
         path.dev,
-        state,
+        "unknown" if is_unknown(path) else state,
         path.dm_st,
         path.chk_st,
         path.dev_st,
@@ -129,5 +159,5 @@ def _path_row(path: Path, facts: Facts) -> PathRow:
         port.hctl if port else None,
         path.marginal_st == "marginal",
         meaning.says,
-        meaning.remedy.replace("DEV", path.dev) if meaning.remedy else None,
+        meaning.remedy.replace("DEV", shlex.quote(path.dev)) if meaning.remedy else None,
     )

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from pathfleet.core import wire
 from pathfleet.core.config.releases import releases
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.wire import Content, Count, Time
 
 KEY = "pathfleet"
@@ -31,6 +32,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     `api_certificate` and expires at `api_certificate_end`. `api_token_hashes` has the SHA-256 of the secret that this
     node sends to each other node. `arrays` is as in `core.paths.arrays`. `unchecked_maps`: the number of maps in the
     kernel while multipathd does not run. `unread_state`: the errors of the files with the expected LUNs and paths.
+    `nvme` is None from an agent that does not read NVMe namespaces.
     """
 
     multipathd: str
@@ -44,6 +46,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     unchecked_maps: Count = 0
     api_certificate_end: Time | None = None
     unread_state: tuple[str, ...] = ()
+    nvme: NvmeInfo | None = None
 
 
 class PublishedNodeInfo(NodeInfo, frozen=True, kw_only=True):
@@ -66,8 +69,9 @@ def content(info: NodeInfo) -> Content:
     body: Content = msgspec.to_builtins(info)
     if info.multipathd == Daemon.NOT_RESPONDING:
         body["multipathd"] = _STORED_NOT_RESPONDING
-    if not info.unread_state:
-        del body["unread-state"]
+    for key in ("unread-state", "nvme"):
+        if not body[key]:
+            del body[key]
     return body
 
 

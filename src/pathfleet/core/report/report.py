@@ -29,6 +29,8 @@ KEY = "multipath"
 OWN_KEY = "pathfleet-report"
 #: The maps that the node had and does not report now, in the same forms.
 EXPECTED_KEY = "pathfleet-expected"
+#: The connections of the node, as in `core.fabric.report`.
+FABRIC_KEY = "pathfleet-fabric"
 
 T = TypeVar("T")
 

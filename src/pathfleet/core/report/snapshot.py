@@ -3,26 +3,31 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cached_property
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import report as fabric
 from pathfleet.core.paths.health import Facts, Verdict
-from pathfleet.core.paths.listing import Answer, answer_of
+from pathfleet.core.paths.listing import Answer, answer_of, worst_first
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import detail, report
+from pathfleet.core.report import nvme as nvme_keys
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.nvme import LISTED, VERSION, NvmeInfo
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.wire import VALUE_LIMIT, Content
 
 
-class Snapshot(Struct, frozen=True):
+class Snapshot(Struct, frozen=True, dict=True):
     """The state of multipathd with a reason if it is not `running`, and the health of its maps.
 
     `gone` has the expected maps that are not in `verdicts`. If multipathd is not running, these are all maps, and
     `unchecked_maps` is the number of maps in the kernel.
     `connections` is what the node publishes of its connections to arrays, None if nothing reads them. `arrays` names
     vendor and product of its LUNs. `unread_state` has the errors of the files with the expected LUNs and paths.
+
+    `nvme` has the same for NVMe namespaces, with the `host_nqns` of their controllers. It is None without NVMe.
     """
 
     daemon: Daemon
@@ -35,11 +40,66 @@ class Snapshot(Struct, frozen=True):
     arrays: dict[str, str] = {}
     unchecked_maps: int = 0
     unread_state: tuple[str, ...] = ()
+    nvme: Snapshot | None = None
+    host_nqns: tuple[str, ...] = ()
+
+    @property
+    def has_namespaces(self) -> bool:
+        """Whether the node has or had NVMe namespaces."""
+        return self.nvme is not None and bool(self.nvme.verdicts or self.nvme.gone)
+
+    @property
+    def failing(self) -> Snapshot | None:
+        """The source whose LUNs are unknown, None if all are known. A node with namespaces needs no multipathd."""
+        is_absent = self.daemon is not Daemon.NOT_RESPONDING and not self.gone and not self.unchecked_maps
+        if self.daemon is not Daemon.RUNNING and not (is_absent and self.has_namespaces):
+            return self
+        return self.nvme and self.nvme.failing
+
+    @cached_property
+    def luns(self) -> Snapshot:
+        """Verdicts, ports and lost LUNs of all sources that work. A namespace replaces a map with its WWID."""
+        sources = [each for each in (self, self.nvme) if each and each.daemon is Daemon.RUNNING]
+        if len(sources) < 2:
+            return replace(sources[0]) if sources else Snapshot(self.daemon)
+        maps, namespaces = sources
+        native = {verdict.map.uuid for verdict in namespaces.verdicts}
+        return Snapshot(
+            Daemon.RUNNING,
+            verdicts=(*(each for each in maps.verdicts if each.map.uuid not in native), *namespaces.verdicts),
+            facts=replace(maps.facts, ports={**maps.facts.ports, **namespaces.facts.ports}),
+            gone={**maps.gone, **namespaces.gone},
+        )
+
+    def info(self, start: int, release: str) -> NodeInfo:
+        """Return what a node publishes about itself. Its agent of this `release` runs since `start`."""
+        nvme = self.nvme or Snapshot(Daemon.RUNNING)
+        given_up = tuple(nvme.facts.given_up)
+        return NodeInfo(
+            self.daemon.value,
+            start,
+            Versions(release, self.version),
+            self.reason,
+            arrays=self.arrays | nvme.arrays,
+            unchecked_maps=self.unchecked_maps,
+            unread_state=self.unread_state,
+            nvme=NvmeInfo(VERSION, nvme.reason, nvme.host_nqns[:LISTED], given_up[:LISTED], len(given_up[LISTED:])),
+        )
 
     def answer(self, paths_expected: Mapping[str, int] | None = None) -> Answer:
         """Return the maps as the API and the commands show them. `paths_expected` has the configured numbers."""
         facts = replace(self.facts, baseline={**self.facts.baseline, **(paths_expected or {})})
-        return answer_of(self.daemon, self.reason, self.verdicts, facts)
+        own = answer_of(self.daemon, self.reason, self.verdicts, facts)
+        if self.nvme is None:
+            return own
+        namespaces = self.nvme.answer(paths_expected).maps
+        native = {row.wwid for row in namespaces}
+        rows = worst_first((*(row for row in own.maps if row.wwid not in native), *namespaces))
+        if self.failing:
+            return Answer(self.failing.daemon.value, self.failing.reason, rows, own.answer)
+        if not rows:
+            return Answer("no-maps", "the node has no maps and no NVMe namespaces", [], own.answer)
+        return Answer("maps", None, rows, own.answer)
 
 
 def contents(snapshot: Snapshot, key: str = report.KEY) -> dict[str, Content | None]:
@@ -49,27 +109,29 @@ def contents(snapshot: Snapshot, key: str = report.KEY) -> dict[str, Content | N
     and becomes stale. A lost map is written under EXPECTED_KEY before it leaves the report, and removed there after it
     is back in the report.
     """
-    if snapshot.connections is not None:
-        return {**_of_maps(snapshot, key), fabric.KEY: snapshot.connections}
-    return _of_maps(snapshot, key)
+    found = _of_source(snapshot, key, report.EXPECTED_KEY, detail.KEY)
+    if snapshot.nvme and snapshot.has_namespaces:
+        found |= _of_source(snapshot.nvme, nvme_keys.KEY, nvme_keys.EXPECTED_KEY, nvme_keys.DETAIL_KEY)
+        return found | {nvme_keys.FABRIC_KEY: snapshot.connections, report.FABRIC_KEY: None}
+    return found if snapshot.connections is None else found | {report.FABRIC_KEY: snapshot.connections}
 
 
-def _of_maps(snapshot: Snapshot, key: str) -> dict[str, Content | None]:
+def _of_source(snapshot: Snapshot, key: str, expected_key: str, detail_key: str) -> dict[str, Content | None]:
+    reported = _reported(snapshot, key, detail_key)
     if snapshot.gone:
-        gone = report.contents(snapshot.gone, key=report.EXPECTED_KEY, limit=VALUE_LIMIT)
-        return {**gone, **_reported(snapshot, key)}
-    return {**_reported(snapshot, key), report.EXPECTED_KEY: None}
+        return {**report.contents(snapshot.gone, key=expected_key, limit=VALUE_LIMIT), **reported}
+    return {**reported, expected_key: None}
 
 
-def _reported(snapshot: Snapshot, key: str) -> dict[str, Content | None]:
+def _reported(snapshot: Snapshot, key: str, detail_key: str) -> dict[str, Content | None]:
     if snapshot.daemon is Daemon.NOT_RESPONDING:
         return {}
     if not snapshot.verdicts:
         # beside Proxmox VE's report, an empty one is needed to show that the node has no maps
         is_told = key == report.OWN_KEY and snapshot.daemon is Daemon.RUNNING
-        return {key: {"maps": {}} if is_told else None, detail.KEY: None}
+        return {key: {"maps": {}} if is_told else None, detail_key: None}
     maps = report.summarise(snapshot.verdicts)
     more = detail.content(snapshot.verdicts, snapshot.facts, report=report.fingerprint(maps), limit=VALUE_LIMIT)
     reported = report.contents(maps, key=key, limit=VALUE_LIMIT)
     # flags are written before their report and cleared after it, so that a LUN never lacks its flags
-    return {detail.KEY: more, **reported} if more else {**reported, detail.KEY: None}
+    return {detail_key: more, **reported} if more else {**reported, detail_key: None}

@@ -54,6 +54,11 @@ class MapUse(Struct, frozen=True, rename="kebab"):
     holders: tuple[Holder, ...] = ()
 
     @property
+    def native(self) -> bool:
+        """Whether the LUN is an NVMe namespace whose paths the kernel handles itself."""
+        return (self.device or "").startswith("nvme")
+
+    @property
     def users(self) -> tuple[Holder, ...]:
         """The holders that keep the map in use."""
         return tuple(holder for holder in self.holders if holder.kind not in ("partition", "group", "empty-group"))

@@ -14,10 +14,13 @@ from msgspec import Meta, Struct
 
 from pathfleet.core import quantities
 from pathfleet.core.paths.dmstatus import mangled, wwid_of
+from pathfleet.core.paths.nvme import is_namespace
 from pathfleet.errors import BadValue, CannotTell, Refused
 
 #: udev's link to a map by WWID, the same on every node (10-dm.rules, 13-dm-disk.rules).
 BY_ID: Final = "/dev/disk/by-id/dm-uuid-mpath-"
+#: The same for an NVMe namespace (60-persistent-storage.rules).
+NVME_BY_ID: Final = "/dev/disk/by-id/nvme-"
 
 # `(?!\n)`: a plain `$` also matches before a final line end
 _WWID: Final = r"^[!#-.0-~]{1,127}$(?!\n)"
@@ -90,13 +93,15 @@ class LogicalVolume(Struct, frozen=True, rename="kebab"):
     kind: str | None = None
 
 
-def map_path(wwid: str) -> str:
-    """Return the path of a LUN's map."""
-    return BY_ID + mangled(wwid)
+def map_path(wwid: str, *, native: bool = False) -> str:
+    """Return the path of a LUN's map, or if `native` of the namespace whose paths the kernel handles itself."""
+    return NVME_BY_ID + wwid if native else BY_ID + mangled(wwid)
 
 
 def wwid_in(path: str) -> str | None:
-    """Return the WWID in a map's path, or None for any other path."""
+    """Return the WWID in the path of a map or a namespace, or None for any other path."""
+    if is_namespace(wwid := path.removeprefix(NVME_BY_ID)):
+        return wwid
     return wwid_of(path.removeprefix(BY_ID)) if path.startswith(BY_ID) else None
 
 

@@ -17,7 +17,7 @@
 {#await asked}
   <p class="dim">{texts.loading}</p>
 {:then map}
-  <PathGroups groups={map["path-groups"]} causes={status.causesAt(wwid, node)} />
+  <PathGroups {map} causes={status.causesAt(wwid, node)} />
 {:catch error}
   <div><Notice kind="warning" title={texts.detail.liveFailed}>{error.message}</Notice></div>
 {/await}

@@ -24,7 +24,7 @@
   </summary>
   <div class="content">
     <p class="dim"><span class="mono">{map.wwid}</span>{#if map.queueing}, {texts.maps.queueing(map.queueing)}{/if}</p>
-    <PathGroups groups={map["path-groups"]} causes={status.causesAt(map.wwid, node)} wide />
+    <PathGroups {map} causes={status.causesAt(map.wwid, node)} wide />
   </div>
 </details>
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from types import ModuleType
 
 from pathfleet.core.doctor.findings import Rule
-from pathfleet.core.doctor.rules import files, luns, lvm, nodes, now
+from pathfleet.core.doctor.rules import files, luns, lvm, nodes, now, nvme
 
 
 def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
     return tuple(each for module in modules for each in vars(module).values() if isinstance(each, Rule))
 
 
-RULES = _rules(now, lvm, luns, nodes, files)
+RULES = _rules(now, lvm, luns, nvme, nodes, files)
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _rules(now))
 BY_CODE = {rule.code: rule for rule in RULES}

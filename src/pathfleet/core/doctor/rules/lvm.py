@@ -17,6 +17,7 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     disks = facts.disks or ()
     how_often = Counter(disk.wwid for disk in disks)
     luns = {*examined.configuration.wwids, *(map_.wwid for map_ in facts.maps or ())}
+    luns -= {wwid for each in facts.subsystems for wwid in each.namespaces}  # their disk has all paths
     found: dict[str, tuple[str, Disk]] = {}
     for disk in disks:
         wwid = disk.map or disk.wwid

@@ -133,7 +133,7 @@ def cluster_warning(examined: Examined) -> Iterator[Match]:
 )
 def node_without_agent(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        if column.gap and column.doubt is None:
+        if column.gap and column.by_proxmox and column.doubt is None:
             yield on_node(node, column.gap)
 
 
@@ -234,7 +234,7 @@ def _reports_config(column: Column) -> bool:
 
 def _not_applied(column: Column, digest: str | None) -> str | None:
     applied, info = column.published.applied, column.published.info
-    if not _reports_config(column):
+    if not _reports_config(column) or column.is_nvme_only:
         return None
     if applied is None:
         if digest is None or info is None or info.multipathd == Daemon.NOT_INSTALLED:

@@ -165,17 +165,24 @@ luns_missing = _luns(
 )
 def last_report_failed(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        if column.doubt and (luns := sorted(_unusable(column))):
+        if column.doubt and (luns := sorted(_unusable(column).intersection(column.unknown_luns))):
             yield on_node(node, f"LUNs: {listed(column.name_of(wwid) or wwid for wwid in luns)}")
 
 
 def _unusable(column: Column) -> set[str]:
     """Return the LUNs that were an error by the last report."""
-    lost = column.had.keys() - column.maps.keys()
-    if column.by_proxmox or not (column.maps or column.daemon == NO_MAPS):
-        # without multipathd, `had` has all maps, and the lost ones are older
-        last = max((each.since or 0 for each in column.had.values()), default=0)
-        lost = {wwid for wwid in lost if (column.had[wwid].since or last) < last}
+    lost = set[str]()
+    nvme = column.published.info.nvme if column.published.info else None
+    for source, was_read in (
+        (column.dm, column.dm.maps or column.daemon == NO_MAPS),
+        (column.nvme, nvme and not nvme.error),
+    ):
+        gone = source.had.keys() - column.maps.keys()
+        if column.by_proxmox or not was_read:
+            # without multipathd, `had` has all maps, and the lost ones are older
+            last = max((each.since or 0 for each in source.had.values()), default=0)
+            gone = {wwid for wwid in gone if (source.had[wwid].since or last) < last}
+        lost |= gone
     failed = {wwid for wwid, each in {**column.had, **column.maps}.items() if each.state == Health.FAILED}
     return lost | failed | {wwid for wwid, each in column.details.items() if Flag.DUPLICATE_WWID in each.flags}
 
@@ -192,7 +199,7 @@ def daemon_not_running(examined: Examined) -> Iterator[Match]:
         daemon, _ = _daemon(examined, node)
         if daemon == Daemon.NOT_RUNNING and (why := _needed(examined, node)):
             yield on_node(node, f"multipathd is not running, and {why}")
-        elif daemon == Daemon.NOT_RUNNING:
+        elif daemon == Daemon.NOT_RUNNING and not (node in examined.columns and examined.columns[node].is_nvme_only):
             yield replace(on_node(node, "multipathd is not running, but no LUN is known to need it"), severity="info")
 
 
@@ -210,9 +217,10 @@ def _needed(examined: Examined, node: str) -> str | None:
     info = column.published.info if column else None
     if maps := (len(facts.maps or ()) if facts else 0) or (info.unchecked_maps if info else 0):
         return f"the kernel has {maps} map(s)"
-    if column is not None and (had := column.had or column.maps):
+    if column is not None and (had := column.dm.had or column.dm.maps):
         return f"the node had {len(had)} map(s)"
     wanted = [wwid for wwid, each in examined.expectations.items() if each.nodes is None or node in each.nodes]
+    wanted = [wwid for wwid in wanted if wwid not in examined.namespaces and not examined.expectations[wwid].native]
     return f"storages expect {listed(sorted(wanted))} there" if wanted else None
 
 
@@ -330,6 +338,8 @@ def node_unknown(examined: Examined) -> Iterator[Match]:
         is_named = node in named or column.is_misjudged or (column.is_unheard and is_store_lost)
         if column.doubt and not is_named:
             yield on_node(node, column.doubt)
+        elif column.gap and not (column.doubt or column.by_proxmox):
+            yield on_node(node, column.gap)
 
 
 @rule(

@@ -1,0 +1,109 @@
+"""The NVMe namespaces of this node, with the lost ones and the controllers that the kernel gave up."""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.agent.known_maps import KnownMaps
+from pathfleet.core.paths import arrays
+from pathfleet.core.paths.health import judge_all
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.paths.nvme import Association
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.errors import SettingsError
+from pathfleet.system.nvme import Namespaces, Reading
+from pathfleet.system.state_file import StateFile, written
+
+log = logging.getLogger(__name__)
+
+
+class _Content(Struct, frozen=True):
+    """The file: each controller with the WWIDs of its namespaces."""
+
+    controllers: tuple[tuple[Association, tuple[str, ...]], ...] = ()
+    version: int = 1
+
+
+class NvmeSource:
+    """The second source of LUNs, beside multipathd.
+
+    A namespace that disappears is always lost, because `nvme disconnect` looks like the end of `ctrl_loss_tmo`.
+    """
+
+    def __init__(self, reader: Namespaces, known: KnownMaps, directory: Path | None) -> None:
+        self.reader = reader
+        self.known = known
+        self._file = StateFile(directory, "controllers.json", _Content) if directory else None
+        self._reading = Reading()
+        self._made_of: tuple[object, ...] = ()
+        self._snapshot: Snapshot | None = None
+        self._content = self._written = self._load()
+
+    def look(self, now: float) -> bool:
+        """Read sysfs. Return whether something changed. Blocks, so call it in a thread."""
+        before, self._reading = self._reading, self.reader.read(now)
+        return self._reading is not before
+
+    def snapshot(self, baseline: Mapping[str, int]) -> Snapshot | None:
+        """Return the namespaces of the last look, as the same object if nothing changed. None without any NVMe."""
+        reading, known = self._reading, self.known
+        if reading.error:
+            return Snapshot(Daemon.NOT_RESPONDING, reading.error, gone=known.all())
+        if (reading, baseline, known.lost) != self._made_of:
+            self._snapshot = self._judged(reading, baseline)
+            self._made_of = reading, baseline, known.lost
+        elif self._snapshot:
+            known.update(self._snapshot.verdicts, frozenset)
+        return self._snapshot
+
+    def _judged(self, reading: Reading, baseline: Mapping[str, int]) -> Snapshot | None:
+        facts = replace(reading.facts, baseline=baseline)
+        verdicts = judge_all(reading.namespaces, facts)
+        self.known.update(verdicts, frozenset)
+        lacking = {*self.known.lost, *(v.map.uuid for v in verdicts if v.total < baseline.get(v.map.uuid, 0))}
+        facts = replace(facts, given_up=self._given_up(reading, lacking))
+        if not reading.controllers and not self.known.lost:
+            return None
+        return Snapshot(
+            Daemon.RUNNING,
+            verdicts=verdicts,
+            facts=facts,
+            gone=self.known.lost,
+            arrays=arrays.arrays(reading.namespaces),
+            host_nqns=tuple(sorted({each.association.hostnqn for each in reading.controllers} - {""})),
+        )
+
+    def _given_up(self, reading: Reading, lacking: set[str]) -> dict[Association, frozenset[str]]:
+        """Return the controllers that are gone, each with its namespaces that lack paths. Forget all others."""
+        served = defaultdict(set, {each: lacking.intersection(wwids) for each, wwids in self._content.controllers})
+        for namespace in reading.namespaces:
+            for controller in namespace.subsystem.controllers:
+                served[controller.association].add(namespace.uuid)
+        self._content = _Content(tuple((each, tuple(sorted(served[each]))) for each in sorted(served) if served[each]))
+        there = {controller.association for controller in reading.controllers}
+        return {each: frozenset(wwids) for each, wwids in self._content.controllers if each not in there}
+
+    async def keep(self) -> None:
+        """Write namespaces and controllers if they changed. Raises SettingsError, CannotTell."""
+        await self.known.keep()
+        content = self._content
+        if self._file and content is not self._written:
+            if content != self._written:
+                await written(partial(self._file.replace, content))
+            self._written = content
+
+    def _load(self) -> _Content:
+        """Read the controllers from before a restart. An unreadable file is logged and left unchanged."""
+        try:
+            return (self._file and self._file.read()) or _Content()
+        except SettingsError as error:
+            log.warning("controllers-unknown error=%s next=repair-or-remove-it-and-restart", error)
+            self._file = None
+            return _Content()

@@ -1,0 +1,107 @@
+"""Rules about NVMe namespaces whose paths the kernel handles itself."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.facts import NodeFacts
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.nvme import NvmeInfo
+from pathfleet.core.typed import in_order
+
+#: Two NQNs have up to 446 characters.
+_COMMAND_LIMIT = 1000
+
+
+def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
+    for node in in_order(examined.columns):
+        column = examined.columns[node]
+        if column.published.info and column.published.info.nvme and not (column.nvme.doubt or column.by_proxmox):
+            yield node, column.published.info.nvme
+
+
+@rule(
+    "nvme-controller-gone",
+    "warning",
+    "An NVMe controller was disconnected, or its `ctrl_loss_tmo` has ended. The kernel never connects it again.",
+    "Repair the connection, then run `nvme connect` on NODE. If the controller is gone on purpose, run `pathfleet "
+    "baseline accept` for its namespaces.",
+)
+def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
+    for node, told in _reported(examined):
+        if not told.given_up:
+            continue
+        ports, names = ({getattr(each, field) for each in told.given_up} for field in ("traddr", "nqn"))
+        found = on_node(node, f"no controller for {listed(sorted(names))} at {listed(in_order(ports))}")
+        commands = [each.command for each in told.given_up]
+        if all(each.isprintable() and "`" not in each and len(each) < _COMMAND_LIMIT for each in commands):
+            steps = " and ".join(f"`{each}`" for each in commands) + (f" and {told.more} more" if told.more else "")
+            remedy = f"Repair the connection, then run on {node} {steps}. Add the keys if the array needs any."
+            found = replace(found, remedy=remedy)
+        yield found
+
+
+@rule(
+    "nvme-host-nqn-shared",
+    "warning",
+    "Several nodes have the same host NQN. An array takes them for one host, so it cannot give them different access.",
+    "On all but one of the nodes, run `nvme gen-hostnqn > /etc/nvme/hostnqn` and `uuidgen > /etc/nvme/hostid`. Allow "
+    "the new NQN on the array, then restart the node.",
+)
+def nvme_host_nqn_shared(examined: Examined) -> Iterator[Match]:
+    nodes = defaultdict[str, list[str]](list)
+    for node, told in _reported(examined):
+        for nqn in dict.fromkeys(told.host_nqns):
+            nodes[nqn].append(node)
+    if shared := {nqn: of for nqn, of in nodes.items() if len(of) > 1}:
+        seen = "; ".join(f"{shortened(nqn)} on {listed(of)}" for nqn, of in shared.items())
+        yield Match("cluster", "cluster", seen, tuple(in_order({node for of in shared.values() for node in of})))
+
+
+@rule(
+    "nvme-iopolicy-differs",
+    "warning",
+    "Nodes spread the I/O to one NVMe subsystem in different ways. A guest changes its speed when it migrates.",
+    "Write the policy that the vendor recommends to /sys/class/nvme-subsystem/*/iopolicy on every node. To keep it, "
+    "add `nvme_core.iopolicy=POLICY` to the kernel's command line.",
+)
+def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
+    policies = defaultdict[str, dict[str, set[str]]](dict)
+    for node, facts in examined.facts.items():
+        for each in facts.subsystems:
+            if each.iopolicy:
+                policies[each.nqn].setdefault(each.iopolicy, set()).add(node)
+    for nqn, of in sorted(policies.items()):
+        if len(of) > 1:
+            seen = "; ".join(f"{shortened(policy, 40)} on {listed(in_order(of[policy]))}" for policy in sorted(of))
+            yield Match("cluster", "cluster", f"{shortened(nqn)}: {seen}", tuple(in_order(set().union(*of.values()))))
+
+
+@rule(
+    "nvme-ctrl-loss-tmo",
+    "warning",
+    "After an outage longer than `ctrl_loss_tmo`, the path stays lost. With the last path, the kernel removes a disk "
+    "that is in use, and its users need a restart.",
+    "On NODE, run `echo -1 | tee /sys/class/nvme/nvme*/ctrl_loss_tmo`. To keep it, add `--ctrl-loss-tmo=-1` where the "
+    "node connects, such as /etc/nvme/discovery.conf. If I/O must fail instead of waiting, set `fast_io_fail_tmo`.",
+)
+def nvme_ctrl_loss_tmo(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        used, limits, luns = _in_use(examined, facts), set(), set()
+        for each in facts.subsystems:
+            finite = {f"{of.ctrl_loss_tmo} s" for of in each.controllers if (of.ctrl_loss_tmo or "").isdecimal()}
+            if finite and (at_risk := {*each.written, *used.intersection(each.namespaces)}):
+                limits |= finite
+                luns |= at_risk
+        if luns:
+            yield on_node(node, f"ctrl_loss_tmo is {listed(in_order(limits))} under {listed(sorted(luns))}")
+
+
+def _in_use(examined: Examined, facts: NodeFacts) -> set[str]:
+    """Return the LUNs with a storage, a mount or another device on them."""
+    stored = {wwid for wwid, each in examined.expectations.items() if each.storages and each.on(facts.node)}
+    return stored | {disk.wwid for disk in facts.disks or () if disk.wwid and (disk.holders or disk.mounts)}

@@ -1,0 +1,254 @@
+"""Read from sysfs the NVMe namespaces whose paths the kernel handles itself. Needs no privilege and no nvme-cli.
+
+No uevent tells of a lost connection or a new ANA state, so they are polled. `nuse` is never read, because the kernel
+asks the array for it.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.paths import nvme
+from pathfleet.core.paths.health import Facts, usable
+from pathfleet.core.paths.maps import PathGroup
+from pathfleet.core.paths.nvme import (
+    CONNECTING,
+    LIVE,
+    NO_ANA,
+    Association,
+    Controller,
+    Namespace,
+    Subsystem,
+    SubsystemFacts,
+)
+from pathfleet.core.paths.ports import Port
+from pathfleet.system.ports import completed, nvme_port
+from pathfleet.system.sysfs import Sysfs, cleaned
+
+#: Paths, and sizes and WWIDs, are read again after one second for this many paths, but within these times.
+_PATHS_A_SECOND: Final = 16
+_PATHS_SECONDS: Final = 7.0
+_HEADS_SECONDS: Final = 300.0
+#: Subsystem, controller and namespace. None of these numbers is stable, and the last one is not the NSID.
+_PATH: Final = re.compile(r"nvme([0-9]+)c[0-9]+n([0-9]+)")
+_WWID: Final = re.compile(r"(?:eui|nvme|uuid)\.[!-~]+")
+_DISCOVERY: Final = "nqn.2014-08.org.nvmexpress.discovery"
+
+
+class Reading(Struct, frozen=True):
+    """The namespaces with their sizes and ports, and all I/O controllers of fabrics. `error`: why they are unknown."""
+
+    namespaces: tuple[Namespace, ...] = ()
+    facts: Facts = Facts()
+    controllers: tuple[Controller, ...] = ()
+    error: str | None = None
+
+
+class _Listed(Struct, frozen=True):
+    """A controller with the ANA state of each of its paths."""
+
+    controller: Controller
+    state: str | None
+    port: Port
+    model: str
+    iopolicy: str | None
+    paths: Mapping[str, str | None]
+
+
+class _Head(Struct, frozen=True, gc=False):
+    """The disk of a namespace. Unless `is_identified`, `wwid` is the last one that could be read."""
+
+    wwid: str
+    is_identified: bool
+    exists: bool
+    size: int | None
+    nsid: int | None
+    is_read_only: bool
+
+
+class Namespaces:
+    """Reads the namespaces again and again. Blocks, and is not for several threads at once."""
+
+    def __init__(self, sysfs: Sysfs) -> None:
+        self._sysfs = sysfs
+        self._states: dict[str, str | None] = {}
+        self._connecting_since: dict[str, float] = {}
+        self._listed: dict[str, _Listed] = {}
+        self._heads: dict[str, _Head] = {}
+        self._holding: dict[str, str] = {}
+        self._paths_at = self._heads_at = -math.inf
+        self._reading = Reading()
+
+    def expect_change(self) -> None:
+        """Read everything again next time."""
+        self._paths_at = self._heads_at = -math.inf
+
+    def read(self, now: float = 0.0) -> Reading:
+        """Return the namespaces, as the same object if nothing changed. `now` is monotonic time in seconds."""
+        names = self._sysfs.names("class/nvme")
+        if names is None and "nvme" in (self._sysfs.names("class") or ()):
+            return _UNREADABLE
+        self._follow({name: self._sysfs.attribute("nvme", name, "state") for name in names or ()}, now)
+        before = self._listed, self._heads, self._holding
+        pause = sum(len(each.paths) for each in self._listed.values()) // _PATHS_A_SECOND
+        if now - self._paths_at >= min(pause, _PATHS_SECONDS):
+            self._paths_at = now
+            listed = {name: found for name in self._states if (found := self._controller(name))}
+            self._listed = self._listed if listed == self._listed else listed
+        if self._listed is not before[0] or now - self._heads_at >= min(pause, _HEADS_SECONDS):
+            self._heads_at = now
+            self._heads = {name: self._head(name, paths) for name, paths in self._by_head().items()}
+        self._holding = {name: word for name, each in self._listed.items() if (word := self._holds(each, now))}
+        if before != (self._listed, self._heads, self._holding):
+            self._reading = self._assembled()
+        return self._reading
+
+    def _follow(self, states: dict[str, str | None], now: float) -> None:
+        if states != self._states:
+            self.expect_change()
+            self._connecting_since = {
+                name: self._connecting_since.get(name, now if name in self._states else -math.inf)
+                for name, state in states.items()
+                if state == CONNECTING
+            }
+            self._states = states
+
+    def _holds(self, listed: _Listed, now: float) -> str | None:
+        """Return how long a controller holds I/O without a usable path, None if it does not.
+
+        sysfs does not show that `fast_io_fail_tmo` has passed.
+        """
+        limit = listed.controller.fast_io_fail_tmo or "off"
+        if listed.state == CONNECTING and limit.isdecimal():
+            return f"{limit} sec" if now - self._connecting_since[listed.controller.name] < int(limit) else None
+        return "on" if listed.state in (LIVE, CONNECTING, "resetting") else None
+
+    def _controller(self, name: str) -> _Listed | None:
+        def text(attribute: str) -> str:
+            return self._sysfs.attribute("nvme", name, attribute) or ""
+
+        transport, address = text("transport"), text("address")
+        is_local = transport == "pcie" or (not transport and address and "=" not in address)
+        if is_local or text("cntrltype") == "discovery" or (nqn := text("subsysnqn")) == _DISCOVERY:
+            return None
+        fields = dict(field.strip().partition("=")[::2] for field in address.split(","))
+        ends = [fields.get(key, "") for key in ("traddr", "trsvcid", "host_traddr", "host_iface")]
+        association = Association(transport, nqn, *[*ends, text("hostnqn"), text("hostid")])
+        port, before = nvme_port(transport, address), self._listed.get(name)
+        if before and before.controller.association == association:
+            port = completed(port, before.port)  # `src_addr` is missing while the controller reconnects
+        entries = self._sysfs.names(f"class/nvme/{name}")
+        if entries is None:
+            entries = tuple(each for each in self._sysfs.names("block") or () if f"c{name[4:]}n" in each)
+        known = before.paths if before else {}
+        paths = {each: self._ana_state(name, each) for each in entries if each in known or _PATH.fullmatch(each)}
+        subsystem = _PATH.sub(r"nvme-subsys\1", next(iter(paths), ""))
+        return _Listed(
+            Controller(name, association, text("ctrl_loss_tmo") or None, text("fast_io_fail_tmo") or None),
+            self._states[name],
+            port,
+            text("model"),
+            self._sysfs.attribute("nvme-subsystem", subsystem, "iopolicy"),
+            paths,
+        )
+
+    def _ana_state(self, controller: str, path: str) -> str | None:
+        directory = f"class/nvme/{controller}/{path}"
+        if content := self._sysfs.content(f"{directory}/ana_state"):
+            return _word(content)
+        entries = self._sysfs.names(directory)
+        return NO_ANA if entries and "ana_state" not in entries and "ana_grpid" not in entries else None
+
+    def _by_head(self) -> dict[str, dict[str, _Listed]]:
+        found = defaultdict[str, dict[str, _Listed]](dict)
+        for listed in self._listed.values():
+            for path in listed.paths:
+                found[f"{path.partition('c')[0]}n{path.rpartition('n')[2]}"][path] = listed
+        return found
+
+    def _head(self, name: str, paths: Mapping[str, _Listed]) -> _Head:
+        """Read a namespace. The kernel adds its disk only when a path is usable, but the paths have the same files."""
+        places = (f"block/{name}", *(f"class/nvme/{of.controller.name}/{path}" for path, of in paths.items()))
+        for place in places:
+            if _WWID.fullmatch(wwid := self._sysfs.text(f"{place}/wwid") or ""):
+                sectors, nsid, ro = (_number(self._sysfs.text(f"{place}/{each}")) for each in ("size", "nsid", "ro"))
+                return _Head(wwid, True, place == places[0], sectors and sectors * 512, nsid, ro == 1)
+        return _Head(self._heads[name].wwid if name in self._heads else "", False, True, None, None, False)
+
+    def _assembled(self) -> Reading:
+        shared: dict[Subsystem, Subsystem] = {}
+        namespaces = []
+        for name, paths in sorted(self._by_head().items()):
+            subsystem = _subsystem([*paths.values()])
+            namespaces.append(self._namespace(name, paths, shared.setdefault(subsystem, subsystem)))
+        facts = Facts(
+            sizes={name: head.size for name, head in self._heads.items() if head.size is not None},
+            ports={path: each.port for each in self._listed.values() for path in each.paths},
+        )
+        return Reading(tuple(namespaces), facts, tuple(each.controller for each in self._listed.values()))
+
+    def _namespace(self, name: str, paths: Mapping[str, _Listed], subsystem: Subsystem) -> Namespace:
+        head, states = self._heads[name], {path: of.paths[path] for path, of in paths.items()}
+        if not head.is_identified:
+            states = dict.fromkeys(states)
+        elif {*states.values()} - {NO_ANA, None}:  # a subsystem uses ANA on all controllers or on none
+            states = {path: None if state == NO_ANA else state for path, state in states.items()}
+        holding = (self._holding.get(each.name, "") for each in subsystem.controllers)
+        vendor, _, product = next(iter(paths.values())).model.partition(" ")
+        group = PathGroup(0, "active", tuple(nvme.path(path, of.state, states[path]) for path, of in paths.items()))
+        return Namespace(
+            head.wwid,
+            head.wwid,
+            name if head.exists else "",
+            queueing=max(holding) or "off",
+            dm_st="active",
+            vend=vendor,
+            prod=product,
+            path_groups=(group,),
+            write_prot="ro" if head.is_read_only else "rw",
+            subsystem=subsystem,
+            nsid=head.nsid,
+        )
+
+
+#: Thousands of paths have the same few states.
+_word = lru_cache(maxsize=16)(cleaned)
+_UNREADABLE: Final = Reading(error="cannot list the NVMe controllers in sysfs")
+
+
+def subsystems(sysfs: Sysfs) -> tuple[SubsystemFacts, ...]:
+    """Return the namespaces by subsystem, for the doctor."""
+
+    def is_written(device: str) -> bool:
+        # the fifth field counts writes (the kernel's Documentation/block/stat.rst)
+        return any(map(_number, (sysfs.text(f"block/{device}/stat") or "").split()[4:5]))
+
+    found = defaultdict[Subsystem, list[Namespace]](list)
+    for namespace in Namespaces(sysfs).read().namespaces:
+        found[namespace.subsystem].append(namespace)
+    return tuple(
+        SubsystemFacts(
+            of.nqn,
+            of.iopolicy,
+            of.controllers,
+            tuple(each.uuid for each in namespaces),
+            tuple(each.uuid for each in namespaces if any(is_written(path.dev) for path in each.paths)),
+            tuple(each.uuid for each in namespaces if not any(map(usable, each.paths))),
+        )
+        for of, namespaces in found.items()
+    )
+
+
+def _subsystem(listed: Sequence[_Listed]) -> Subsystem:
+    return Subsystem(listed[0].controller.association.nqn, listed[0].iopolicy, tuple(of.controller for of in listed))
+
+
+def _number(text: str | None) -> int | None:
+    return int(text) if text and text.isdecimal() and len(text) <= 16 else None
