@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import fcntl
 import os
+import shlex
 import struct
 import time
 from collections.abc import Callable
@@ -64,7 +65,8 @@ class GroupWork:
         if data := await data_on(self._maps.node(found.device), run=self._run):
             raise Busy(
                 f"LUN {wwid} has {data}; nothing was changed. If you do not need it: `wipefs --all"
-                f" {volumes.map_path(wwid, native=found.native)}`, and overwrite the first MiB with zeros"
+                f" {shlex.quote(volumes.map_path(wwid, native=found.native))}`,"
+                " and overwrite the first MiB with zeros"
             )
         return MadeGroup(await lvm.create_group(vgname, wwid), adopted=False)
 
