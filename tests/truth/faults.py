@@ -48,7 +48,7 @@ def sample() -> list[Case]:
 
 def _by_kind() -> Iterator[list[Case]]:
     for name, fault in FAULTS.items():
-        for kind in fault.applies_to:
+        for kind in filter(_COMPONENTS.__contains__, fault.applies_to):  # the histories have the other kinds
             yield [
                 (Applied(name, component, value),)
                 for component in _COMPONENTS[kind]
