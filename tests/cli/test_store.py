@@ -81,3 +81,12 @@ async def test_a_check_writes_only_with_its_option(place: dict[str, Any]) -> Non
     assert "wrote" not in (await run_beside("store", "check", **place)).out
     ran = await run_beside("store", "check", "--write", **place)
     assert (ran.code, "wrote, changed, read and removed a file" in ran.out) == (0, True)
+
+
+async def test_a_dry_run_keeps_the_node_and_a_removal_is_recorded(place):
+    await wrote(place, "here", "gone")
+    assert "would remove node gone" in (await run_beside("store", "forget", "GONE", "--dry-run", **place)).out
+    assert (await forget(place, "gone")).code == 0
+    assert (await run_beside("config", "history", "-o", "json", **place)).out.count(
+        '"comment": "removed node gone'
+    ) == 1

@@ -32,7 +32,7 @@ from pathfleet.errors import Conflict, LockBusy, PathfleetError, Refused, StoreE
 from pathfleet.executor import service, store_work
 from pathfleet.executor.service import TaskSocket
 from pathfleet.executor.store_work import StoreWork, check_storages
-from pathfleet.store import File
+from pathfleet.store import File, keep_aside
 from pathfleet.store.pmxcfs import PmxcfsStore
 from pathfleet.store.pmxcfs_agent import PmxcfsAgentStore
 from pathfleet.system.executor import Executor
@@ -232,3 +232,10 @@ async def test_a_missing_executor_is_a_trouble_of_the_store(pve: Pmxcfs, tmp_pat
     async with PmxcfsAgentStore(pve.mount, node="a", service=pve.service("a"), do=do) as store:
         with pytest.raises(StoreUnavailable, match="systemctl start pathfleet-executor"):
             await store.put(report.KEY, REPORT)
+
+
+async def test_the_agent_keeps_only_its_own_files_aside(agent):
+    copy = await keep_aside(agent, rollout.FILE, b'{"dig')
+    assert (await agent.read(copy)).content == b'{"dig'
+    with pytest.raises(PathfleetError, match="cannot write"):
+        await keep_aside(agent, "user.cfg", b"x")

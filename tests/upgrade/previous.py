@@ -37,11 +37,11 @@ asyncio.run(follower_of(load(), Path(sys.argv[1])).run())
 """
 
 
-def source(directory: Path) -> Path:
-    """Return the directory of the previous release's package below `directory`."""
-    archive = subprocess.run(["git", "archive", COMMIT, "src"], cwd=REPOSITORY, capture_output=True, check=False)
+def source(directory: Path, commit: str = COMMIT) -> Path:
+    """Return the directory of a release's package below `directory`."""
+    archive = subprocess.run(["git", "archive", commit, "src"], cwd=REPOSITORY, capture_output=True, check=False)
     if archive.returncode != 0:
-        pytest.skip(f"the repository's history does not reach {COMMIT}: `git fetch --unshallow`")
+        pytest.skip(f"the repository's history does not reach {commit}: `git fetch --unshallow`")
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
         files.extractall(directory, filter="data")
     return directory / "src"

@@ -113,6 +113,7 @@ def running(directory):
         try:
             assert process.stdout.readline()
             until(lambda: has_paths(demo, [4, 4]) and len([*demo.glob("*.api")]) == 2)
+            until(lambda: '"source": "agent"' in command("node pve2 >", demo).out)
             yield demo
         finally:
             process.terminate()

@@ -24,7 +24,7 @@ from pathfleet.lab.clock import Clock
 from pathfleet.lab.san import San
 from pathfleet.store import open_store
 from tests.executor.apply_bench import FRAGILE, lab, wwid
-from tests.upgrade.previous import Member, source
+from tests.upgrade.previous import COMMIT, Member, source
 
 T = TypeVar("T")
 
@@ -44,9 +44,9 @@ class Cluster(NamedTuple):
 
 
 @pytest.fixture(scope="module")
-def previous(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The package of the previous release, which Python compiles only once."""
-    return source(tmp_path_factory.mktemp("previous"))
+def previous(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The package of 0.1 or of the commit that a test names, which Python compiles only once."""
+    return source(tmp_path_factory.mktemp("previous"), getattr(request, "param", COMMIT))
 
 
 @pytest.fixture
@@ -187,3 +187,19 @@ async def test_an_upgrade_and_a_downgrade_keep_the_configuration_and_names(tmp_p
                 await until(partial(asyncio.to_thread, member.log), lambda log: "applied digest" in log)
                 await until(partial(standings, member), lambda nodes: nodes["pve1"]["state"] == "applied")
                 assert "db" in await host.names()
+
+
+@pytest.mark.parametrize("previous", ["661ef4e"], ids=["0.2"], indirect=True)
+async def test_the_last_release_shares_matrix_causes_and_configuration(cluster):
+    members = (cluster.old, cluster.new)
+    await until(partial(seen, cluster.old), lambda luns: luns.get(cluster.lun) == {"pve1": 4, "pve2": 4})
+    assert (await cluster.new.run("config", "set", "no-path-retry=9", "--no-canary")).code == 0
+    await until(partial(standings, cluster.old), all_applied)
+    faults.inflict(cluster.san, "break", "pve2-hba0")
+    for member, other in (members, members[::-1]):
+        await until(partial(seen, member), lambda luns: [*luns.values()] == [{"pve1": 4, "pve2": 2}] * 3)
+        await until(
+            partial(member.json, "causes"),
+            lambda found: {node for each in found["causes"] for node in each["nodes"]} == {"pve2"},
+        )
+        assert (await member.json("node", other.name))["source"] == "agent"
