@@ -131,7 +131,7 @@ def entry(text: str, action: str, name: str, given: Mapping[str, str]) -> str:
             raise ApiError(f"multipath entry for '{name}' already exists")
         entries[name] = {}
     elif name not in entries:
-        raise ApiError(f"multipath entry for '{name}' does not exist")
+        raise ApiError(f"WWID '{name}' has no explicit multipath entry")
     if action == "delete":
         del entries[name]
     else:

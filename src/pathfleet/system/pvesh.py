@@ -33,7 +33,8 @@ class Pvesh:
         if "detected modified configuration" in done.complaint:
             raise Conflict(f"{task.kind} {task.id}: the file has changed since it was read; nothing was changed")
         why = f"Proxmox VE rejected the change of {task.kind} {task.id or 'text'}: {done.said}"
-        raise NotFound(why) if "does not exist" in done.complaint else Refused(why)
+        is_absent = "does not exist" in done.complaint or "has no explicit multipath entry" in done.complaint
+        raise NotFound(why) if is_absent else Refused(why)
 
     async def _type_of(self, task: ChangeProxmox) -> object:
         """Return the type of a storage. The agent's user must not change any other one."""
