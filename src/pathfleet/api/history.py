@@ -77,7 +77,9 @@ async def _configured(store: Store, since: int) -> list[Entry]:
     return [
         Entry(
             "configuration",
-            ": ".join(filter(None, (f"changed by {change.author or 'an unknown author'}", change.comment))),
+            ": ".join(
+                filter(None, (f"changed by {change.author or 'an unknown author'}", change.comment or change.summary))
+            ),
             time=change.time,
             first=change.time,
             nodes=(change.node,) if change.node else (),
