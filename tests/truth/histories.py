@@ -47,7 +47,7 @@ class History:
     async def run(self):
         await self._settled("start")
         steps = {self._break: 6, self._outage: 3, self._flap: 1, self._other_fault: 3, self._take_out: 1}
-        steps |= {self._reboot: 2, self._restart: 1, self._wait: 3}
+        steps |= {self._reboot: 2, self._unseen_break: 2, self._restart: 1, self._wait: 3}
         for _ in range(_STEPS):
             (step,) = self._random.choices([*steps, self._repair], [*steps.values(), 5 * len(self._san.applied)])
             await step()
@@ -131,6 +131,14 @@ class History:
 
     async def _reboot(self):
         await self._off_and_on("break", "reboot")
+
+    async def _unseen_break(self):
+        """Break a part while a host is off, so that the host never sees it fail."""
+        self._begin("break", host := self._host())
+        await self._cluster.after(60)
+        part = await self._break()
+        self._end("break", host)
+        await self._settled(f"boot {host}, which was off when {part} broke")
 
     async def _restart(self):
         await self._off_and_on("agent", "restart the agent of")
