@@ -62,7 +62,7 @@ def test_a_lun_is_retired_only_after_its_last_user_stopped(cluster: Cluster, goi
     said = retired(asks)
     assert f"node {uses.name}: volume {GOING.name}/{going.partition(':')[2]}" in said, said
     uses.guest.run(f"lvchange --config devices/hints=none -an {device}")  # the node's own lvchange would use old hints
-    assert f"has volume group {GOING.name} (1 volumes) on it" in retired(asks)
+    assert f"has volume group {GOING.name} (1 volume) on it" in retired(asks)
     assert {map_bytes(node, GOING) for node in cluster.nodes} == {SIZE_MIB << 20}
     assert GOING.wwid in allowed(asks)
 
