@@ -130,13 +130,16 @@ class Watcher:
 
     def _blame(self, causes, fabric):
         """A loss can count against a part only if it took all working connections of that part, and no others."""
+        # nodes forget a dead connection without LUNs
+        listed = {hardware.plain(each.id) for each in fabric.connections}
+        seen = [(before & listed, after & listed) for before, after in self.losses]
         for cause in causes:
             part = self._cluster.live.fabric.parts.get(cause.id.removeprefix("unsteady:"))
             if part is None:
                 continue
             own = {hardware.plain(each.id) for n, each in enumerate(fabric.connections) if part.through >> n & 1}
             if cause.state == "unsteady":
-                losses = sum(before > after and before - after == before & own for before, after in self.losses)
+                losses = sum(before > after and before - after == before & own for before, after in seen)
                 if losses < _LOSSES and not self._is_marginal(own):
                     yield "wrong blame", f"{cause.id} after {losses} losses of its own"
             elif cause.kind != "scattered" and own & hardware.connected(self._san):

@@ -62,5 +62,4 @@ async def _answers(directory: Path, text: str) -> dict[str, set[tuple[str, ...]]
 async def _kinds(directory: Path) -> tuple[str, ...]:
     async with open_store(f"sqlite://{directory}/store/cluster.db") as store:
         causes = (await live.look(store)).fabric.causes(time.time()).causes
-    # a connection through several of the broken components was lost three times, so it also comes and goes
-    return tuple(cause.kind for cause in causes if cause.state != "unsteady")
+    return tuple(cause.kind for cause in causes)

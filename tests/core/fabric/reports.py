@@ -10,7 +10,7 @@ from pathfleet.core.fabric.report import FabricReport, Initiator, Target
 NOW = 1_751_546_766
 
 
-def node(name, pairs, luns=None, *, down=(), started=0, **fields):
+def node(name, pairs, luns=None, *, down=(), **fields):
     """Return a node with these (initiator, target) pairs. `luns` has profiles by WWID, `down` places of pairs."""
     if luns is None:
         luns = {"lun": "".join("d" if place in down else "u" for place in range(len(pairs)))}
@@ -20,7 +20,7 @@ def node(name, pairs, luns=None, *, down=(), started=0, **fields):
     report = FabricReport(
         NOW, near, far, nexuses, profiles=tuple(luns.values()), luns=runs, **{"watched": 0, **fields}
     )
-    return graph.Testimony(name, report, tuple(luns), started=started)
+    return graph.Testimony(name, report, tuple(luns))
 
 
 def fc(link_a="up", array="array", groups=(1, 2)):

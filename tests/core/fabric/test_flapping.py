@@ -38,7 +38,7 @@ def test_a_switch_does_not_get_the_losses_of_a_port_around_its_own():
 
 def test_a_switch_is_blamed_once_though_clocks_differ_and_a_node_was_off():
     early, late = lost(SIDE_A, *THRICE), lost(SIDE_A, 480, 380, 280)
-    nodes = [node("n1", fc(), outages=early), node("n2", fc(), outages=late), node("n3", fc(), started=NOW - 9)]
+    nodes = [node("n1", fc(), outages=early), node("n2", fc(), outages=late), node("n3", fc(), watched=NOW - 9)]
     (cause,) = told(nodes).values()
     assert (cause.id, cause.losses) == ("unsteady:switch:A/1", tuple(NOW - each for each in THRICE))
     assert "Replace" not in cause.remedy
@@ -85,7 +85,7 @@ def test_ports_of_an_unseen_controller_are_not_blamed():
 
 
 def test_no_replacement_is_advised_if_no_other_node_watched():
-    (cause,) = told([node("n1", fc(), outages=lost(SIDE_A, *THRICE)), node("n2", fc(), started=NOW)]).values()
+    (cause,) = told([node("n1", fc(), outages=lost(SIDE_A, *THRICE)), node("n2", fc(), watched=NOW)]).values()
     assert "It can also be switch 1 of fabric A" in cause.remedy
     assert "Replace" not in cause.remedy
 

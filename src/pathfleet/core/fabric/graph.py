@@ -55,14 +55,13 @@ class Testimony(Struct, frozen=True):
     """The published connections of a node, and the WWIDs of its report.
 
     `wwids` is None if they do not belong to `report`. A node that is not `current` only shapes the graph.
-    `started`: when its agent started. `lacks`: why `report` does not have all LUNs of the node.
+    `lacks`: why `report` does not have all LUNs of the node.
     """
 
     node: str
     report: FabricReport
     wwids: tuple[str, ...] | None
     current: bool = True
-    started: int = 0
     lacks: str | None = None
 
 
@@ -233,7 +232,7 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         gaps=tuple(gap for each in current for gap in _gaps(*each)),
         outages=tuple(sorted((one for each in placed for one in _outages(*each)), key=lambda one: one.start)),
         watched={
-            each.node: (max(each.report.watched, each.started), math.inf if each.current else each.report.time)
+            each.node: (each.report.watched, math.inf if each.current else each.report.time)
             for each in known
             if each.report.watched is not None
         },

@@ -93,14 +93,13 @@ class Fabric:
             return before
         if before and before.current == current and is_same(before.report, found):
             found = before.report
-        started = column.published.info.start if column.published.info else 0
         wwids = column.counted_by(found)
         if wwids is not None:  # without multipathd there are ports and sessions only
-            made = Testimony(column.node, found, wwids, current, started, _lacks(column, found, wwids))
+            made = Testimony(column.node, found, wwids, current, _lacks(column, found, wwids))
         elif before and before.wwids is not None:
-            made = Testimony(column.node, before.report, before.wwids, current, started, UNPLACED)
+            made = Testimony(column.node, before.report, before.wwids, current, UNPLACED)
         else:
-            made = Testimony(column.node, found, None, current, started, UNPLACED)
+            made = Testimony(column.node, found, None, current, UNPLACED)
         return before if before == made else made
 
     def causes(self, now: float) -> CausesDocument:
@@ -128,9 +127,13 @@ class Fabric:
 
     def impact(self, components: Iterable[str]) -> Impact:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
-        parts = [*dict.fromkeys(part for name in components for part in find(self._graph, name, self._columns))]
+        parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
         return replace(found, limits=(*found.limits, f"pathfleet {self.trouble}")) if self.trouble else found
+
+    def named(self, name: str) -> list[Part]:
+        """Return the parts that an id or a name stands for. Raises NotFound."""
+        return find(self._graph, name, self._columns)
 
     def known_as(self, part: Part) -> tuple[str, ...]:
         """Return the WWNs or IP networks of a fabric, or of a switch's fabric."""
@@ -196,7 +199,7 @@ def _troubles(columns: Iterable[Column], *, is_store_lost: bool) -> Iterator[Sto
     doubtful = [column for column in columns if column.doubt and (column.maps or column.had)]
     unheard = [column for column in doubtful if column.is_unheard]
     if unheard and is_store_lost:
-        yield StoreTrouble(tuple(sorted(each.node for each in unheard)), _luns(unheard))
+        yield StoreTrouble(tuple(in_order(each.node for each in unheard)), _luns(unheard))
     for column in columns:
         if column.clock and column.is_clock_wrong and not column.doubt:
             yield NodeTrouble(column.node, column.clock.says, is_ahead=True)

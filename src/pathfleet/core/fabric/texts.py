@@ -11,6 +11,7 @@ from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.naming import Names, count, disk_use, gap_name, listed, part_name
 from pathfleet.core.fabric.parts import AT_ARRAY, AT_NODE, DIRECT_CABLES
 from pathfleet.core.paths import nvme
+from pathfleet.core.typed import in_order
 
 __all__ = ["Affected", "affected", "effect", "ports", "remedy", "title"]
 
@@ -149,7 +150,7 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
         if left in found.left:
             yield _sentence(found.left[left], _HALVED if left == "fewer" and found.halved else ends)
     for reason in sorted({gap.reason for gap in found.gaps}):
-        nodes = listed(sorted({gap.node for gap in found.gaps if gap.reason == reason}))
+        nodes = listed(in_order({gap.node for gap in found.gaps if gap.reason == reason}))
         yield f"On {nodes}, {gap_name(reason)} may depend on it."
 
 
