@@ -157,3 +157,17 @@ def test_only_a_changed_problem_is_an_event():
 def test_a_defect_in_one_rule_hides_no_other_problem():
     examined = replace(view_of({"a": values(active=0)}, NOW).examined(NOW), storages=None)
     assert [each.code for each in problems(examined)] == ["luns-failed", "check-failed"]
+
+
+def test_a_map_stays_suspended_when_its_paths_fail():
+    assert told(view_of({"a": values("suspended", active=0)}, NOW))[0] == ["luns-failed", "luns-suspended"]
+
+
+def test_a_part_that_comes_and_goes_explains_no_absent_path():
+    san = San(topology("demo"), [Fault("marginal", "pve2-hba0")])
+    published = {host.name: san.values(host.name, NOW) for host in topology("demo").hosts}
+    view = view_of(published, NOW)
+    (cause,) = view.status(NOW).causes
+    flags = {"maps": {cause.luns[0]: {"flags": ["below-expected", "single-domain"]}}}
+    view.take({"pve2": published["pve2"] | {detail.KEY: stamp(flags, NOW)}})
+    assert told(view)[0] == ["part-unsteady", "luns-below-expected", "single-domain"]

@@ -200,7 +200,10 @@ class View:
     def news(self, now: float) -> list[Change]:
         """Return the problems if they changed since the last call. A new age in their evidence is no change."""
         found = self.problems(now)
-        before, self._told = self._told, [replace(each, seen="", detail="") for each in found]
+        before, self._told = (
+            self._told,
+            [each if each.kind == "cause" else replace(each, seen="", detail="") for each in found],
+        )
         return [ProblemsChange(found)] if self._told != before else []
 
     def status(self, now: float) -> Status:

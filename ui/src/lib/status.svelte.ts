@@ -102,13 +102,7 @@ export class Column {
 
   /** Whether the API reports no problem of the node itself. */
   get calm(): boolean {
-    return this.sign === "optimal" && !this.head.apply?.error && !this.head.warnings.length;
-  }
-
-  /** The state of the node itself. */
-  get sign(): State {
-    if (this.head["maps-known"] || this.head["by-proxmox"]) return "optimal";
-    return this.head.online && this.head.daemon === "not-running" ? "failed" : "unknown";
+    return this.head.state === "optimal" && !this.head.apply?.error && !this.head.warnings.length;
   }
 }
 

@@ -92,7 +92,7 @@ def _is_news(cell: Cell, wwid: str, column: Column | None) -> bool:
 def _codes(cell: Cell) -> tuple[str, ...]:
     """Return the findings of a cell. Its state is one only if no flag says it better."""
     if cell.state is not State.OPTIMAL and (cell.state is State.UNKNOWN or not cell.paths_active):
-        return (f"luns-{cell.state.value}",)
+        return (f"luns-{cell.state.value}", *([_CODES[Flag.SUSPENDED]] if Flag.SUSPENDED in cell.flags else []))
     # standby paths are normal during a failover, in which the cell stays optimal
     flags = {*cell.flags} - ({Flag.STANDBY_ONLY} if cell.state is State.OPTIMAL else set())
     is_whole = cell.paths_active == cell.paths_total

@@ -345,7 +345,7 @@ def of_lun(wwid: str, maps: Iterable[NodeMap], seen: str) -> Match:
 def per_lun(maps: Iterable[NodeMap], seen: str) -> Iterator[Match]:
     """Yield a match for each LUN of these maps. The names of its nodes follow `seen`."""
     for wwid, of in by_lun(maps).items():
-        yield of_lun(wwid, of, f"{seen} on {listed(map_.node for map_ in of)}")
+        yield replace(of_lun(wwid, of, f"{seen} on {listed(map_.node for map_ in of)}"), detail=seen)
 
 
 def on_node(node: str, seen: str) -> Match:

@@ -155,7 +155,7 @@ def _matches(rule: Rule, examined: Examined) -> Iterator[Match]:
             yield match
     for mute, matches in alone.items():
         cells = [
-            Broken(rule.code, each.subject, node, each.seen, each.seen)
+            Broken(rule.code, each.subject, node, each.detail or each.seen, each.seen)
             for each in matches
             for node in each.nodes or examined.nodes
         ]

@@ -46,7 +46,7 @@
           <a href={link(["nodes", column.node])}>{column.node}</a>
         {/if}
         <span class="line">
-          {#if !group.bare}<Glyph state={column.sign} />{/if}
+          {#if !group.bare}<Glyph state={column.head.state} />{/if}
           {#if many}{texts.cluster.nodes(group.nodes.length)}{:else if word}{word}{:else}<span class="number">{age(column.spoke === null ? null : (clock.now - column.spoke) / 1000)}</span>{/if}
         </span>
         <span class="line">

@@ -101,7 +101,7 @@ function told(cell: Cell): string {
  */
 function fate(column: Column, rows: Row[]): { key: string; rank: number } {
   const found = new Map<string, number[]>();
-  let [rank, calm] = [RANK[column.sign], column.calm];
+  let [rank, calm] = [RANK[column.head.state], column.calm];
   rows.forEach((row, place) => {
     const cell = column.cell(row);
     if (!cell) return;
@@ -120,7 +120,7 @@ function fate(column: Column, rows: Row[]): { key: string; rank: number } {
   }
   const usual = new Set(most.values());
   const parts = [...found].map(([key, places]) => (usual.has(key) ? key : `${key} ${places.join()}`));
-  return { key: [column.sign, column.head.apply?.error ?? "", ...parts.sort()].join("|"), rank };
+  return { key: [column.head.state, column.head.apply?.error ?? "", ...parts.sort()].join("|"), rank };
 }
 
 /** A LUN, or the first of LUNs that fare alike. `member`: it belongs to the opened group above. */

@@ -206,7 +206,7 @@ function health(rows: Iterable<Row>, columns: ReadonlyMap<string, Column>): Read
   return new Map(
     [...columns].map(([node, column]): [string, Health] => {
       const [active, total] = fewest.get(node) ?? [0, 0];
-      if (column.sign !== "optimal") return [node, { state: "unknown", text: t.noReport }];
+      if (column.head.state !== "optimal") return [node, { state: "unknown", text: t.noReport }];
       if (failed.has(node)) return [node, { state: "down", text: t.failed(failed.get(node)!) }];
       if (!total) return [node, { state: "up", text: t.noLuns }];
       return [node, { state: active < total ? "partly" : "up", text: t.paths(active, total) }];

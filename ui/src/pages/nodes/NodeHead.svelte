@@ -18,10 +18,10 @@
 
 <span class="name">{column.node}</span>
 <span class="dim number">{column.spoke === null ? "" : age((clock.now - column.spoke) / 1000)}</span>
-{#if worst && column.sign === "optimal"}
+{#if worst && column.head.state === "optimal"}
   <span class="word"><Glyph state={worst} />{texts.problems.luns(states.filter((each) => each === worst).length, worst)}</span>
 {:else}
-  <span class="word dim"><Glyph state={column.sign} />{word}</span>
+  <span class="word dim"><Glyph state={column.head.state} />{word}</span>
 {/if}
 {#if head.apply?.error}<span class="word"><Glyph state="failed" />{texts.node.applyError}</span>{/if}
 

@@ -57,7 +57,7 @@
   </span>
 </header>
 {#if problems.length}<Problems {problems} />{/if}
-{#if column?.head.reason && column.sign === "optimal"}<Notice kind="warning">{column.head.reason}</Notice>{/if}
+{#if column?.head.reason && column.head.state === "optimal"}<Notice kind="warning">{column.head.reason}</Notice>{/if}
 {#if column?.head.apply?.["left-out"]}<Notice kind="warning" title={texts.node.leftOut}>{column.head.apply["left-out"]}</Notice>{/if}
 {#each column?.head.apply?.kept ?? [] as { wwid, name, wanted } (wwid)}<Notice kind="warning">{texts.node.kept(wwid, name, wanted)}</Notice>{/each}
 {#if why && !byProxmox}<Notice kind="error" title={texts.maps.failed}>{why}</Notice>{/if}
