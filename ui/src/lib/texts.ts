@@ -149,6 +149,7 @@ export const texts = {
     muted: "muted",
     close: "Close",
     cause: "Cause",
+    mute: "Mute a finding to silence its alert",
     rollout: (progress: string) => `Rollout: ${progress}`,
     count: (count: number, word: string) => (word === "muted" ? `${count} muted` : counted(count, word)),
     luns: (count: number, state: string) => `${counted(count, "LUN")} ${state}`,

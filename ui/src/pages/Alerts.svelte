@@ -4,6 +4,7 @@
   import Notice from "../components/Notice.svelte";
   import { get } from "../lib/api";
   import { Question } from "../lib/question.svelte";
+  import { link } from "../lib/route.svelte";
   import { session } from "../lib/session.svelte";
   import { texts } from "../lib/texts";
   import AddRoute from "./alerts/AddRoute.svelte";
@@ -37,6 +38,7 @@
       <ul aria-label={t.list}>
         {#each found.alerts as alert (alert.id)}<Alert {alert} />{/each}
       </ul>
+      <p><a href={link(["doctor"])}>{texts.problems.mute}</a></p>
     {:else}
       <p class="dim">{found.trouble ? t.noneKnown : t.none}</p>
     {/if}
