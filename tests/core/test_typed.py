@@ -1,5 +1,6 @@
 """Names, sizes and times in the forms that other programs print."""
 
+import re
 import time
 
 import pytest
@@ -91,12 +92,14 @@ def test_numbers_in_names_sort_by_value():
 )
 def test_sizes_are_binary(text):
     assert quantities.size(text) == 1536 << 20
+    assert re.search(quantities.SIZE_PATTERN, text)
 
 
 @pytest.mark.parametrize("text", ["", "0G", "1.5", "1,500G", "+1G", "1e3", "1025P", "1G\n", "9" * 5000])
 def test_an_unclear_size_is_refused(text):
     with pytest.raises(BadValue):
         quantities.size(text)
+    assert not re.search(quantities.SIZE_PATTERN, text)
 
 
 @pytest.fixture

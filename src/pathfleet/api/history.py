@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection
+from contextlib import suppress
 from typing import Annotated
 
 from msgspec import Meta, Struct
@@ -16,7 +17,7 @@ from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.history import Entry, History, Query
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed, StoreError
+from pathfleet.errors import Malformed, NotFound, StoreError
 from pathfleet.store import Store
 
 
@@ -123,9 +124,12 @@ class _Meant:
     def causes(self, text: str) -> tuple[str, ...]:
         """Return the names of causes and ports. A connection is lost with each part that it runs through."""
         parts = self._live.fabric.parts
-        ports = {part.name: part.name for part in parts.values() if part.kind.endswith("-port")}
-        known = dict.fromkeys((*parts, *ports, *self._recorded))
-        found = typed.parts(text, known) or typed.behind_portal(text, ports)
+        ports = {part.id: part.name for part in parts.values() if part.kind.endswith("-port")}
+        known = dict.fromkeys((*parts, *ports.values(), *self._recorded))
+        found = typed.parts(text, known)
+        if parts.keys().isdisjoint(found):
+            with suppress(NotFound):  # a portal, or the former id of a part
+                found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]
         # the id of a cause that never occurred is valid if its node, LUN or part exists
         subject = text.partition(":")[2]
         if not found and text != "store" and not known.keys() & {subject, subject.partition("@")[0]}:

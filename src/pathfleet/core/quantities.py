@@ -10,9 +10,14 @@ from typing import Final
 
 from pathfleet.errors import BadValue
 
-#: Also valid in JSON Schema. A comma is no decimal sign, because `1,500G` has two readings.
-SIZE_PATTERN: Final = r"^ *([0-9]{1,17}(?:\.[0-9]{1,9})?)[ \xa0]?(?:([KMGTPkmgtp])[Ii]?)?[Bb]? *$(?!\n)"
+#: A comma is no decimal sign, because `1,500G` has two readings.
+_SIZE: Final = r"^ *([0-9]{1,17}(?:\.[0-9]{1,9})?)[ \xa0]?(?:([KMGTPkmgtp])[Ii]?)?[Bb]? *$(?!\n)"
 SIZE_LIMIT: Final = 1 << 60
+#: For JSON Schema, which cannot compare: only sizes above 0 whose digits keep them below the limit.
+SIZE_PATTERN: Final = (
+    r"^ *(?=[0.]*[1-9])(?:[0-9]{1,17} ?|(?:[0-9]{1,9}(?:\.[0-9]{1,9})? ?[KMGkmg]|[0-9]{1,6}(?:\.[0-9]{1,9})? ?[Tt]"
+    r"|[0-9]{1,3}(?:\.[0-9]{1,9})? ?[Pp])[Ii]?)[Bb]? *$(?!\n)"
+)
 
 _SECONDS: Final = {
     word: seconds
@@ -32,7 +37,7 @@ _TIMES: Final = "30m, 12h, 7d, 2w, yesterday, HH:MM, YYYY-MM-DD, 'YYYY-MM-DD HH:
 
 def size(text: str) -> int:
     """Return the bytes of a size such as `32G` or `1.5 TiB`. All units are binary, as in LVM. Raises BadValue."""
-    found = re.search(SIZE_PATTERN, text)
+    found = re.search(_SIZE, text)
     if found and (found[2] or "." not in found[1]):
         number = math.ceil(Fraction(found[1]) * (1 << 10 * " KMGTP".index((found[2] or " ").upper())))
         if 0 < number <= SIZE_LIMIT:
