@@ -158,7 +158,14 @@ class Watcher:
     def _one_cause(self, causes):
         named = [cause.id for cause in causes if cause.state != "unsteady" and cause.severity != "info"]
         if [fault.fault for fault in self._san.applied] == ["break"] and self._all_report and len(named) > 1:
-            yield "split cause", f"{self._san.applied[0].component} is {named}"
+            broken = self._san.applied[0].component
+            if {*named} - self._unseen_controller(broken):
+                yield "split cause", f"{broken} is {named}"
+
+    def _unseen_controller(self, name):
+        """Return the ports of a controller of an NVMe array: no host can read which ports share one."""
+        nexuses = self._san.fabric.through(name) if self._san.kind(name) == "controller" else ()
+        return {f"array-port:{nexus.target.address}" for nexus in nexuses if nexus.transport == "nvme-tcp"}
 
     def _recovery(self, status, fabric, line, *, is_quiet):
         if self._san.applied:

@@ -45,6 +45,7 @@ def test_a_node_without_luns_takes_no_port_out_of_its_controller(name):
 def test_a_port_of_an_unknown_controller_is_no_proof():
     nodes = [node("n1", fc(groups=(1, 2, None)), {"lun": "u-u---"})]
     assert asked(nodes, "controller:array/1").answer == "cannot-tell"
+    assert "name all its ports" in asked(nodes, "array-a3").limits[0]
 
 
 def test_traffic_between_edge_switches_may_cross_the_core():

@@ -250,6 +250,8 @@ def _limits(graph: Graph, parts: Sequence[Part], removed: int) -> Iterator[str]:
         )
     if kinds & {"controller", "array", "array-port"} and len({*graph.array_of.values()}) > 1:
         yield "Virtual arrays on the same hardware count as separate ones until `pathfleet fabric join` joins them."
+    if any(part.kind == "array-port" and graph.targets[part.name].group is None for part in parts):
+        yield "The array does not tell which ports share a controller. For work on a controller, name all its ports."
     switched = {part.of for part in graph.parts.values() if part.kind == "switch"}
     if any(part.kind == "fabric" and part.name not in switched and part.id != DIRECT_CABLES for part in parts):
         yield "Hosts cannot see Ethernet switches. Check that no other storage network uses the same ones."
