@@ -82,6 +82,7 @@ rm -f boot/vmlinuz-* boot/initrd* boot/System.map-*
 # Only the kernel for real hardware has the ALUA handler. It needs an initrd.
 FULL_PACKAGES = ("linux-image-amd64", "e2fsprogs", "zstd", *PACKAGES[1:])
 KEEP_INITRD = 'mv "$1"/boot/initrd.img-* "$1"/initrd'
+AUDITED_PACKAGES = ("openssh-server", "sudo", "sos", "nvme-cli", "sysfsutils", "xz-utils")
 
 # proc, sys and dev are mounted in the tree while hooks run. A bind mount that is not recursive omits them.
 MAKE_DISK = r"""
@@ -128,26 +129,33 @@ def missing_tools() -> list[str]:
     return [tool for tool in TOOLS if not shutil.which(tool, path=_search_path())]
 
 
-def image(suite: str, *, full_kernel: bool = False) -> Image:
-    """Return the image of a Debian suite. Build it if the cache does not have it. Raises ImageError."""
+def image(suite: str, *, full_kernel: bool = False, audited: bool = False) -> Image:
+    """Return the image of a Debian suite. Build it if the cache does not have it. Raises ImageError.
+
+    An `audited` one has OpenSSH and the programs of support reports.
+    """
     name = f"{suite}+full" if full_kernel else suite
     directory = cache_directory() / f"{name}-{_digest(*((FULL_PACKAGES, KEEP_INITRD) if full_kernel else ()))}"
+    packages = FULL_PACKAGES if full_kernel else PACKAGES
+    if audited:
+        name, packages = f"{name}+audited", (*(each for each in packages if each != "dropbear"), *AUDITED_PACKAGES)
+        directory = cache_directory() / f"{name}-{_digest(packages)}"
     with lock(directory):
         if not directory.exists():
-            _build(suite, directory, full_kernel=full_kernel)
+            _build(suite, directory, packages, full_kernel=full_kernel)
             _prune(name, directory)
         os.utime(directory)
     return Image(suite, directory, full_kernel)
 
 
-def _build(suite: str, directory: Path, *, full_kernel: bool) -> None:
+def _build(suite: str, directory: Path, packages: tuple[str, ...], *, full_kernel: bool) -> None:
     started = time.monotonic()
     _report(f"building the {suite} guest (about a minute, once)")
     work = Path(tempfile.mkdtemp(prefix=f".{suite}-", dir=directory.parent))
     try:
         unfinished = Image(suite, work, full_kernel)
         _make_key(unfinished)
-        _bootstrap(unfinished)
+        _bootstrap(unfinished, packages)
         if full_kernel:
             _copy_initrd(unfinished)
         work.rename(directory)
@@ -170,7 +178,7 @@ def _make_key(unfinished: Image) -> None:
     subprocess.run(command, check=True, stdin=subprocess.DEVNULL, timeout=30)
 
 
-def _bootstrap(unfinished: Image) -> None:
+def _bootstrap(unfinished: Image, packages: tuple[str, ...]) -> None:
     with unfinished.disk.open("wb") as disk, unfinished.kernel.open("wb") as kernel:
         disk.truncate(DISK_MIB << 20)
         # Without root, mmdebstrap uses other user IDs, which cannot access the directory. So it gets open descriptors,
@@ -181,7 +189,7 @@ def _bootstrap(unfinished: Image) -> None:
             "DISK": f"/proc/self/fd/{disk.fileno()}",
             "KERNEL": f"/proc/self/fd/{kernel.fileno()}",
         }
-        _mmdebstrap(unfinished, outputs, (disk.fileno(), kernel.fileno()))
+        _mmdebstrap(unfinished, packages, outputs, (disk.fileno(), kernel.fileno()))
         for output in (disk, kernel):
             os.fchmod(output.fileno(), 0o444)
 
@@ -192,7 +200,9 @@ def _copy_initrd(unfinished: Image) -> None:
     unfinished.initrd.write_bytes(copied.stdout)
 
 
-def _mmdebstrap(unfinished: Image, outputs: dict[str, str], descriptors: tuple[int, ...]) -> None:
+def _mmdebstrap(
+    unfinished: Image, packages: tuple[str, ...], outputs: dict[str, str], descriptors: tuple[int, ...]
+) -> None:
     environment = {
         **os.environ,
         **outputs,
@@ -204,7 +214,7 @@ def _mmdebstrap(unfinished: Image, outputs: dict[str, str], descriptors: tuple[i
     with log.open("wb") as output:
         try:
             code = subprocess.run(
-                _command(unfinished.suite, full_kernel=unfinished.full_kernel),
+                _command(unfinished.suite, packages, full_kernel=unfinished.full_kernel),
                 env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
@@ -220,14 +230,14 @@ def _mmdebstrap(unfinished: Image, outputs: dict[str, str], descriptors: tuple[i
         raise ImageError(f"{unfinished.suite}: mmdebstrap exited with status {code}; end of its log:\n{tail}")
 
 
-def _command(suite: str, *, full_kernel: bool) -> list[str]:
+def _command(suite: str, packages: tuple[str, ...], *, full_kernel: bool) -> list[str]:
     return [
         "mmdebstrap",
         "--mode=root" if os.geteuid() == 0 else "--mode=unshare",
         "--variant=minbase",
         "--format=null",
         f"--keyring={KEYRING}",
-        f"--include={','.join(FULL_PACKAGES if full_kernel else PACKAGES)}",
+        f"--include={','.join(packages)}",
         *(f"--aptopt={option}" for option in APT_OPTIONS),
         *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
         *([f"--customize-hook={KEEP_INITRD}"] if full_kernel else []),
