@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 from pathfleet.cluster.access import Role
@@ -33,3 +34,19 @@ async def test_an_agent_stores_the_letters_and_an_admin_changes_them() -> None:
             reply = await admin.post("/cluster/multipath/fabric/letter", json={"fabric": "A", "letter": "X"})
             assert reply.is_success
             await until(lambda: "switch:X/1" in pve1.live.fabric.parts)
+
+
+async def test_the_history_of_a_connection_has_the_failure_of_its_switch(monkeypatch):
+    monkeypatch.setattr("pathfleet.core.fabric.watch.SETTLE_SECONDS", 0)
+    async with site(name="pve1", memory=await stored(Fault("break", "switch-a"))) as pve1:
+
+        async def causes(name):
+            found = (await pve1.client.get("/cluster/multipath/history", params={"cause": name})).json()["data"]
+            return tuple(entry["cause"] for entry in (found or {}).get("entries", ()) if entry["cause"])
+
+        async with asyncio.timeout(60):
+            while not await causes("SWITCH:a/1"):
+                pass
+        connections = (await pve1.data("/cluster/multipath/fabric"))["connections"]
+        found = {(each["state"] == "up", await causes(each["id"])) for each in connections}
+    assert found == {(True, ()), (False, ("switch:A/1",))}
