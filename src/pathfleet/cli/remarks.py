@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
-from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow
+from msgspec import Struct
+
+from pathfleet.core.matrix.matrix import WORST_FIRST, Document, Lun, NodeRow
+from pathfleet.core.view import status_of
 
 _NAMES = 3
 ONLINE = {True: "online", False: "offline", None: "unknown"}
@@ -47,3 +50,19 @@ def daemon_of(node: NodeRow) -> str:
     """Return the state of multipathd, as `was …` if the report is out of date."""
     is_past = not (node.maps_known or node.by_proxmox) and node.daemon in ("running", "no-maps")
     return f"was {node.daemon}" if (node.online is not True or is_past) and node.daemon != "unknown" else node.daemon
+
+
+class Remark(Struct, frozen=True):
+    """A problem as one sentence. `word` is a state, a flag or a subject."""
+
+    word: str
+    text: str
+
+
+def remarks(document: Document) -> list[Remark]:
+    """Return the problems that are no causes, for programs written against release 0.2."""
+    return [
+        Remark(each.code.removeprefix("luns-") if each.cells else each.kind, f"{each.title}: {each.detail}")
+        for each in status_of(document).problems
+        if not each.cause
+    ]

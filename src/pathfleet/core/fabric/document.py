@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -53,6 +54,17 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     cells: tuple[Cells, ...] = ()
     disks: tuple[UsedDisk, ...] = ()
     losses: tuple[int, ...] = ()
+
+
+class Explained:
+    """The `cells` of causes as a set, for programs written against release 0.2."""
+
+    def __init__(self, causes: Iterable[CauseEntry]) -> None:
+        self._cells = [cells for cause in causes if cause.state != "unsteady" for cells in cause.cells or (cause,)]
+
+    def __contains__(self, cell: tuple[str, str]) -> bool:
+        """Return whether there is a cause for a LUN (its WWID) on a node."""
+        return any(cell[0] in each.luns and cell[1] in each.nodes for each in self._cells)
 
 
 class CausesDocument(Struct, frozen=True):

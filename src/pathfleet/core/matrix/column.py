@@ -172,6 +172,11 @@ class Column(Struct, frozen=True, dict=True):
         )
         return _UNREPORTED if hides else None
 
+    @property
+    def namespaces(self) -> Mapping[str, MapReport]:
+        """The name that `nvme.maps` has in release 0.2."""
+        return self.nvme.maps
+
     def absence_doubt(self, *, native: bool) -> str | None:
         """Return why a map, or a namespace if `native`, may exist although it is not reported; None if it does not."""
         source = self.sources[native]
