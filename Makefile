@@ -10,7 +10,7 @@ IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 
-.PHONY: demo test test-cluster test-verdicts lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-cluster test-verdicts test-nvme lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -19,6 +19,7 @@ help:
 	@echo "make lint            check format, style, types and import rules"
 	@echo "make test-cluster    run the tests that need a cluster of virtual machines"
 	@echo "make test-verdicts   break real iSCSI in a virtual machine and check what the package says"
+	@echo "make test-nvme       break real NVMe/TCP in a virtual machine and compare with direct reads"
 	@echo "make fuzz            test the parsers and the API with many generated inputs"
 	@echo "make truth           run generated histories of SANs and compare every output with the real state"
 	@echo "make truth-pairs     do the same for pairs of faults, through the commands and the API of a running demo"
@@ -65,6 +66,10 @@ test: lint
 test-cluster: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_CLUSTER=1 $(RUN)pytest -s tests/vm_cluster
+
+test-nvme: .venv/ready
+	tools/system_deps
+	PATHFLEET_VM_NVME=1 $(RUN)pytest -s tests/vm/test_nvme.py
 
 test-verdicts: .venv/ready
 	tools/system_deps

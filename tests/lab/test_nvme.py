@@ -13,16 +13,19 @@ from pathfleet.core.report import node
 from pathfleet.core.report.snapshot import contents
 from pathfleet.core.view import view_of
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
+from pathfleet.executor.store_work import check_value
 from pathfleet.lab import san_file
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.lab.san import San
 from pathfleet.lab.survey import survey
 from pathfleet.lab.sysfs_tree import Tree
 from pathfleet.system import connections
+from pathfleet.system.nvme import Namespaces
 from pathfleet.system.sysfs import Sysfs
 from tests.agent.test_collect import TWO, WWID, Told
 from tests.lab.shapes import interfaces, text
 from tests.replies import group, map_, path, reply
+from tests.system.test_nvme import restored, rows
 
 NATIVE = text(', transport = "nvme-tcp", native = true, controllers = 1')
 
@@ -55,6 +58,8 @@ class Host:
         now = int(time.time())
         told = {**contents(found), node.KEY: node.content(found.info(0, "9.0"))}
         self.values = {key: wire.stamp(content, now) for key, content in told.items() if content}
+        for key, value in self.values.items():  # on Proxmox VE, the executor writes them
+            check_value(key, value)
         self.view = view_of({"n1": self.values}, now)
         self.status = self.view.status(now)
         self.cells = {lun.wwid: lun.nodes["n1"] for lun in self.status.luns}
@@ -154,3 +159,28 @@ async def test_an_invalid_value_about_namespaces_leaves_the_maps_known(host):
 async def test_a_survey_has_the_namespaces(host):
     topology = survey("n1", host.snapshot, [])
     assert (topology.arrays[0].native, len(topology.luns)) == (True, 2)
+
+
+@pytest.mark.parametrize(("recording", "fault", "seconds"), [
+    ("healthy", ("marginal", "a"), 0),
+    ("non-optimized", ("alua", "lun1", "box-ct0-p0=non-optimized"), 0),
+    ("inaccessible", ("alua", "lun1", "box-ct0-p0=standby"), 0),
+    ("all-persistent-loss", ("alua", "lun1", "box=unavailable"), 0),
+    ("port-off", ("break", "box-ct0-p0"), 0),
+    ("all-off", ("break", "box"), 0),
+    ("disconnected", ("logout", "box-ct0-p0"), 0),
+    ("given-up", ("break", "box-ct0-p0"), 601),
+    ("all-given-up", ("break", "box"), 601),
+    ("removed", ("unmap", "lun1"), 0),
+])  # fmt: skip
+def test_the_lab_reads_like_the_real_kernel(recording, fault, seconds, tmp_path):
+    def seen(sysfs):
+        found = sorted(rows(Namespaces(sysfs)).items())
+        return [(row.flags, sorted((p.device, p.checker) for p in row.path_groups[0].paths)) for _, row in found]
+
+    host = Host(tmp_path)
+    inflict(host.san, *fault)
+    host.san.clock.advance(seconds)
+    host.tree.write()
+    restored(recording, tmp_path / "real")
+    assert seen(host.san.nodes["n1"].sysfs) == seen(Sysfs(tmp_path / "sys")) == seen(Sysfs(tmp_path / "real"))

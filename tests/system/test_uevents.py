@@ -235,6 +235,14 @@ async def test_disks_that_the_kernel_adds_or_removes_keep_their_place_among_the_
     assert [event.of_map for event in heard] == [False, False, True, True]
 
 
+async def test_changes_of_nvme_controllers_and_namespaces_are_passed(network: Network) -> None:
+    for device in ("nvme-fabrics/ctl/nvme1/hwmon1", "nvme-fabrics/ctl/nvme1", "nvme-subsystem/nvme-subsys1/nvme1n2"):
+        frame = {"ACTION": "change", "DEVPATH": f"/devices/virtual/{device}"}
+        network.sender.sendto(from_kernel(frame), (0, KERNEL_GROUP))
+    heard = [await network.next() for _ in range(2)]
+    assert [event.device for event in heard if event.of_nvme] == ["nvme1", "nvme1n2"]
+
+
 async def test_a_message_sent_to_us_alone_is_ignored_even_from_root(network: Network) -> None:
     network.sender.sendto(from_udev({**FAILED, "ACTION": "add"}), (network.port, 0))
     network.sender.sendto(from_udev(FAILED), (0, UDEV_GROUP))

@@ -1,5 +1,6 @@
 """The agent's verdict on native NVMe agrees with a direct read, in each state of a real kernel.
 
+`make test` checks one state, and `make test-nvme` everything.
 With PATHFLEET_VM_RECORD=1, sysfs in each state is written to tests/data/nvme.
 """
 
@@ -18,6 +19,8 @@ WWID = f"uuid.{UUIDS['1']}"
 RECORDINGS = Path(__file__).parents[1] / "data/nvme"
 HEALTHY = "len(nvme) == 2 and all(m['paths-active'] == 2 for m in nvme.values())"
 GONE = f"'{WWID}' not in nvme"
+
+thorough = pytest.mark.skipif(not os.environ.get("PATHFLEET_VM_NVME"), reason="run it with `make test-nvme`")
 
 
 def paths(active, total=2):
@@ -81,14 +84,7 @@ def host(connected):
     Agent(connected).until(HEALTHY, seconds=60)
 
 
-@pytest.mark.parametrize(("step", "limit"), [("off 1", 2), ("ana 1 inaccessible", 10)])
-def test_a_change_without_a_uevent_is_published_in_time(host, step, limit):
-    lines = host.run(f"values 60 {shlex.quote(paths(1))} > /tmp/seen & {command('now', step)}; wait; cat /tmp/seen")
-    began, seen = map(json.loads, lines.stdout.splitlines())
-    print(f"{step}: published after {seen['at'] - began:.2f} s")
-    assert seen["at"] - began <= limit
-
-
+@thorough
 def test_lvm_on_a_namespace_grows_and_does_not_wait_for_a_dead_one(host):
     def refused(line):
         return host.run(f"! pathfleet {line} 2>&1").stdout.decode()
@@ -114,7 +110,7 @@ def test_lvm_on_a_namespace_grows_and_does_not_wait_for_a_dead_one(host):
         host.run("systemctl stop pathfleet-executor")
 
 
-@pytest.mark.parametrize("name", STATES)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=() if name == "port-off" else thorough) for name in STATES])
 def test_the_verdict_agrees_with_a_direct_read(host, name):
     steps, condition, state, read = STATES[name]
     host.run(command(*steps))
@@ -132,3 +128,15 @@ def test_the_verdict_agrees_with_a_direct_read(host, name):
     assert read != "works" or "error" not in severities
     if name in ("healthy", "port-off"):
         assert printed(host, f"pathfleet impact array:{NQN} -o json")["answer"] == "no"
+
+
+@thorough
+@pytest.mark.parametrize(("step", "limit"), [("off 1", 2), ("ana 1 inaccessible", 10)])
+def test_a_change_without_a_uevent_is_published_in_time(host, step, limit):
+    """The time runs from when the host's kernel shows the change."""
+    Agent(host).polls_again()
+    watching = f"values 60 {shlex.quote(paths(1))} > /tmp/seen"
+    lines = host.run(f"{watching} & {command('now', step, 'noticed', 'now')}; wait; cat /tmp/seen")
+    began, noticed, seen = map(json.loads, lines.stdout.splitlines())
+    print(f"in sysfs after {noticed - began:.2f} s, published {seen['at'] - noticed:.2f} s later")
+    assert seen["at"] - noticed <= limit

@@ -12,9 +12,11 @@ from pathfleet.cli.alike import Nodes, lun_groups, node_groups
 from pathfleet.cli.remarks import counted, name_of, number
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core.matrix.matrix import WORST_FIRST, Document, Lun, NodeRow, State
+from pathfleet.core.paths.nvme import is_namespace
 
 #: On a terminal, a LUN's name is cut to this width, which a WWID fits.
 _NAME_COLUMNS = 34
+_TAIL = 10
 
 #: A sign for each state, so that the color is not the only difference.
 _SIGNS = {State.OPTIMAL: " ", State.DEGRADED: "!", State.FAILED: "✗", State.MISSING: "—", State.UNKNOWN: "?"}
@@ -88,7 +90,14 @@ def _names(rows: Sequence[tuple[Lun, ...]], width: int | None) -> list[str]:
     """Return the name of each row. A LUN has its WWID too if another LUN has the same name."""
     times = Counter(name_of(row[0]) for row in rows)
     names = [_name(row, is_unique=times[name_of(row[0])] == 1) for row in rows]
-    return names if width is None else [render.cut(name, _NAME_COLUMNS) for name in names]
+    return names if width is None else [_cut(name) for name in names]
+
+
+def _cut(name: str) -> str:
+    """Return a name that fits its column. The WWIDs of namespaces are longer, and many differ only at their end."""
+    if is_namespace(name) and name.isascii() and len(name) > _NAME_COLUMNS:
+        return render.cut(name, _NAME_COLUMNS - _TAIL) + render.cut(name[-_TAIL:], _TAIL)
+    return render.cut(name, _NAME_COLUMNS)
 
 
 def _name(row: tuple[Lun, ...], *, is_unique: bool) -> str:

@@ -151,6 +151,18 @@ class TestANodeWithBothReports:
         }
         assert found.nodes[0].by_proxmox is False
 
+    def test_has_only_its_own_report_of_a_namespace(self) -> None:
+        values = {
+            **reported("n1", ALL),
+            "pathfleet": wire.stamp(
+                {"multipathd": "running", "start": 0, "versions": {}, "nvme": {"version": 1}}, NOW
+            ),
+            "pathfleet-report": report.plain(OURS, NOW),
+            "pathfleet-nvme": report.plain({FLASH: MapReport("degraded", 1, 2)}, NOW),
+        }
+        assert cells(matrix({"n1": values}))[FLASH] == {"n1": "degraded"}
+        assert cells(matrix({"n1": values | info()}))[FLASH] == {"n1": "optimal"}, "the value outlives a downgrade"
+
     def test_has_those_of_proxmox_ve_after_the_agent_stopped(self) -> None:
         values = {
             **reported("n1", ALL, other_maps=1),

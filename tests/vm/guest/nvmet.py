@@ -125,6 +125,13 @@ def observe():
     print(json.dumps({"kernel": os.uname().release, "links": links, "files": files, "read": read()}))
 
 
+def noticed():
+    """Wait until sysfs shows a fault of the first port."""
+    files = [file for each in controllers(1) for file in (each / "state", *each.glob("nvme*/ana_state"))]
+    while {file.read_text().strip() for file in files} <= {"live", "optimized"}:
+        time.sleep(0.02)
+
+
 def now():
     print(time.time())
 

@@ -90,8 +90,9 @@ class Finding(Struct, frozen=True, rename="kebab"):
 
     @property
     def heading(self) -> tuple[str, ...]:
-        """What findings share that are listed together. Each cause has its own remedy."""
-        return self.severity, self.code, self.remedy if self.kind == "cause" else ""
+        """What findings share that are listed together. Each cause and each NVMe connect has its own remedy."""
+        is_own = self.kind == "cause" or self.code == "nvme-controller-gone"
+        return self.severity, self.code, self.remedy if is_own else ""
 
 
 class NodeMap(Struct, frozen=True):
