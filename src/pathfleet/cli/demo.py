@@ -11,12 +11,15 @@ import shutil
 import signal
 import sys
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from pathfleet.cli.lab import default_directory
 from pathfleet.lab import san_file
-from pathfleet.lab.demo import Demo
+
+if TYPE_CHECKING:
+    from pathfleet.lab.demo import Demo
 
 
 @click.command()
@@ -41,7 +44,10 @@ def demo(topology: str, seconds: float | None, directory: Path) -> None:
     Changes nothing outside its directory: no device, and not this machine's multipathd. Ctrl-C stops it.
     """
     logging.basicConfig(level=logging.ERROR, format="%(levelname)s %(name)s %(message)s")
-    cluster = Demo.prepared(san_file.find(topology), directory.absolute())
+    san = san_file.find(topology)
+    from pathfleet.lab.demo import Demo  # noqa: PLC0415 - loads all services, which an invalid file does not need
+
+    cluster = Demo.prepared(san, directory.absolute())
     gc.freeze()  # repeated scans of a large lab would take seconds
     asyncio.run(_run(cluster, seconds))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from pathfleet.core import typed
 from pathfleet.core.config import blacklist, syntax
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.facts import Disk, LvmDevice, NodeFacts
@@ -177,5 +178,5 @@ def lvm_autoactivation(examined: Examined) -> Iterator[Match]:
                 found.setdefault(group.name, {})[node] = group.volumes
     for name, volumes in found.items():
         each = next(iter(volumes.values()))
-        seen = f"group {shortened(name, 128)!r}: {listed(each)} on {listed(sorted(volumes))}"
-        yield Match("storage", shared[name], seen, tuple(sorted(volumes)), {"GROUP": name})
+        seen = f"group {shortened(name, 128)!r}: {listed(each)} on {listed(typed.in_order(volumes))}"
+        yield Match("storage", shared[name], seen, tuple(typed.in_order(volumes)), {"GROUP": name})
