@@ -801,6 +801,8 @@ export const texts = {
       target: "Target ports",
       host: "Hosts",
       hba: "Initiator ports",
+      adapter: "Adapters",
+      nic: "Network interfaces",
       cable: "Cables",
       lun: "LUNs",
       store: "Cluster store",
