@@ -20,6 +20,7 @@ help:
 	@echo "make test-cluster    run the tests that need a cluster of virtual machines"
 	@echo "make test-verdicts   break real iSCSI in a virtual machine and check what the package says"
 	@echo "make test-nvme       break real NVMe/TCP in a virtual machine and compare with direct reads"
+	@echo "make test-traffic    delay, drop and take out real iSCSI and NVMe/TCP paths while I/O runs"
 	@echo "make fuzz            test the parsers and the API with many generated inputs"
 	@echo "make truth           run generated histories of SANs and compare every output with the real state"
 	@echo "make truth-pairs     do the same for pairs of faults, through the commands and the API of a running demo"
@@ -74,6 +75,10 @@ test-nvme: .venv/ready
 test-verdicts: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_VERDICTS=1 $(RUN)pytest -s tests/vm_verdicts
+
+test-traffic: .venv/ready
+	tools/system_deps
+	PATHFLEET_VM_TRAFFIC=1 $(RUN)pytest -s tests/vm_traffic
 
 check: .venv/ready
 	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --ignore tests/vm

@@ -25,8 +25,7 @@ class Node:
     def run(self, command: str) -> str:
         return self.machine.run(command, deadline=3 * SECONDS).stdout.decode().strip()
 
-    def install(self, package: Path) -> None:
-        installation.install_commands(self.machine)
+    def make_networks(self) -> None:
         self.run("modprobe scsi_dh_alua && ip netns add array")
         for portal, address in target.PORTALS.items():
             link = f"san{portal}"
@@ -34,6 +33,10 @@ class Node:
                 f"ip link add {link} up type veth peer name {link} netns array && ip -n array link set {link} up"
                 f" && ip address add {OWN[portal]}/24 dev {link} && ip -n array address add {address}/24 dev {link}"
             )
+
+    def install(self, package: Path) -> None:
+        installation.install_commands(self.machine)
+        self.make_networks()
         self.run(f"{AT_ARRAY} /usr/local/sbin/san target {len(LUNS)} 64")
         # implicit ALUA, as on most arrays: the host cannot activate a standby port
         self.run(f"echo 1 | tee {target.BACKSTORES}/lun*/alua/portal*/alua_access_type")

@@ -1,0 +1,33 @@
+"""A guest with I/O over iSCSI and NVMe/TCP. `make test-traffic` runs these tests."""
+
+import os
+
+import pytest
+
+from tests.vm import image, machine
+from tests.vm.machine import Machine
+from tests.vm_traffic.node import LOG, Node
+
+
+@pytest.fixture(scope="session")
+def installed():
+    if "PATHFLEET_VM_TRAFFIC" not in os.environ:
+        pytest.skip("takes more than half an hour: make test-traffic")
+    if lacking := image.missing_tools() + machine.missing_tools():
+        pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
+    with Machine(image.image("trixie", full_kernel=True), memory_mib=1024) as started:
+        node = Node(started)
+        node.set_up()
+        yield node
+
+
+@pytest.fixture
+def node(installed, tmp_path):
+    """The node with steady I/O and no earlier outages. The raw counters of the test end up in `tmp_path`."""
+    installed.until_healthy()
+    installed.forget_outages()
+    installed.start_load()
+    installed.until_healthy()
+    yield installed
+    installed.repair()
+    (tmp_path / "load.jsonl").write_bytes(installed.machine.get(LOG))
