@@ -10,7 +10,7 @@ IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 
-.PHONY: demo test test-cluster test-verdicts test-nvme lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-cluster test-traffic test-verdicts test-nvme lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"

@@ -76,6 +76,7 @@ class Settings(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
     api_key: str = ""
     executor_socket: str = "/run/pathfleet-executor/executor.sock"
     storage_tasks: bool = True
+    io_sampling: bool = True
 
     def __post_init__(self) -> None:
         """Raise ValueError for an invalid setting, with its name in the file."""

@@ -238,6 +238,7 @@ def test_every_fault_can_be_undone(fault: str) -> None:
         "host": "pve1",
         "lun": "vm1",
         "path": "pve1:sda",
+        "hba": "pve1-hba0",
         "store": "store",
     }
     values = {"resize": "20G", "clone": "vm2", "alua": "array1-ct0=standby", "suspend": "pve1"}

@@ -48,6 +48,8 @@ def sample() -> list[Case]:
 
 def _by_kind() -> Iterator[list[Case]]:
     for name, fault in FAULTS.items():
+        if name in ("lag", "errors"):  # they change no path, and tests/agent/test_traffic.py follows them over time
+            continue
         for kind in filter(_COMPONENTS.__contains__, fault.applies_to):  # the histories have the other kinds
             yield [
                 (Applied(name, component, value),)

@@ -16,6 +16,8 @@ from pathfleet.agent.connections import Connections
 from pathfleet.agent.kernel import SETTLE_SECONDS, Kernel, KernelPaths
 from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.agent.namespaces import NvmeSource
+from pathfleet.agent.traffic import Traffic
+from pathfleet.core.fabric.measured import UNMEASURED
 from pathfleet.core.paths import arrays
 from pathfleet.core.paths.health import Verdict, judge_all
 from pathfleet.core.paths.maps import Daemon, Map
@@ -61,8 +63,10 @@ class Collector:
         connections: Connections | None = None,
         kernel_paths: Callable[[], Awaitable[KernelPaths]] = devicemapper.kernel_paths,
         settle_seconds: float = SETTLE_SECONDS,
+        traffic: Traffic | None = None,
     ) -> None:
         self._multipathd = multipathd
+        self.traffic = traffic
         self._sysfs = sysfs or Sysfs()
         self._kernel = Kernel(self._sysfs, kernel_paths=kernel_paths, settle_seconds=settle_seconds)
         self._baseline = baseline
@@ -106,11 +110,22 @@ class Collector:
                     await asyncio.to_thread(self._connections.look, self._verdicts)
             luns = self._luns
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
-            content = self._connections.content(verdicts, luns.facts, luns.gone, complete=not found.failing)
+            measured = self.traffic.measured if self.traffic else UNMEASURED
+            content = self._connections.content(
+                verdicts, luns.facts, luns.gone, complete=not found.failing, measured=measured
+            )
             if content is not found.connections:
                 found = msgspec.structs.replace(found, connections=content)
         self._whole = found
         return found
+
+    async def sample(self) -> bool:
+        """Sample the I/O of the last known paths. Return whether the verdicts to publish changed."""
+        if self.traffic is None or self._connections is None or self._whole is None:
+            return False
+        before = self.traffic.measured
+        await asyncio.to_thread(self.traffic.sample, self._luns, self._connections.initiators)
+        return self.traffic.measured is not before
 
     def stall_lasts(self) -> bool:
         """Return whether time alone has changed the state of a map since the last snapshot."""

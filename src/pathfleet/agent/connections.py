@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent.known_maps import Reports
 from pathfleet.core.fabric import observation
+from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Portals, Session, Unmapped
 from pathfleet.core.fabric.outage_log import Log
 from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
@@ -98,6 +99,11 @@ class Connections:
         """Whether links and sessions have been read."""
         return self._sessions is not None
 
+    @property
+    def initiators(self) -> tuple[Initiator, ...]:
+        """The ports of this node."""
+        return tuple(self._known.initiators.values())
+
     def look(self, verdicts: Iterable[Verdict] | None = None) -> bool:
         """Read links and sessions. Return whether they changed. Blocks, so call it in a thread.
 
@@ -147,7 +153,13 @@ class Connections:
         )
 
     def content(
-        self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports, *, complete: bool = True
+        self,
+        verdicts: Sequence[Verdict] | None,
+        facts: Facts,
+        gone: Reports,
+        *,
+        complete: bool = True,
+        measured: Measured = UNMEASURED,
     ) -> Content:
         """Return the content of `pathfleet-fabric`. `verdicts` is None while all LUNs are unknown.
 
@@ -163,9 +175,10 @@ class Connections:
             verdicts,
             gone,
             facts.baseline,
+            measured,
         )
         if len(made_of) != len(self._made_of) or any(a is not b for a, b in zip(made_of, self._made_of, strict=True)):
-            found = self._observe(verdicts, facts, gone, complete)
+            found = replace(self._observe(verdicts, facts, gone, complete), measured=measured)
             failing, now = found.failing(), int(self._clock())
             self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)

@@ -11,6 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractAsyncContextManager, suppress
+from itertools import chain, repeat
 from types import MappingProxyType
 from typing import Protocol
 
@@ -21,6 +22,7 @@ from pathfleet.core.paths.health import rank
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.traffic.document import INTERVAL
 from pathfleet.errors import CannotTell, NotRunning, StoreError
 from pathfleet.store import Store
 from pathfleet.system.notify import Notifier
@@ -40,6 +42,8 @@ SPACING_SECONDS = 0.25
 STORM_SPACING_SECONDS = 1.0
 ALIVE_SECONDS = 4.0
 CONNECTIONS_SECONDS = 1.0
+#: The pauses before the first samples of I/O, so that there are rates soon after the start.
+FIRST_SAMPLES_SECONDS = (1, 2, 4)
 #: The delay after a failed heartbeat.
 ALIVE_AGAIN_SECONDS = 1.0
 NOT_COLLECTING = "the agent on this node is starting or waiting for the store; see `journalctl -u pathfleet-agent`"
@@ -113,6 +117,7 @@ class Agent:
             self._notifier.watchdog()
             tasks.create_task(for_ever("uevents", self._listen))
             tasks.create_task(for_ever("connections", self._watch_connections))
+            tasks.create_task(for_ever("traffic", self._sample))
             tasks.create_task(for_ever("alive", self._stay_alive))
             tasks.create_task(for_ever("cycles", self._cycles, self._waits))
             tasks.create_task(for_ever("state", self._keep))
@@ -220,6 +225,13 @@ class Agent:
             if await self._collector.connections_changed() or self._collector.stall_lasts():
                 self._wake.set()
             await asyncio.sleep(CONNECTIONS_SECONDS)
+
+    async def _sample(self) -> None:
+        """Sample I/O in a task of its own, because a driver can take long to return its counters."""
+        for pause in chain(FIRST_SAMPLES_SECONDS, repeat(INTERVAL)):
+            await asyncio.sleep(pause)
+            if await self._collector.sample():
+                self._wake.set()
 
     async def _stay_alive(self) -> None:
         trouble: StoreError | None = None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import ssl
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Generic, TypeVar
 from urllib.parse import quote, urlencode
@@ -58,14 +58,14 @@ class Agent(Struct, frozen=True):
         deadline_seconds: float,
         content: bytes | None = None,
         headers: Mapping[str, str] = {},
-        query: Mapping[str, str] = {},
+        query: Mapping[str, str | Sequence[str]] = {},
     ) -> tuple[int, T | Failure]:
         """Send a GET request, or POST if there is JSON. Return the status, and the data or the error.
 
         `path` has the unquoted parts. Raises Unreachable, and Malformed for an invalid response.
         """
         url = self.base + "/api2/json" + "".join("/" + quote(part, safe="") for part in path)
-        url += f"?{urlencode(query)}" if query else ""
+        url += f"?{urlencode(query, doseq=True)}" if query else ""
         try:
             async with asyncio.timeout(deadline_seconds):
                 status, body = await self._exchange(url, content, headers)

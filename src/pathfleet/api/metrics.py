@@ -20,8 +20,10 @@ from prometheus_client.registry import Collector
 from starlette.responses import Response
 
 from pathfleet import __version__
+from pathfleet.api import traffic_metrics
 from pathfleet.api.metric_families import gauge, info, label, one_of
 from pathfleet.api.operation import Call, operation
+from pathfleet.api.traffic_metrics import PortTotals
 from pathfleet.cluster.access import Role
 from pathfleet.core.alerts.conditions import Condition, for_rules
 from pathfleet.core.alerts.overview import RouteEntry, entries
@@ -44,6 +46,7 @@ LIMITS: Final = {
     "cause": 200,
     "alert": 200,
     "port": 2000,
+    "port-io": 256,
 }
 _DAEMON_WORDS: Final = (*(word.value for word in Daemon), "no-maps", "unknown")
 _STATES: Final = tuple(state.value for state in State)
@@ -75,6 +78,7 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
         _cluster(call) if query.cluster and live.ready else None,
         store_up=live.ready and live.outage is None,
         paths=query.paths,
+        ports=traffic_metrics.totals(call.service.traffic) if call.service.traffic else (),
     )
     generate, media = _format(call.request.headers.get("accept", ""))
     # in a thread, because thousands of series take a second
@@ -106,7 +110,16 @@ def _format(accept: str) -> tuple[Callable[[Collector], bytes], str]:
 class Scrape(Collector):
     """The response to one scrape. `cluster` is None if it is not requested or not read yet."""
 
-    def __init__(self, answer: Answer, cluster: Cluster | None, *, store_up: bool, paths: bool = False) -> None:
+    def __init__(
+        self,
+        answer: Answer,
+        cluster: Cluster | None,
+        *,
+        store_up: bool,
+        paths: bool = False,
+        ports: Sequence[PortTotals] = (),
+    ) -> None:
+        self._ports = ports
         self._answer = answer
         self._cluster = cluster
         self._store_up = store_up
@@ -142,6 +155,8 @@ class Scrape(Collector):
         yield gauge("pathfleet_multipathd_state", "1 for the state of multipathd on this node.", ("state",), states)
         maps = self._kept("map", self._answer.maps, lambda row: row.wwid)
         yield from _of_maps(maps)
+        if self._ports:
+            yield from traffic_metrics.families(self._kept("port-io", self._ports, lambda of: f"{of.side} {of.name}"))
         if self._paths:
             paths = [(row.wwid, path) for row in maps for path in _paths_of(row)]
             kept = self._kept("path", paths, lambda of: f"{of[0]} {of[1].path}")

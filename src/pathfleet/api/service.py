@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -13,10 +13,14 @@ from pathfleet.cluster.access import Access
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.live import Live
 from pathfleet.core.config.drift import Effective
+from pathfleet.core.fabric.report import Pair
 from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.history import History, Query
 from pathfleet.core.paths.listing import Answer
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.traffic.document import LunIo, NodeIo
+from pathfleet.core.traffic.link_errors import Errors
+from pathfleet.core.traffic.rates import Stat
 from pathfleet.store import Store
 from pathfleet.system.executor import Executor
 
@@ -39,6 +43,19 @@ class Records(Protocol):
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
+
+
+class Sampled(Protocol):
+    """The I/O of this node: `totals` by connection, and `errors` by port."""
+
+    totals: Mapping[Pair, Stat]
+    errors: Mapping[str, Errors]
+
+    def document(self) -> NodeIo:
+        """Return the I/O of all connections. Raises CannotTell."""
+
+    def luns(self, node: str, polling_interval: int | None) -> tuple[LunIo, ...]:
+        """Return the I/O and the stalls of all LUNs."""
 
 
 @dataclass(frozen=True)
@@ -65,3 +82,4 @@ class Service:
     history: Records
     sessions: Sessions = field(default_factory=Sessions)
     under_way: dict[str, asyncio.Task[object]] = field(default_factory=dict)
+    traffic: Sampled | None = None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TypeVar
 
@@ -23,7 +23,7 @@ class Client:
         self._socket = socket
         self._deadline_seconds = deadline_seconds
 
-    async def get(self, path: tuple[str, ...], kind: type[T], query: Mapping[str, str] = {}) -> T:
+    async def get(self, path: tuple[str, ...], kind: type[T], query: Mapping[str, str | Sequence[str]] = {}) -> T:
         """Return the data at a path below the API's prefix. Raises the errors of `post`."""
         return await self.post(path, kind, None, deadline_seconds=self._deadline_seconds, query=query)
 
@@ -34,7 +34,7 @@ class Client:
         content: bytes | None,
         *,
         deadline_seconds: float,
-        query: Mapping[str, str] = {},
+        query: Mapping[str, str | Sequence[str]] = {},
     ) -> T:
         """Post JSON and return the data of the response.
 

@@ -15,6 +15,7 @@ from pathfleet.agent.baseline import Baseline
 from pathfleet.agent.collect import Collector
 from pathfleet.agent.connections import Connections
 from pathfleet.agent.known_maps import KnownMaps
+from pathfleet.agent.traffic import Traffic
 from pathfleet.cli.client import Client
 from pathfleet.cli.render import clean
 from pathfleet.cluster import live
@@ -28,6 +29,7 @@ from pathfleet.store.rights import owner_of_path
 from pathfleet.system.connections import Connections as SysfsConnections
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.traffic import Counters
 
 T = TypeVar("T")
 
@@ -116,4 +118,5 @@ def collector(current: Settings, *, remembers: bool = False) -> Collector:
         baseline=Baseline(state),
         known=KnownMaps(state) if remembers else None,
         connections=Connections(SysfsConnections(sysfs), state) if remembers else None,
+        traffic=Traffic(Counters(sysfs)) if remembers and current.io_sampling else None,
     )

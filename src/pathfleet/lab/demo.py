@@ -26,6 +26,7 @@ from pathfleet.agent.collect import Collector
 from pathfleet.agent.connections import Connections
 from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.agent.loop import Agent
+from pathfleet.agent.traffic import Traffic
 from pathfleet.api.server import OPERATIONS
 from pathfleet.cluster.access import Access, Role
 from pathfleet.core.storage import storagecfg
@@ -39,6 +40,7 @@ from pathfleet.lab.san import San
 from pathfleet.lab.storage import Groups
 from pathfleet.lab.sysfs_tree import Tree
 from pathfleet.lab.topology import Topology
+from pathfleet.lab.traffic import LabCounters
 from pathfleet.member import Member
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -220,6 +222,7 @@ def collector_of(node: Node, state_directory: Path) -> Collector:
         known=KnownMaps(state_directory),
         connections=Connections(LabConnections(node.kernel), state_directory),
         kernel_paths=node.kernel_paths,
+        traffic=Traffic(LabCounters(node)),
     )
 
 

@@ -110,6 +110,9 @@ class Fabric:
         self.domains = {switch.name: switch.domain or number for number, switch in enumerate(topology.switches, 1)}
         self.broken: set[str] = set()
         self.marginal: set[str] = set()
+        #: Components that delay I/O, and ports whose error counters grow. Neither changes the state of a path.
+        self.lagging: set[str] = set()
+        self.noisy: set[str] = set()
         self.nexuses = {host.name: _nexuses(topology, host) for host in topology.hosts}
         self._through: dict[str, list[Nexus]] = defaultdict(list)
         for nexuses in self.nexuses.values():

@@ -98,6 +98,14 @@ def _close(san: San, name: str, _: str, there: bool) -> None:
             node.kernel.maps[wwid].open = not there
 
 
+def _lag(san: San, name: str, _: str, there: bool) -> None:
+    (san.fabric.lagging.add if there else san.fabric.lagging.discard)(name)
+
+
+def _errors(san: San, name: str, _: str, there: bool) -> None:
+    (san.fabric.noisy.add if there else san.fabric.noisy.discard)(name)
+
+
 def _agent(san: San, host: str, _: str, there: bool) -> None:
     san.node(host).agent_runs = not there
 
@@ -113,6 +121,8 @@ FAULTS: Mapping[str, Fault] = {
         PARTS,
         lambda san, name, _, there: san.fabric.set_marginal(name, marginal=there),
     ),
+    "lag": Fault("it delays I/O, but all paths stay usable", (*PARTS, "way"), _lag),
+    "errors": Fault("its error counters grow, if it is a Fibre Channel port", ("hba", "target"), _errors),
     "logout": Fault(
         "its sessions are closed, and the kernel removes their devices",
         (*PARTS, "way"),

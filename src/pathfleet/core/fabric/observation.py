@@ -11,6 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric import report
+from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.outage_log import KEPT_SECONDS, Entry, Log
 from pathfleet.core.fabric.report import (
     DOWN,
@@ -133,6 +134,7 @@ class Observation(Struct, frozen=True):
     luns: Mapping[str, Mapping[Pair, str]]
     unmapped: Sequence[tuple[Unmapped, Pair | None]] = ()
     unnamed: int = 0
+    measured: Measured = UNMEASURED
 
     def failing(self) -> dict[Pair, bool]:
         """Return the connections that carry nothing, and whether the initiator port of each has lost its link."""
@@ -173,7 +175,8 @@ class Observation(Struct, frozen=True):
                 users = tuple(user[:_USER_LENGTH] for user in disk.users[:_USERS])
                 bare.append(BareDisk(disk.device, place, disk.wwid, users))
         omitted = [_omission(reason, over) for reason, over in left.items() if over]
-        lists = {"outages": [*log.outages(places)] if log else [], "bare": bare, "omitted": omitted}
+        lists: Content = {"outages": [*log.outages(places)] if log else [], "bare": bare, "omitted": omitted}
+        lists |= self.measured.content(places)
         return {**({"watched": log.watched} if log else {}), **{key: each for key, each in lists.items() if each}}
 
     def _content(

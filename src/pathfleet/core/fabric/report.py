@@ -134,12 +134,25 @@ class Omission(Struct, frozen=True, omit_defaults=True):
     over: tuple[_Place, ...] = ()
 
 
+class Impaired(Struct, frozen=True, omit_defaults=True):
+    """A connection that is `factor` times slower than its siblings, or has a port whose error `counter` grows."""
+
+    over: _Place
+    since: Time
+    factor: Count = 0
+    counter: _Name | None = None
+    at_target: bool = False
+
+
 class FabricReport(Struct, frozen=True, omit_defaults=True):
     """The value. A nexus is the place of its initiator, of its target, and the state of its session.
 
     `unsteady`: places of connections that were lost again and again. `of`: digest of the WWIDs that `luns` counts.
     `cut`: LUNs without a profile, for want of room. `watched`: `outages` is complete from this time on. It is None
     from an agent that reports neither `outages` nor `bare` nor `omitted`.
+
+    `even`: connections that are measured as fast as their siblings. `pauses`: for each connection, the seconds that
+    its I/O waits when it drops.
     """
 
     time: Time
@@ -155,6 +168,9 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     outages: Annotated[tuple[Outage, ...], Meta(max_length=OUTAGES)] = ()
     bare: Annotated[tuple[BareDisk, ...], Meta(max_length=DISKS)] = ()
     omitted: tuple[Omission, ...] = ()
+    impaired: tuple[Impaired, ...] = ()
+    even: tuple[_Place, ...] = ()
+    pauses: tuple[Count | None, ...] = ()
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
@@ -229,6 +245,7 @@ def decode(value: bytes) -> FabricReport:
     places = [*found.unsteady, *(disk.over for disk in found.bare)]
     places += (place for outage in found.outages for place in outage.over)
     places += (place for omission in found.omitted for place in omission.over)
+    places += (*found.even, *(each.over for each in found.impaired), *range(len(found.pauses)))
     if any(place >= len(found.nexuses) for place in places):
         raise Malformed(f"`{KEY}` names a connection that it does not have")
     return found

@@ -1,0 +1,44 @@
+"""What a node publishes about the I/O of its connections: verdicts and timers, never samples."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.report import Impaired, Pair, portal_of
+from pathfleet.core.wire import Content
+
+
+class Measured(Struct, frozen=True):
+    """Verdicts by connection or port. Target ports are named without an IQN.
+
+    `slow`: since when, and by which factor. `lossy`: since when, and by which counter.
+    """
+
+    slow: Mapping[Pair, tuple[int, int]] = {}
+    lossy: Mapping[str, tuple[int, str]] = {}
+    even: frozenset[Pair] = frozenset()
+    pauses: Mapping[Pair, int | None] = {}
+
+    def content(self, places: Mapping[Pair, int]) -> Content:
+        """Return the fields of a report that has its connections at these places."""
+        pairs = [(near, portal_of(far)) for near, far in places]
+        pauses = [self.pauses.get(pair) for pair in pairs]
+        fields = {
+            "impaired": [each for place, pair in enumerate(pairs) for each in self._impaired(place, pair)],
+            "even": [place for place, pair in enumerate(pairs) if pair in self.even],
+            "pauses": pauses if {*pauses} - {None} else [],
+        }
+        return {name: each for name, each in fields.items() if each}
+
+    def _impaired(self, place: int, pair: Pair) -> Iterator[Impaired]:
+        if pair in self.slow:
+            yield Impaired(place, *self.slow[pair])
+        for port in pair:
+            if port in self.lossy:
+                since, counter = self.lossy[port]
+                yield Impaired(place, since, counter=counter, at_target=port == pair[1])
+
+
+UNMEASURED = Measured()

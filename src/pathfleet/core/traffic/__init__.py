@@ -1,0 +1,1 @@
+"""The I/O of paths: rates, slow and lossy connections, and how long I/O stalls."""

@@ -1,0 +1,75 @@
+"""Read from sysfs the I/O counters and timers of paths, and the speeds and error counters of ports."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Iterator
+
+from pathfleet.core.fabric.report import Initiator
+from pathfleet.core.traffic import link_errors
+from pathfleet.core.traffic.timers import Timers
+from pathfleet.system.ports import by_parent
+from pathfleet.system.sysfs import Sysfs
+
+_BYTES_PER_MBIT = 125_000
+
+
+class Counters:
+    """The counters of this node. All methods block."""
+
+    def __init__(self, sysfs: Sysfs) -> None:
+        self._sysfs = sysfs
+
+    def stat(self, device: str) -> bytes | None:
+        """Return the file `stat` of a path device."""
+        return self._sysfs.content(f"block/{device}/stat")
+
+    def timers(self, device: str) -> Timers:
+        """Return the timers of a path device's session, remote port or controller."""
+        if device.startswith("nvme"):
+            names = ("kato", "reconnect_delay", "ctrl_loss_tmo", "fast_io_fail_tmo")
+            queue = {name: ms / 1000 for name, ms in self._times(f"block/{device}/queue", "io_timeout").items()}
+            return self._times(f"block/{device}/device", *names) | queue
+        transport, parent = by_parent((self._sysfs.real_path(f"block/{device}") or "").split("/"))
+        if transport == "iscsi":
+            connection = f"class/iscsi_connection/connection{parent.removeprefix('session')}:0"
+            pings = self._times(connection, "recv_tmo", "ping_tmo")
+            return pings | self._times(f"class/iscsi_session/{parent}", "recovery_tmo")
+        if transport == "fc":
+            return self._times(f"class/fc_remote_ports/{parent}", "fast_io_fail_tmo", "dev_loss_tmo")
+        return {}
+
+    def _times(self, directory: str, *names: str) -> dict[str, float]:
+        texts = {name: self._sysfs.text(f"{directory}/{name}") or "" for name in names}
+        off = {name: math.inf for name, text in texts.items() if text in ("off", "-1")}
+        return {name: float(text) for name, text in texts.items() if text.isdecimal()} | off
+
+    def speeds(self, ports: Iterable[Initiator]) -> dict[str, float]:
+        """Return the known speeds of initiator ports in bytes per second. A connection uses one link of a bond."""
+        found: dict[str, float] = {}
+        for name, directory in self._online("fc_host"):
+            if gbit := re.fullmatch(r"([1-9][0-9]*) Gbit", self._sysfs.text(f"{directory}/speed") or ""):
+                found[name] = int(gbit[1]) * 100e6  # what a nominal Gbit of Fibre Channel carries
+        for port in ports:
+            texts = (self._sysfs.attribute("net", each.name, "speed") or "" for each in port.physical or ())
+            if mbit := min((int(text) for text in texts if text.isdecimal()), default=0):
+                found[port.name] = mbit * _BYTES_PER_MBIT
+        return found
+
+    def errors(self) -> dict[str, dict[str, int]]:
+        """Return the supported error counters of each Fibre Channel port with link."""
+        found: dict[str, dict[str, int]] = {}
+        for kind, names in (("fc_remote_ports", link_errors.OF_TARGET), ("fc_host", link_errors.OF_INITIATOR)):
+            for port, directory in dict(self._online(kind)).items():
+                values = {
+                    name: link_errors.parse(self._sysfs.text(f"{directory}/statistics/{name}")) for name in names
+                }
+                found[port] = {name: value for name, value in values.items() if value is not None}
+        return found
+
+    def _online(self, kind: str) -> Iterator[tuple[str, str]]:
+        for each in self._sysfs.names(f"class/{kind}") or ():
+            name = self._sysfs.attribute(kind, each, "port_name")
+            if name and self._sysfs.attribute(kind, each, "port_state") in ("Online", "Marginal"):
+                yield name, f"class/{kind}/{each}"

@@ -1,0 +1,33 @@
+"""Counters and timers of Fibre Channel in sysfs. tests/vm_traffic reads those of iSCSI and NVMe from a real kernel."""
+
+from math import inf
+
+from pathfleet.core.fabric.report import Initiator, PhysicalPort
+from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.traffic import Counters
+
+
+def test_only_supported_values_of_ports_with_link_are_read(tmp_path):
+    host, remote = "class/fc_host/host1", "class/fc_remote_ports/rport-1:0-2"
+    disk = "devices/pci0000:3a/0000:3b:00.0/host1/rport-1:0-2/target1:0:0/1:0:0:1/block/sda"
+    for directory, files in {
+        host: {"port_name": "0x21", "port_state": "Online", "speed": "16 Gbit"},
+        f"{host}/statistics": {"invalid_crc_count": "0x1f", "error_frames": "0xffffffffffffffff"},
+        "class/fc_host/host2": {"port_name": "0x22", "port_state": "Linkdown", "speed": "unknown"},
+        remote: {"port_name": "0x50", "port_state": "Marginal", "fast_io_fail_tmo": "off", "dev_loss_tmo": "30"},
+        f"{remote}/statistics": {"fpin_li": "0x2"},
+        "class/net/eth0": {"speed": "1000"},
+        "class/net/eth1": {"speed": "-1"},
+        disk: {},
+        "block": {},
+    }.items():
+        (tmp_path / directory).mkdir(parents=True)
+        for name, text in files.items():
+            (tmp_path / directory / name).write_text(f"{text}\n")
+    (tmp_path / "block/sda").symlink_to(f"../{disk}")
+    counters = Counters(Sysfs(tmp_path))
+    bond = Initiator("10.0.0.1", "iscsi", physical=(PhysicalPort("eth0"), PhysicalPort("eth1")))
+    assert counters.errors() == {"0x21": {"invalid_crc_count": 31}, "0x50": {"fpin_li": 2}}
+    assert counters.speeds([bond]) == {"0x21": 1.6e9, "10.0.0.1": 125e6}
+    assert counters.timers("sda") == {"fast_io_fail_tmo": inf, "dev_loss_tmo": 30}
+    assert (counters.timers("sdb"), counters.stat("sdb")) == ({}, None)
