@@ -21,6 +21,7 @@ from pathfleet.cluster.access import Access, new_secret
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.fabric_notes import keep_ids
 from pathfleet.cluster.live import Live
+from pathfleet.cluster.maintenance import end_expired
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
@@ -89,7 +90,12 @@ class Member:
             collector,
             uevents=uevents,
             notifier=notifier,
-            on_store={"live": live.run, "alerts": alerts.run, "fabric-ids": partial(keep_ids, store, live)},
+            on_store={
+                "live": live.run,
+                "alerts": alerts.run,
+                "fabric-ids": partial(keep_ids, store, live),
+                "maintenance": partial(end_expired, store, live),
+            },
             beside={
                 "api-socket": self._server.serve_socket,
                 "api": self._server.serve_network,

@@ -108,7 +108,7 @@ async def test_without_a_component_impact_lists_all(cluster: Cluster) -> None:
     await cluster.has()
     ran = await cluster.ask("impact")
     assert ran.code == 0
-    assert ["switch", "switch:B/2"] in [line.split() for line in ran.out.splitlines()]
+    assert ["switch", "switch:B/2", "up", "B", "-"] in [line.split() for line in ran.out.splitlines()]
     completed = await cluster.ask("impact", "switch:B/2")
     assert completed.code == 1
 

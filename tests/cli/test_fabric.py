@@ -30,3 +30,27 @@ async def test_wrong_input_is_refused(tmp_path, arguments, code, text):
     await cluster.has()
     ran = await cluster.ask("fabric", *arguments)
     assert (ran.code, text in ran.err) == (code, True)
+
+
+async def test_a_name_appears_in_texts_works_as_an_id_and_follows_its_fabric(tmp_path):
+    cluster = Cluster(tmp_path)
+    await cluster.has(SWITCH)
+    await cluster.ask("name", "set", "switch:A/1", " Su\u0308d  {1} ")
+    await cluster.ask("name", "set", "fabric:A", "red")
+    await cluster.ask("fabric", "letter", "red", "B")
+    assert "Switch Süd {1} of fabric red is down" in (await cluster.ask("causes")).out
+    assert json.loads((await cluster.ask("impact", "SÜD {1}", "-o", "json")).out)["components"] == ["switch:B/1"]
+    for taken in ("RED", "pve1", "cluster", "switch:A/7", "12", "", "a\x1b[2J", "x" * 65):
+        assert (await cluster.ask("name", "set", "switch:A/2", taken)).code == 64, taken
+    await cluster.ask("name", "remove", "red")
+    assert json.loads((await cluster.ask("name", "list", "-o", "json")).out) == {"switch:B/1": "Süd {1}"}
+
+
+async def test_joined_controllers_are_taken_out_together(tmp_path):
+    cluster = Cluster(tmp_path)
+    await cluster.has()
+    first, second = (each["id"] for each in json.loads((await cluster.ask("impact", "-o", "json")).out)["controllers"])
+    await cluster.ask("fabric", "join", first, second)
+    assert (await cluster.ask("impact", second)).code == 2
+    await cluster.ask("fabric", "split", first)
+    assert (await cluster.ask("impact", second)).code == 1

@@ -140,7 +140,7 @@ async def offered(words: str, tmp_path: Path, **settings: str) -> list[str]:
 @pytest.mark.parametrize(
     ("words", "offers"),
     [
-        ("pathfleet ma", ["maps"]),
+        ("pathfleet map", ["maps"]),
         ("pathfleet --con", ["--config"]),
         ("pathfleet maps ", ["3600a1", "3600b2", "data"]),
         ("pathfleet maps 3600a", ["3600a1"]),

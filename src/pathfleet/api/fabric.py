@@ -17,7 +17,7 @@ from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CausesDocument
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.impact import Impact
-from pathfleet.core.fabric.notes import Notes
+from pathfleet.core.fabric.notes import NAME_LIMIT, Notes
 
 
 class FabricQuery(Struct, frozen=True):
@@ -40,9 +40,16 @@ class FabricLetter(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class JoinedArrays(Struct, frozen=True, forbid_unknown_fields=True):
-    """Arrays on the same hardware. They get the id of the first."""
+    """Arrays, or else controllers, on the same hardware. Arrays get the id of the first."""
 
     arrays: Annotated[list[str], Meta(min_length=2, max_length=100)]
+
+
+class OwnName(Struct, frozen=True, forbid_unknown_fields=True):
+    """A part, or `cluster`, and its new name. Null removes the name."""
+
+    component: str
+    name: Annotated[str, Meta(min_length=1, max_length=NAME_LIMIT)] | None
 
 
 class OneComponent(Struct, frozen=True, forbid_unknown_fields=True):
@@ -102,7 +109,7 @@ async def join(call: Call, body: JoinedArrays) -> None:
     "POST", "/cluster/multipath/fabric/split", needs=Role.ADMIN, summary="Separate joined arrays", tag="cluster"
 )
 async def split(call: Call, body: OneComponent) -> None:
-    """Separate all arrays that were joined with this one."""
+    """Separate all arrays or controllers that were joined with this one."""
     await _change(call, lambda graph: edits.split(graph, body.component))
 
 
@@ -114,9 +121,17 @@ async def replaced(call: Call, body: OneComponent) -> None:
     await _change(call, lambda graph: edits.replaced(graph, body.component, int(time.time())))
 
 
+@operation("POST", "/cluster/multipath/fabric/name", needs=Role.ADMIN, summary="Name a part", tag="cluster")
+async def name_part(call: Call, body: OwnName) -> None:
+    """Set the name that appears in all texts, and works wherever the id does."""
+    part, name = body.component, body.name
+    await _change(call, lambda graph: edits.unnamed(graph, part) if name is None else edits.named(graph, part, name))
+
+
 async def _change(call: Call, edit: Callable[[Graph], Notes]) -> None:
     ready(call.service.live)
     await fabric_notes.change(call.service.store, call.service.live.fabric, edit)
+    await call.service.live.refresh()
 
 
-OPERATIONS = (fabric, causes, impact, letter, join, split, replaced)
+OPERATIONS = (fabric, causes, impact, letter, join, split, replaced, name_part)

@@ -40,6 +40,8 @@ COMMANDS = {
         "config": "Show, check and change the multipath configuration.",
         "baseline": "Show or accept the LUNs and paths expected on a node.",
         "fabric": "Set fabric letters, join arrays, or mark a part as replaced.",
+        "name": "Name the cluster, fabrics, switches, arrays and ports.",
+        "maintenance": "Announce work on a part, and wait until its paths are back.",
     },
     "Alert": {
         "alerts": "Show alerts, and choose where they are sent.",

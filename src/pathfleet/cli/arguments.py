@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from pathfleet.cluster.author import COMMENT_LIMIT
+from pathfleet.core import quantities
 
 
 class Comment(click.ParamType[str]):
@@ -20,6 +21,20 @@ class Comment(click.ParamType[str]):
         if not is_text(text):
             self.fail("it is not valid UTF-8", param, ctx)
         return text
+
+
+class Duration(click.ParamType[int]):
+    """A duration in seconds."""
+
+    name = "duration"
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        """Return the seconds. Fails with a usage error."""
+        text = str(value).strip()
+        seconds = quantities.duration(f"{text}s" if text.isdecimal() else text)
+        if seconds is None:
+            self.fail(f"{text[:80]!r}: write a duration such as 30s, 15min or 2h", param, ctx)
+        return seconds
 
 
 def is_text(argument: str) -> bool:

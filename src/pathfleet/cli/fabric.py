@@ -43,7 +43,7 @@ def letter_(ctx: click.Context, name: str, letter: str) -> None:
     FABRIC is its current letter, its WWN or its IP network. If another fabric has LETTER, the two swap letters. The
     ids of their switches change too.
     """
-    _print(_change(ctx, lambda graph: edits.lettered(graph, name, letter)).document())
+    _print(change(ctx, lambda graph: edits.lettered(graph, name, letter)).document())
 
 
 @fabric.command()
@@ -51,37 +51,38 @@ def letter_(ctx: click.Context, name: str, letter: str) -> None:
 @click.argument("others", metavar="OTHER...", nargs=-1, required=True, shell_complete=complete_component)
 @click.pass_context
 def join(ctx: click.Context, array: str, others: tuple[str, ...]) -> None:
-    """Treat virtual arrays on the same hardware as one.
+    """Treat virtual arrays or controllers on the same hardware as one.
 
-    They get the id of ARRAY. Their port groups with the same number become one controller.
+    Arrays get the id of ARRAY, and their port groups with the same number become one controller. Controllers keep
+    their ids, and each stands for all.
     """
-    _print(_change(ctx, lambda graph: edits.joined(graph, (array, *others))).document())
+    _print(change(ctx, lambda graph: edits.joined(graph, (array, *others))).document())
 
 
 @fabric.command()
 @click.argument("array", shell_complete=complete_component)
 @click.pass_context
 def split(ctx: click.Context, array: str) -> None:
-    """Separate the arrays that were joined with ARRAY."""
-    _print(_change(ctx, lambda graph: edits.split(graph, array)).document())
+    """Separate the arrays or controllers that were joined with ARRAY."""
+    _print(change(ctx, lambda graph: edits.split(graph, array)).document())
 
 
 @fabric.command()
 @click.argument("component", shell_complete=complete_component)
 @click.pass_context
 def replaced(ctx: click.Context, component: str) -> None:
-    """Stop counting the past losses of a part that was replaced or repaired.
+    """Stop counting the past losses of a repaired part.
 
     The part no longer "comes and goes", and counts as a spare again. The history keeps its losses.
     """
-    after = _change(ctx, lambda graph: edits.replaced(graph, component, int(time.time())))
+    after = change(ctx, lambda graph: edits.replaced(graph, component, int(time.time())))
     render.print_line(f"the past losses of {component} no longer count")
     for cause in after.causes(time.time()).causes:
         if cause.state == "unsteady":
             render.print_line(f"still reported: {cause.title}")
 
 
-def _change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:
+def change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:
     """Change the notes, and return the SAN with them."""
 
     async def work(store: Store) -> Fabric:
@@ -92,6 +93,8 @@ def _change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:
 
 
 def _print(found: FabricDocument) -> None:
-    rows = [(each.id, each.state, ", ".join(each.known_as) or "-") for each in found.fabrics]
+    known = {each.id: filter(None, (found.names.get(each.id), *each.known_as)) for each in found.fabrics}
+    rows = [(each.id, each.state, ", ".join(known[each.id]) or "-") for each in found.fabrics]
     rows += [(each.id, each.state, each.name) for each in found.arrays]
+    rows += [(each.id, each.state, ", ".join(each.joined)) for each in found.controllers if each.joined]
     render.print_table(None, ("COMPONENT", "STATE", "KNOWN AS"), rows)

@@ -10,16 +10,16 @@ import click
 from click.shell_completion import CompletionItem
 
 from pathfleet.cli import local, render
+from pathfleet.cli.arguments import Duration
 from pathfleet.cli.causes import fabric
 from pathfleet.cli.render import Line
 from pathfleet.core.fabric.impact import Impact, Loss
 from pathfleet.core.fabric.naming import Names, count, disk_use, listed
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.typed import in_order
 from pathfleet.errors import PathfleetError
 from pathfleet.settings import Settings
 
-_EXIT = {"yes": 0, "without-spare": 1, "no": 2, "cannot-tell": 3}
+EXIT = {"yes": 0, "without-spare": 1, "no": 2, "cannot-tell": 3}
 _ANSWERS = {
     "yes": ("yes", "green"),
     "without-spare": ("yes, without a spare", "yellow"),
@@ -33,17 +33,21 @@ _USERS_SECONDS = 5.0
 def complete_component(ctx: click.Context, _parameter: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Return the ids of parts for the shell."""
     try:
-        parts = asyncio.run(fabric(local.settings(ctx))).parts
+        san = asyncio.run(fabric(local.settings(ctx)))
     except PathfleetError:
         return []
-    return [CompletionItem(name) for name in parts if name.startswith(incomplete)]
+    return [CompletionItem(name) for name in (*san.parts, *san.own_names.values()) if name.startswith(incomplete)]
 
 
 @click.command()
 @click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=complete_component)
+@click.option("--wait", is_flag=True, help="Wait until every LUN would keep a reliable path.")
+@click.option("--timeout", type=Duration(), default="15min", show_default=True, help="Wait no longer than this.")
 @render.output_option()
 @click.pass_context
-def impact(ctx: click.Context, components: tuple[str, ...], output: str) -> None:
+def impact(
+    ctx: click.Context, components: tuple[str, ...], output: str, *, wait: bool = False, timeout: int = 0
+) -> None:
     """Check whether a port, switch or array can be taken out.
 
     COMPONENT is the id of a part, or the name of a port, a node or an array. Several parts are taken out together.
@@ -56,23 +60,31 @@ def impact(ctx: click.Context, components: tuple[str, ...], output: str) -> None
     current = local.settings(ctx)
     found = asyncio.run(fabric(current))
     if not components:
-        parts = (found.parts[name] for name in in_order(found.parts))
-        rows = [(part.kind, part.id) for part in parts if part.kind not in ("connection", "access")]
-        render.show(found.document(), output, lambda: render.print_table(None, ("KIND", "COMPONENT"), rows))
+        heads = ("KIND", "COMPONENT", "STATE", "FABRIC", "KNOWN AS")
+        render.show(found.document(), output, lambda: render.print_table(None, heads, found.listing()))
         return
-    answer = found.impact(components)
-    render.show(answer, output, lambda: render.print_lines(_lines(answer, found, current)))
-    ctx.exit(_EXIT[answer.answer])
+    answer, deadline, told = found.impact(components), time.monotonic() + timeout, ""
+    while wait and not answer.is_safe and time.monotonic() < deadline:
+        if answer.reason != told:
+            click.echo(render.clean(f"waiting: {answer.reason}"), err=True)
+        time.sleep(1)
+        found = asyncio.run(fabric(current))
+        told, answer = answer.reason, found.impact(components)
+    render.show(answer, output, lambda: render.print_lines(lines(answer, found, current)))
+    ctx.exit(EXIT[answer.answer])
 
 
-def _lines(found: Impact, san: Fabric, current: Settings) -> Iterator[Line]:
+def lines(found: Impact, san: Fabric, current: Settings) -> Iterator[Line]:
+    """Yield an answer with all that it is based on."""
     yield [_ANSWERS[found.answer], (f": {found.reason}", "")]
     yield from _losses(found, san.names)
     if found.leaving:
         yield from ([(f"    {text}", "")] for text in asyncio.run(_users(found.leaving, san.names, current)))
     yield from ([(f"  {disk_use(disk)}, without a map", "")] for disk in found.disks)
+    for each in san.planned.windows:
+        yield [(f"in maintenance: {each.subject}, window {each.id}: {each.purpose}", "cyan")]
     if found.repair_first:
-        yield [(f"repair first: {listed(found.repair_first)}", "yellow")]
+        yield [(f"repair first: {listed(map(san.names.labeled, found.repair_first))}", "yellow")]
         causes = (each for each in san.causes(time.time()).causes if each.id in found.repair_first)
         yield from ([(f"  {cause.title}", "")] for cause in causes)
     if found.unknown:
@@ -99,7 +111,7 @@ def _losses(found: Impact, names: Names) -> Iterator[Line]:
             luns = f"{count(len(loss.luns), 'LUN')} ({names.luns(loss.luns)})"
             yield [(f"  {luns} on {listed(loss.nodes)} {several if len(loss.luns) > 1 else one}", "")]
             if loss.through:
-                yield [(f"    {listed(loss.through)}", "dim")]
+                yield [(f"    {listed(map(names.labeled, loss.through))}", "dim")]
 
 
 async def _users(leaving: Iterable[Loss], names: Names, current: Settings) -> list[str]:

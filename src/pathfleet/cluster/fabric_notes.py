@@ -13,7 +13,7 @@ from pathfleet.core.fabric import notes
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.errors import PathfleetError
+from pathfleet.errors import Busy, PathfleetError
 from pathfleet.store import Store, change_file
 
 log = logging.getLogger(__name__)
@@ -24,7 +24,15 @@ _WAIT_SECONDS: Final = 30.0
 
 async def change(store: Store, fabric: Fabric, edit: Callable[[Graph], Notes] = lambda graph: graph.notes) -> None:
     """Store all current ids and the result of `edit`. Raises StoreError, Malformed, and what `edit` raises."""
-    await change_file(store, notes.FILE, lambda content: notes.encode(edit(fabric.graph(notes.decode(content)))))
+
+    def changed(content: bytes | None) -> bytes:
+        graph = fabric.graph(notes.decode(content))
+        after = edit(graph)
+        if (after.letters, after.joined) != (graph.notes.letters, graph.notes.joined) and fabric.planned.windows:
+            raise Busy("ids cannot change while a maintenance window is open: see `pathfleet maintenance list`")
+        return notes.encode(after)
+
+    await change_file(store, notes.FILE, changed)
 
 
 async def keep_ids(store: Store, live: Live, *, wait_seconds: float = _WAIT_SECONDS) -> None:

@@ -13,6 +13,7 @@ from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.journal import Journal
 from pathfleet.cluster.presence import Presence
 from pathfleet.core.cluster_files import FILES
+from pathfleet.core.fabric.notes import CLUSTER
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Lun
@@ -185,7 +186,7 @@ class Live:
             self.review()
 
     def _join(self, members: Members) -> None:
-        self._quorate, self.name = members.quorate, members.name
+        self._quorate, self.name = members.quorate, self.fabric.own_names.get(CLUSTER, members.name)
         self._by_proxmox = self._store.has_proxmox_multipath
         self._presence.take(members)
 

@@ -10,7 +10,7 @@ from pathfleet.core.alerts import record as alerts
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
 from pathfleet.core.doctor import mutes
-from pathfleet.core.fabric import notes
+from pathfleet.core.fabric import notes, windows
 from pathfleet.core.storage import storagecfg
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import File, Store, is_broken_json, keep_aside
@@ -27,13 +27,14 @@ SUBJECTS: Final = {
 #: The files of a backup.
 LASTING: Final = (*SUBJECTS, record.FILE, notes.FILE)
 #: The others describe work in progress. Restored later, they would skip a canary, rename maps or repeat messages.
-ALL: Final = (*LASTING, rollout.FILE, renames.FILE, alerts.FILE)
+ALL: Final = (*LASTING, rollout.FILE, renames.FILE, alerts.FILE, windows.FILE)
 
 _DECODERS: Final[Mapping[str, Callable[[bytes], object]]] = {
     access.FILE: access.decode,
     routes.FILE: routes.decode,
     mutes.FILE: mutes.decode,
     notes.FILE: notes.decode,
+    windows.FILE: windows.decode,
     record.FILE: record.decode,
 }
 

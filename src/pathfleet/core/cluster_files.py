@@ -9,14 +9,21 @@ from typing import Final
 
 from pathfleet.core.config import configuration
 from pathfleet.core.doctor import mutes
-from pathfleet.core.fabric import notes
+from pathfleet.core.fabric import notes, windows
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations, expectations
 from pathfleet.core.report import proxmox
 from pathfleet.core.storage import storagecfg
 from pathfleet.errors import Malformed
 
-FILES: Final = (storagecfg.FILE, configuration.FILE, configuration.OVERRIDES_FILE, mutes.FILE, notes.FILE)
+FILES: Final = (
+    storagecfg.FILE,
+    configuration.FILE,
+    configuration.OVERRIDES_FILE,
+    mutes.FILE,
+    notes.FILE,
+    windows.FILE,
+)
 _PROBLEMS_SHOWN = 10
 
 

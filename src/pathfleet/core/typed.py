@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+import unicodedata
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
@@ -15,7 +16,7 @@ from functools import lru_cache
 from heapq import nlargest
 from typing import Final
 
-from pathfleet.errors import BadRequest
+from pathfleet.errors import BadRequest, BadValue
 
 #: A WWID with a name of its LUN. A LUN with several names has several pairs.
 LunNames = Iterable[tuple[str, str | None]]
@@ -74,6 +75,14 @@ def name(text: str, known: Iterable[str]) -> str:
     names = {*known}
     found = [each for each in names if each.lower() == text.strip().lower()]
     return found[0] if len(found) == 1 else text
+
+
+def line(text: str, parameter: str, limit: int) -> str:
+    """Return a short text with single blanks and composed letters. Raises BadValue."""
+    plain = unicodedata.normalize("NFC", " ".join(text.replace("\ufeff", "").split()))
+    if not (0 < len(plain) <= limit and plain.isprintable()):
+        raise BadValue(parameter, text, f"1 to {limit} printable characters")
+    return plain
 
 
 def node(text: str, known: Iterable[str]) -> str:

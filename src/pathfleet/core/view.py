@@ -15,7 +15,7 @@ from msgspec.structs import asdict, replace
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.doctor.findings import Examined, Noticed
 from pathfleet.core.doctor.problems import Problem, problems
-from pathfleet.core.fabric import notes
+from pathfleet.core.fabric import notes, windows
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Matrix, WarningsChange
@@ -111,6 +111,7 @@ class View:
         """Take all of `cluster_files.FILES` that exist."""
         digest, self._problems_for = self.files.digest, None
         self.fabric.note(files.get(notes.FILE))
+        self.fabric.plan(files.get(windows.FILE))
         self._changes += self.matrix.expect(self.files.take(files))
         if digest not in ("", self.files.digest):
             self._rolls_until = now + ROLLOUT_SECONDS
@@ -184,7 +185,8 @@ class View:
             is_rolling=now < self._rolls_until or "rollout" in told,
             captured=self.captured,
             defects=(files.defect,) if files.defect else (),
-            warnings=(self.fabric.trouble,) if self.fabric.trouble else (),
+            warnings=tuple(filter(None, (self.fabric.trouble, self.fabric.windows_trouble))),
+            planned=self.fabric.planned,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:
@@ -192,7 +194,8 @@ class View:
         return self._problems_of(self.examined(now))
 
     def _problems_of(self, examined: Examined) -> tuple[Problem, ...]:
-        key = (examined.now // _EXAMINED_SECONDS, examined.causes, examined.mutes, self.source, self.followed)
+        period = examined.now // _EXAMINED_SECONDS
+        key = (period, examined.causes, examined.mutes, examined.planned, self.source, self.followed)
         if key != self._problems_for:
             self._problems, self._problems_for = problems(replace(examined, noticed=self.noticed)), key
         return self._problems
@@ -202,7 +205,7 @@ class View:
         found = self.problems(now)
         before, self._told = (
             self._told,
-            [each if each.kind == "cause" else replace(each, seen="", detail="") for each in found],
+            [each if _is_ageless(each) else replace(each, seen="", detail="") for each in found],
         )
         return [ProblemsChange(found)] if self._told != before else []
 
@@ -210,6 +213,10 @@ class View:
         """Return matrix, causes and problems as of the last `update`."""
         found, examined = self.matrix.document(int(now)), self.examined(now)
         return Status(found.luns, found.nodes, self._warnings, examined.causes, problems=self._problems_of(examined))
+
+
+def _is_ageless(problem: Problem) -> bool:
+    return problem.kind == "cause" or problem.code.startswith("maintenance")
 
 
 def view_of(values: Values, now: float, files: Mapping[str, bytes] = {}, captured: Mapping[str, int] = {}) -> View:

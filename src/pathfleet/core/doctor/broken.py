@@ -8,6 +8,7 @@ from functools import lru_cache
 from msgspec import Struct
 
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.maintenance import Planned
 from pathfleet.core.facts import MapFacts, NodeFacts
 from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.cells import cells
@@ -53,7 +54,7 @@ class Broken(Struct, frozen=True):
     has_paths: bool = True
 
 
-def effects(causes: Sequence[CauseEntry], *kinds: str) -> Effects:
+def effects(causes: Sequence[CauseEntry | Planned], *kinds: str) -> Effects:
     """Return the cells on which a cause has one of these effects."""
     found: dict[str, set[str]] = {}
     for each in (each for cause in causes for each in cause.cells if each.effect in kinds):
@@ -66,7 +67,7 @@ def broken(
     columns: Mapping[str, Column],
     facts: Mapping[str, NodeFacts],
     expectations: Expectations,
-    causes: Sequence[CauseEntry] = (),
+    causes: Sequence[CauseEntry | Planned] = (),
     known: Mapping[str, Mapping[str, Cell]] | None = None,
 ) -> Iterator[Broken]:
     """Yield each LUN with a problem, from the reports of nodes or their `known` cells, and from what was examined."""

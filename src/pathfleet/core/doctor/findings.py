@@ -18,6 +18,7 @@ from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.doctor.broken import Broken, Effects, broken, effects
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
+from pathfleet.core.fabric.maintenance import Planned
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations
@@ -40,6 +41,8 @@ _MUTED_TOGETHER = (
     ("daemon-not-running", "daemon-cannot-tell"),
     ("node-not-reporting", "report-stale", "node-unknown"),
 )
+#: Findings about a node that stops or starts.
+_OF_REBOOT = (*_MUTED_TOGETHER[0], *_MUTED_TOGETHER[1], "executor-not-running", "last-report-failed")
 #: For NVMe namespaces, these replace remedies with commands for SCSI or multipathd.
 _NVME_REMEDIES = {
     "luns-failed": "Run `pathfleet node NODE --paths` to see the controllers and ANA states. Check network and array.",
@@ -57,7 +60,7 @@ class Match(Struct, frozen=True):
 
     `names` has values for placeholders of the remedy, such as `DEV`. `mute` is set by rules about several LUNs and
     about causes. A cause has its own `severity` and `remedy`. `broken`: the cells of a rule about several LUNs.
-    `detail`: its evidence without their number and nodes.
+    `detail`: its evidence without their number and nodes. `is_planned`: a maintenance window explains it.
     """
 
     kind: Kind
@@ -70,6 +73,8 @@ class Match(Struct, frozen=True):
     remedy: str | None = None
     broken: tuple[Broken, ...] = ()
     detail: str = ""
+    is_planned: bool = False
+    title: str = ""
 
 
 class Finding(Struct, frozen=True, rename="kebab"):
@@ -149,12 +154,13 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     noticed: Noticed | None = None
     warnings: tuple[str, ...] = ()
     damaged: tuple[str, ...] = ()
+    planned: Planned = Planned()
 
     @cached_property
     def broken(self) -> tuple[Broken, ...]:
         """Every LUN that a node cannot fully use, unless a cause explains it."""
         known = self.noticed.cells if self.noticed else None
-        return tuple(broken(self.columns, self.facts, self.expectations, self.causes, known))
+        return tuple(broken(self.columns, self.facts, self.expectations, (*self.causes, self.planned), known))
 
     @cached_property
     def provided(self) -> frozenset[str]:
@@ -181,7 +187,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     @cached_property
     def explained(self) -> Effects:
         """The LUNs on each node that have fewer paths because of a cause."""
-        return effects(self.causes, "fewer-paths", "no-path")
+        return effects((*self.causes, self.planned), "fewer-paths", "no-path")
 
     def affected(self, code: str, subject: str | None) -> tuple[Affected, ...]:
         """Return the LUNs and nodes of a finding. `subject` None: all of them, but a cause must be named."""
@@ -273,12 +279,19 @@ class Rule(Struct, frozen=True):
     def matches(self, examined: Examined) -> Iterator[Match]:
         """Yield each match with its mute."""
         codes = next((each for each in _MUTED_TOGETHER if self.code in each), (self.code,))
-        for match in self.find(examined):
+        for match in (self._as_planned(each, examined.planned) for each in self.find(examined)):
             subject = shortened(match.subject, SUBJECT_LIMIT)
             covering = (each for each in examined.mutes for code in codes if each.covers(code, subject, match.nodes))
             yield replace(
                 self._for_namespaces(match, examined), subject=subject, mute=match.mute or next(covering, None)
             )
+
+    def _as_planned(self, match: Match, planned: Planned) -> Match:
+        """Return a match as `info` if maintenance explains it."""
+        nodes: Collection[str] = planned.nodes if self.code in _OF_REBOOT else ()
+        if self.code == "nvme-controller-gone":  # the loss of any other controller is also a cause
+            nodes = {node for each in planned.cells for node in each.nodes}
+        return replace(match, severity="info", is_planned=True) if match.subject in nodes else match
 
     def _for_namespaces(self, match: Match, examined: Examined) -> Match:
         """Return a match with the remedy for NVMe namespaces, if it has no other LUNs."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathfleet.core import typed
-from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.findings import Examined, code_of
 from pathfleet.core.doctor.mutes import is_of_luns
 
 
@@ -19,7 +19,7 @@ def meant(text: str, code: str, examined: Examined) -> tuple[str, str | None]:
         same = sorted(wwid for wwid, name in luns if name == text)
         return text, f"{text} stands for the storage; to mute the LUN, enter {same[0]}" if same else None
     names = dict.fromkeys(("cluster", *examined.columns, *examined.damaged, *storages))
-    names |= dict.fromkeys(cause.id for cause in examined.causes)
+    names |= {cause.id: cause.name if code_of(cause) == code else None for cause in examined.causes}
     found = typed.parts(text, names) or typed.parts(typed.node(text, examined.columns), names)
     if len(found) == 1:
         return found[0], None

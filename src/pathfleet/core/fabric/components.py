@@ -7,12 +7,11 @@ from typing import Literal
 
 from msgspec import Struct
 
-from pathfleet.core.fabric import texts
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.impact import Answer
 from pathfleet.core.fabric.membership import DIRECT
-from pathfleet.core.fabric.naming import Names
+from pathfleet.core.fabric.naming import Names, place_of
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.typed import in_order
 
@@ -44,16 +43,18 @@ class SwitchEntry(Component, frozen=True):
 
 
 class ArrayEntry(Component, frozen=True):
-    """An array. `name`: vendor and product where nodes report them."""
+    """An array. `name`: its own, or vendor and product. `joined`: the former ids of arrays that are part of it."""
 
     name: str
+    joined: tuple[str, ...] = ()
 
 
 class ControllerEntry(Component, frozen=True):
-    """A controller, known by its target port group."""
+    """A controller, known by its target port group. `joined`: the ids of others that are the same hardware."""
 
     array: str
     group: int
+    joined: tuple[str, ...] = ()
 
 
 class HostPort(Component, frozen=True):
@@ -91,7 +92,8 @@ class ConnectionEntry(Component, frozen=True, rename={"from_": "from", "luns_usa
 class FabricDocument(Struct, frozen=True, rename="kebab"):
     """All parts of the SAN that the nodes see. `unknown`: nodes of which nothing is known now.
 
-    `answers`: by id, whether a part can be taken out alone, if the query wants them.
+    `answers`: by id, whether a part can be taken out alone, if the query wants them. `names`: by id, those that admins
+    gave to parts and to the `cluster`.
     """
 
     fabrics: tuple[FabricEntry, ...]
@@ -103,6 +105,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
     connections: tuple[ConnectionEntry, ...]
     unknown: tuple[str, ...] = ()
     answers: Mapping[str, Answer] = {}
+    names: Mapping[str, str] = {}
 
 
 def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collection[str]) -> FabricDocument:
@@ -111,7 +114,6 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
     by_kind: dict[str, list[Part]] = {}
     for part in graph.parts.values():
         by_kind.setdefault(part.kind, []).append(part)
-    controllers = {port: part.id for part in by_kind.get("controller", ()) for port in texts.ports(part, graph)}
     return FabricDocument(
         tuple(
             FabricEntry(part.id, states.of(part), part.name, known_as(part, graph))
@@ -121,16 +123,44 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
             SwitchEntry(part.id, states.of(part), f"fabric:{part.of}", int(part.name))
             for part in by_kind.get("switch", ())
         ),
-        tuple(ArrayEntry(part.id, states.of(part), names.array(part.name)) for part in by_kind.get("array", ())),
         tuple(
-            ControllerEntry(part.id, states.of(part), f"array:{part.of}", int(part.name))
+            ArrayEntry(part.id, states.of(part), names.array(part.name), _joined(part, graph))
+            for part in by_kind.get("array", ())
+        ),
+        tuple(
+            ControllerEntry(
+                part.id, states.of(part), f"array:{part.of}", int(part.name), _same(part, by_kind[part.kind])
+            )
             for part in by_kind.get("controller", ())
         ),
         tuple(_host_port(part, graph, states) for part in by_kind.get("host-port", ())),
-        tuple(_array_port(part, graph, states, controllers) for part in by_kind.get("array-port", ())),
+        tuple(_array_port(part, graph, states) for part in by_kind.get("array-port", ())),
         tuple(_connections(graph, states)),
         tuple(in_order(unknown)),
+        names=names.own,
     )
+
+
+def listing(graph: Graph, causes: Iterable[Cause], names: Names) -> Iterator[tuple[str, ...]]:
+    """Yield kind, id, state, fabrics and other names of each part that can be taken out."""
+    states, held = _States(graph, causes), {part.id for _, part in graph.held}
+    fabrics = [part for part in graph.parts.values() if part.kind == "fabric"]
+    for part in (graph.parts[name] for name in in_order(graph.parts)):
+        if part.kind not in ("connection", "access"):
+            state = states.of(part) + (",maintenance" if part.id in held else "")
+            letters = ",".join(each.name for each in fabrics if each.through & part.through)
+            told = known_as(part, graph) if part.kind == "fabric" else [place_of(part, graph)]
+            model = names.arrays.get(part.name) if part.kind == "array" else None
+            others = ", ".join(filter(None, (names.own.get(part.id), model, *told)))
+            yield part.kind, part.id, state, letters or "-", others or "-"
+
+
+def _joined(array: Part, graph: Graph) -> tuple[str, ...]:
+    return tuple(f"array:{name}" for name, whole in graph.notes.joined.items() if whole == array.name)
+
+
+def _same(part: Part, others: Iterable[Part]) -> tuple[str, ...]:
+    return tuple(each.id for each in others if each.through == part.through and each is not part)
 
 
 def known_as(part: Part, graph: Graph) -> tuple[str, ...]:
@@ -184,15 +214,16 @@ def _host_port(part: Part, graph: Graph, states: _States) -> HostPort:
     )
 
 
-def _array_port(part: Part, graph: Graph, states: _States, controllers: Mapping[str, str]) -> ArrayPort:
+def _array_port(part: Part, graph: Graph, states: _States) -> ArrayPort:
     port, letter = graph.targets[part.name], graph.fabric_of[part.name]
+    controller = f"controller:{graph.array_of[port.name]}/{port.group}"
     return ArrayPort(
         part.id,
         states.of(part),
         port.name,
         f"array:{graph.array_of[port.name]}",
         f"fabric:{letter}",
-        controllers.get(port.name),
+        controller if controller in graph.parts else None,
         _switch(letter, port.switch),
     )
 

@@ -36,6 +36,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `severity` is `error` if a LUN has no path left on a node, `info` if no LUN is concerned. `nodes` and `luns` are
     all that it concerns. `cells` says exactly which LUN on which node is in its state because of it.
     `disks` use the part without a map. `losses`: when a part that comes and goes was lost (epoch seconds).
+    `maintenance`: the window that explains it, which makes it `info`. `name`: what an admin called its part.
     """
 
     id: str
@@ -54,6 +55,8 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     cells: tuple[Cells, ...] = ()
     disks: tuple[UsedDisk, ...] = ()
     losses: tuple[int, ...] = ()
+    maintenance: int | None = None
+    name: str | None = None
 
 
 class Explained:
@@ -190,4 +193,5 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         found.cells,
         found.disks,
         cause.flapping.losses if cause.flapping else (),
+        name=names.own.get(cause.part.id) if cause.part and not cause.luns else None,
     )

@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.core import typed
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.flapping import KEPT_SECONDS
-from pathfleet.core.fabric.graph import Graph, Part
-from pathfleet.core.fabric.lookup import find
-from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.fabric.parts import DIRECT_CABLES
+from pathfleet.core.fabric.graph import Graph, Part, controller_id
+from pathfleet.core.fabric.lookup import find, owners
+from pathfleet.core.fabric.notes import CLUSTER, NAME_LIMIT, Notes
+from pathfleet.core.fabric.parts import DIRECT_CABLES, KINDS
 from pathfleet.core.wire import STALE
-from pathfleet.errors import BadRequest
+from pathfleet.errors import BadRequest, NotFound
 
+_NAMED: Final = ("fabric", "switch", "array", "controller", "adapter", "host-port", "array-port")
 _LETTER: Final = re.compile(r"[A-Z]{1,2}")
 _LETTER_IN_ID: Final = re.compile(r"\A((?:fabric|switch|switch-link):)([A-Z]+)")
 
@@ -28,18 +31,26 @@ def lettered(graph: Graph, fabric: str, letter: str) -> Notes:
         raise BadRequest({"letter": f"{letter!r} is not one or two letters from A to Z"})
     old = _part(graph, f"fabric:{name}" if _LETTER.fullmatch(name.upper()) else name, "fabric").name
     swap = {old: new, new: old}
+
+    def swapped(part: str) -> str:
+        return _LETTER_IN_ID.sub(lambda found: found[1] + swap.get(found[2], found[2]), part)
+
     return replace(
         graph.notes,
         letters={mark: swap.get(each, each) for mark, each in graph.notes.letters.items()},
-        replaced={
-            _LETTER_IN_ID.sub(lambda found: found[1] + swap.get(found[2], found[2]), part): time
-            for part, time in graph.notes.replaced.items()
-        },
+        replaced={swapped(part): time for part, time in graph.notes.replaced.items()},
+        names={swapped(part): own for part, own in graph.notes.names.items()},
     )
 
 
 def joined(graph: Graph, arrays: Sequence[str]) -> Notes:
-    """Make arrays part of the first one. Raises BadRequest, NotFound."""
+    """Make arrays part of the first one, or controllers the same hardware. Raises BadRequest, NotFound."""
+    if _part(graph, arrays[0]).kind == "controller":
+        ids = {_part(graph, name, "controller").id for name in arrays}
+        if len(ids) == 1:
+            raise BadRequest({"controller": f"these are one controller already, {min(ids)}"})
+        same, apart = _controllers(graph, ids)
+        return replace(graph.notes, controllers=(*apart, tuple(sorted(same))))
     first, *others = dict.fromkeys(_part(graph, name, "array").name for name in arrays)
     if not others:
         raise BadRequest({"array": f"these are one array already, array:{first}"})
@@ -48,11 +59,56 @@ def joined(graph: Graph, arrays: Sequence[str]) -> Notes:
 
 
 def split(graph: Graph, array: str) -> Notes:
-    """Separate all arrays that were joined with this one. Raises BadRequest, NotFound."""
+    """Separate all arrays or controllers that were joined with this one. Raises BadRequest, NotFound."""
+    if (part := _part(graph, array)).kind == "controller":
+        _, apart = _controllers(graph, {part.id})
+        if apart == graph.notes.controllers:
+            raise BadRequest({"controller": f"no controller was joined with {part.id}"})
+        return replace(graph.notes, controllers=apart)
     name = _part(graph, array, "array").name
     if name not in graph.notes.joined.values():
         raise BadRequest({"array": f"no array was joined with array:{name}"})
     return replace(graph.notes, joined={each: whole for each, whole in graph.notes.joined.items() if whole != name})
+
+
+def _controllers(graph: Graph, ids: set[str]) -> tuple[set[str], tuple[tuple[str, ...], ...]]:
+    """Return these controllers with all that are joined to them, and the other joined ones."""
+    groups = graph.notes.controllers
+    near = [group for group in groups if any(controller_id(each, graph.aliases) in ids for each in group)]
+    return ids.union(*near), tuple(group for group in groups if group not in near)
+
+
+def named(graph: Graph, component: str, text: str) -> Notes:
+    """Give the cluster or a part a name that stands for nothing else. Raises BadRequest, NotFound."""
+    name, part = typed.line(text, "name", NAME_LIMIT), _owner(graph, component)
+    kind = part.partition(":")[0]
+    if kind not in (CLUSTER, *_NAMED) or part == DIRECT_CABLES:
+        raise BadRequest({"component": f"{part} cannot have a name; these kinds can: {', '.join(_NAMED)}"})
+    if name.isdecimal() or name.lower() == CLUSTER or name.lower().startswith(("-", *(f"{each}:" for each in KINDS))):
+        raise BadRequest({"name": f"{name!r} looks like an id or an option: choose another name"})
+    if kind == "fabric" and _LETTER.fullmatch(name.upper()):
+        raise BadRequest({"name": f"{name!r} is a letter: set it with `pathfleet fabric letter`"})
+    former = owners(graph, name)
+    others = {CLUSTER}.intersection(former)
+    with suppress(NotFound):
+        others |= {each.id for each in find(graph, name)}
+    if others - {part}:
+        raise BadRequest({"name": f"{name!r} stands for {min(others - {part})} already"})
+    # a part that no node sees passes its name on to its replacement
+    kept = {each: own for each, own in graph.notes.names.items() if each not in former}
+    return replace(graph.notes, names=kept | {part: name})
+
+
+def unnamed(graph: Graph, component: str) -> Notes:
+    """Remove the name of the cluster or a part, even of one that is gone. Raises BadRequest, NotFound."""
+    names = graph.notes.names
+    parts = [component] if component in names else owners(graph, component) or [_owner(graph, component)]
+    return replace(graph.notes, names={each: own for each, own in names.items() if each not in parts})
+
+
+def _owner(graph: Graph, component: str) -> str:
+    is_cluster = component.strip().lower() == CLUSTER or CLUSTER in owners(graph, component)
+    return CLUSTER if is_cluster else _part(graph, component).id
 
 
 def replaced(graph: Graph, component: str, now: int) -> Notes:

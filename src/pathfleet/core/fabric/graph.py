@@ -12,6 +12,7 @@ from functools import cached_property, reduce
 from operator import or_
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.membership import membership
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
@@ -46,6 +47,7 @@ __all__ = [
     "Testimony",
     "UsedDisk",
     "build",
+    "controller_id",
     "members",
     "union",
 ]
@@ -101,7 +103,7 @@ class Gap(Struct, frozen=True):
 class Outage(Struct, frozen=True):
     """Connections of a node that were down. `unlinked`: all of their ports' connections, if these lost their link.
 
-    `found`: they failed at an unknown time before `start`.
+    `found`: they failed at an unknown time before `start`, or as planned, so the loss does not count.
     """
 
     node: str
@@ -134,6 +136,8 @@ class Graph(Struct, frozen=True, dict=True):
     #: Other names of arrays, and the notes that keep all ids as they are.
     aliases: Mapping[str, str] = {}
     notes: Notes = NO_NOTES
+    #: The parts in maintenance, each with the number of its window.
+    held: tuple[tuple[int, Part], ...] = ()
 
     def of_node(self, node: str) -> int:
         """Return the connections of a node."""
@@ -214,9 +218,10 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         for port in each.report.initiators
         if f"{each.node}/{port.name}" in ports.fabric_of
     }
+    parts = parts_of(connections, initiators, ports.targets, ports.fabric_of, ports.array_of)
     return Graph(
         connections=tuple(connections),
-        parts=parts_of(connections, initiators, ports.targets, ports.fabric_of, ports.array_of),
+        parts=parts | _joined(parts, notes.controllers, ports.aliases),
         luns=tuple(group for each in current for group in _luns(*each)),
         current=union((1 << len(each.report.nexuses)) - 1 << start for each, start in current),
         unsteady=union(_set(each.report.unsteady) << start for each, start in current if each.report.watched is None),
@@ -239,6 +244,22 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         aliases=ports.aliases,
         notes=ports.notes,
     )
+
+
+def controller_id(former: str, aliases: Mapping[str, str]) -> str:
+    """Return the id of a controller with the name that its array has now."""
+    array, _, group = former.partition(":")[2].rpartition("/")
+    return f"controller:{aliases.get(array, array)}/{group}"
+
+
+def _joined(parts: Mapping[str, Part], groups: Iterable[Iterable[str]], aliases: Mapping[str, str]) -> dict[str, Part]:
+    """Return the controllers that are the same hardware as others, each with the connections of all."""
+    found: dict[str, Part] = {}
+    for ids in groups:
+        same = [found.get(name, parts[name]) for each in ids if (name := controller_id(each, aliases)) in parts]
+        through, maybe = union(part.through for part in same), union(part.maybe for part in same)
+        found |= {part.id: replace(part, through=through, maybe=maybe & ~through) for part in same}
+    return found
 
 
 def _connections(node: str, report: FabricReport) -> Iterator[Connection]:

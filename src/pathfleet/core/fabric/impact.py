@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final, Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, LunGroup, Part, UsedDisk, members, union
@@ -52,7 +53,8 @@ class Impact(Struct, frozen=True, rename="kebab"):
 
     `repair_first`: ids of causes whose repair gives a better answer. `already_down`: components that carry nothing
     now. `pathless`: their LUNs that have no path now. `leaving`: LUNs of nodes that are taken out. `limits`: what
-    hosts cannot see, so that the answer does not cover it.
+    hosts cannot see, so that the answer does not cover it. `maintenance`: the windows whose parts count as gone.
+    `returning`: the answer can improve within seconds, because paths are returning after a repair.
     """
 
     components: tuple[str, ...]
@@ -71,6 +73,18 @@ class Impact(Struct, frozen=True, rename="kebab"):
     already_down: tuple[str, ...] = ()
     doubts: tuple[Doubt, ...] = ()
     limits: tuple[str, ...] = ()
+    maintenance: tuple[int, ...] = ()
+    returning: bool = False
+
+    @property
+    def is_safe(self) -> bool:
+        """Whether every LUN is known to keep a reliable path."""
+        return self.answer in ("yes", "without-spare")
+
+
+def needing(graph: Graph, parts: Sequence[Part]) -> int:
+    """Return the connections that cannot work without these parts."""
+    return _Paths(graph, ()).through(parts)
 
 
 def answer(graph: Graph, part: Part, unknown: Collection[str] = (), causes: Iterable[Cause] = ()) -> Answer:
@@ -91,6 +105,15 @@ def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), un
     causes = [*causes]
     found = _Removal(_Paths(graph, causes), parts, unknown)
     word, reason = found.verdict()
+    is_returning = word == "no" and found.is_returning()
+    if is_returning:
+        reason += "; other paths are returning: wait"
+    elif (
+        word in ("no", "cannot-tell")
+        and graph.held
+        and impact(replace(graph, held=()), parts, causes, unknown).is_safe
+    ):
+        reason += ", because other parts are in maintenance"
     return Impact(
         components=tuple(part.id for part in parts),
         answer=word,
@@ -107,7 +130,9 @@ def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), un
         disks=tuple(found.disks),
         already_down=found.already_down,
         doubts=tuple(Doubt(tuple(in_order(nodes)), why) for why, nodes in found.doubts.items()),
-        limits=tuple(_limits(graph, parts, found.removed)),
+        limits=tuple(_limits(graph, parts, found.own)),
+        maintenance=tuple(sorted({window for window, _ in graph.held})),
+        returning=is_returning,
     )
 
 
@@ -156,9 +181,18 @@ class _Removal:
     def __init__(self, paths: _Paths, parts: Sequence[Part], unknown: Iterable[str]) -> None:
         self._paths, self._parts, graph = paths, parts, paths.graph
         self._leaving = {part.name for part in parts if part.kind == "node"}
-        self.removed = paths.through(parts)
-        self._at_worst = self.removed | union(part.maybe for part in parts)
-        self.silent = tuple(in_order({*unknown} - self._leaving))
+        held = [part for _, part in graph.held if part.kind != "node"]
+        self._with_held = [*parts, *held]
+        self.own = paths.through(parts)
+        self.removed = paths.through(self._with_held) if held else self.own
+        self._at_worst = self.removed | union(part.maybe for part in self._with_held)
+        # LUNs that only the maintenance concerns do not count, but two interfaces of a bond take it out together
+        together = self.removed & ~paths.through(held) if held else 0
+        self._touched = self.own | together | union(part.maybe for part in parts)
+        self._absent = self._leaving | {part.name for _, part in graph.held if part.kind == "node"}.intersection(
+            unknown
+        )
+        self.silent = tuple(in_order({*unknown} - self._absent))
         self.already_down = tuple(
             part.id for part in parts if part.through & graph.down and not part.through & graph.current & ~graph.down
         )
@@ -166,12 +200,12 @@ class _Removal:
         self.disks: list[UsedDisk] = []
         self.doubts: dict[str, set[str]] = defaultdict(set)
         last: dict[str, int] = defaultdict(int)
-        for interface, over in paths.weakened(parts):
+        for interface, over in paths.weakened(self._with_held) if any(part.interfaces for part in parts) else ():
             last[interface] |= over
         for group in graph.luns:
-            if group.paths & self._at_worst:
+            if group.paths & self._touched:
                 self._judge(group)
-            elif last and (sound := paths.sound(group)):
+            elif last and (sound := paths.sound(group) & ~self.removed):
                 self.of["single"] += [(group, interface) for interface, over in last.items() if not sound & ~over]
         self._judge_others()
 
@@ -186,7 +220,7 @@ class _Removal:
         elif works & self.removed and not left & sound:
             self.of["lost" if not left else "unsteady" if left & ~group.standby else "standby"].append((group, ""))
         elif works & self._at_worst and not sure:
-            self.doubts[next(_UNSEEN[part.kind] for part in self._parts if part.maybe & left)].add(group.node)
+            self.doubts[next(_UNSEEN[part.kind] for part in self._with_held if part.maybe & left)].add(group.node)
         elif (through := self._paths.shared(sure or left)) or not sure:
             self.of["single"].append((group, through))
         elif works & self.removed:
@@ -195,20 +229,20 @@ class _Removal:
     def _judge_others(self) -> None:
         """Judge the disks without a map, and what the graph does not hold."""
         for disk, over in self._paths.graph.disks:
-            if disk.node not in self._leaving and over & self._at_worst:
+            if disk.node not in self._leaving and over & self._touched:
                 if disk.users and over & self.removed:
                     self.disks.append(disk)
                 else:
                     self.doubts[f"{disk_use(disk)}, which has no map and may need it"].add(disk.node)
         for gap in self._paths.graph.gaps:
-            is_near = gap.over & self._at_worst if gap.over else any(p.node in (None, gap.node) for p in self._parts)
-            if is_near and gap.node not in self._leaving and gap.node not in self.silent:
+            is_near = gap.over & self._touched if gap.over else any(p.node in (None, gap.node) for p in self._parts)
+            if is_near and gap.node not in self._absent and gap.node not in self.silent:
                 self.doubts[f"{gap_name(gap.reason)} may depend on it"].add(gap.node)
 
     def verdict(self) -> tuple[Answer, str]:
         """Return the answer and its reason."""
         of, down = self.of, self._paths.graph.down
-        is_down = len(self.already_down) == len(self._parts) and not self.removed & self._paths.graph.current & ~down
+        is_down = len(self.already_down) == len(self._parts) and not self.own & self._paths.graph.current & ~down
         waiting = any(group.paths & self.removed & (down | group.returning) for group, _ in of["pathless"])
         rules: tuple[tuple[object, Answer, str], ...] = (
             (of["lost"], "no", "LUNs would lose their last path"),
@@ -226,6 +260,11 @@ class _Removal:
             (self._leaving, "yes", "no other node loses a path; first move or stop what uses LUNs there"),
         )
         return next(((word, why) for applies, word, why in rules if applies), ("yes", "no LUN loses a path"))
+
+    def is_returning(self) -> bool:
+        """Return whether LUNs that forbid the removal are about to get other paths back."""
+        short = (group for kind in ("lost", "standby", "unsteady", "pathless") for group, _ in self.of[kind])
+        return any(group.returning & ~self.removed & ~self._paths.graph.down for group in short)
 
     def is_helped_by(self, cause: Cause) -> bool:
         """Return whether the repair of a cause leaves more paths to LUNs that are short of them."""

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import unicodedata
 from collections.abc import Collection
 from typing import Final
 
 from pathfleet.core import typed
 from pathfleet.core.fabric.components import known_as
-from pathfleet.core.fabric.graph import Graph, Part
+from pathfleet.core.fabric.graph import Graph, Part, controller_id
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.errors import NotFound
 
@@ -23,7 +24,8 @@ def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
     names = {part.id: part.name if part.kind in _NAMED else None for part in parts.values()}
     text = name.strip()
     node = typed.node(text.removeprefix("node:"), nodes)
-    for spelling in (name, _current_id(graph, text), f"node:{node}", _current_id(graph, f"array:{text}")):
+    ids = (_current_id(graph, each) for each in (text, f"node:{node}", f"array:{text}", *owners(graph, text)))
+    for spelling in (name, *ids):
         found = typed.parts(spelling, names)
         if len(found) > 1:
             raise NotFound(f"{name!r} names {len(found)} parts: use one of {', '.join(found)}")
@@ -35,8 +37,18 @@ def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
     ]
     if found := fabrics or typed.behind_portal(portal_of(text), ports):
         return [parts[each] for each in found]
-    hint = typed.hint(name, (*names, *names.values()))
+    hint = typed.hint(name, (*names, *names.values(), *graph.notes.names.values()))
     raise NotFound(f"the SAN has no part {name!r}{hint}: `pathfleet impact` lists all parts")
+
+
+def owners(graph: Graph, name: str) -> list[str]:
+    """Return the ids to which an admin gave this name, which can follow the kind of the part and a colon."""
+    wanted = unicodedata.normalize("NFC", " ".join(name.split())).casefold()
+    return [
+        part
+        for part, own in graph.notes.names.items()
+        if wanted in (own.casefold(), f"{part.partition(':')[0]}:{own.casefold()}")
+    ]
 
 
 def _current_id(graph: Graph, former: str) -> str:
@@ -47,8 +59,7 @@ def _current_id(graph: Graph, former: str) -> str:
             node, slash, array = rest.partition("/") if kind == "access" else ("", "", rest)
             return f"{kind}:{node}{slash}{graph.aliases.get(array, array)}"
         case "controller":
-            array, _, group = rest.rpartition("/")
-            return f"{kind}:{graph.aliases.get(array, array)}/{group}"
+            return controller_id(former, graph.aliases)
         case "array-port" | "connection":
             near, sign, far = rest.rpartition(">")
             return f"{kind}:{near}{sign}{_port(graph, far)}"

@@ -23,10 +23,38 @@ _GAPS: Final = {
 
 
 class Names(Struct, frozen=True):
-    """The names of LUNs by WWID and of arrays by id. Others keep their WWID or id."""
+    """The names of LUNs by WWID and of arrays by id. Others keep their WWID or id.
+
+    `own`: the names that admins gave to parts, by id.
+    """
 
     name_of: Callable[[str], str | None]
     arrays: Mapping[str, str]
+    own: Mapping[str, str] = {}
+
+    def host_port(self, node: str, port: str) -> str:
+        """Return the name of an initiator port."""
+        return self.own.get(f"host-port:{node}/{port}", port)
+
+    def array_port(self, port: str) -> str:
+        """Return the name of a target port."""
+        return self.own.get(f"array-port:{port}", port)
+
+    def fabric(self, letter: str | None) -> str:
+        """Return the name of a fabric."""
+        return self.own.get(f"fabric:{letter}", letter or "")
+
+    def ends(self, part: Part) -> tuple[str, str]:
+        """Return the names of the two ends of a connection, or of a link between switches."""
+        if part.kind == "connection":
+            near, _, far = part.name.partition(">")
+            return self.host_port(part.of or "", near), self.array_port(far)
+        near, far = (self.own.get(f"switch:{part.of}/{each}", each) for each in part.name.split("-"))
+        return near, far
+
+    def labeled(self, part: str) -> str:
+        """Return the id of a part with its name."""
+        return f"{self.own[part]} ({part})" if part in self.own else part
 
     def lun(self, wwid: str) -> str:
         """Return the name of a LUN."""
@@ -41,6 +69,8 @@ class Names(Struct, frozen=True):
 
     def array(self, array: str) -> str:
         """Return the name of an array; the id too where two arrays share the name."""
+        if own := self.own.get(f"array:{array}"):
+            return own
         name = self.arrays.get(array)
         if name is None:
             return array
@@ -62,8 +92,8 @@ _PARTS = {
     "node": "{name}",
 }
 
-#: Parts that are named by their two ends: the sign between these, and its word.
-_BETWEEN = {"connection": (">", " to "), "switch-link": ("-", " and ")}
+#: Parts that are named by their two ends, with the word between these.
+_BETWEEN = {"connection": " to ", "switch-link": " and "}
 
 
 def part_name(part: Part, graph: Graph, names: Names) -> str:
@@ -71,9 +101,19 @@ def part_name(part: Part, graph: Graph, names: Names) -> str:
     if part.id == DIRECT_CABLES:
         return "the direct cables"
     array = {"array-port": graph.array_of.get(part.name), "controller": part.of}.get(part.kind, part.name)
-    sign, word = _BETWEEN.get(part.kind, ("\0", ""))
-    name = part.name.replace(sign, word)
-    return _PARTS[part.kind].format(name=name, of=part.of, array=names.array(array or ""))
+    name = _BETWEEN[part.kind].join(names.ends(part)) if part.kind in _BETWEEN else names.own.get(part.id, part.name)
+    of = names.fabric(part.of) if part.kind in ("switch", "switch-link") else part.of
+    return _PARTS[part.kind].format(name=name, of=of, array=names.array(array or ""))
+
+
+def place_of(part: Part, graph: Graph) -> str:
+    """Return how to find an initiator port in its node, such as `host3, PCI 0000:41:00`. Other parts have none."""
+    if part.kind != "host-port":
+        return ""
+    port = graph.initiators[part.of or "", part.name]
+    return ", ".join(
+        filter(None, (*(each.name for each in port.physical or ()), port.adapter and f"PCI {port.adapter}"))
+    )
 
 
 def gap_name(reason: str) -> str:

@@ -13,6 +13,9 @@ from pathfleet.errors import Malformed
 
 FILE: Final = "fabric.json"
 VERSION: Final = 1
+#: The key of the cluster among the `names`.
+CLUSTER: Final = "cluster"
+NAME_LIMIT: Final = 64
 
 
 class Notes(Struct, frozen=True):
@@ -20,7 +23,8 @@ class Notes(Struct, frozen=True):
 
     Agents add `letters` (by array port and by name of a fabric), `arrays` and `ports` (names by array port), so that
     ids stay when the SAN grows. Admins add `joined` (the array that another one is part of) and `replaced` (by id,
-    the time up to which the losses of a part do not count).
+    the time up to which the losses of a part do not count), `names` (by id) and `controllers` (ids of those that are
+    the same hardware).
     """
 
     version: int = VERSION
@@ -29,6 +33,8 @@ class Notes(Struct, frozen=True):
     ports: Mapping[str, str] = {}
     joined: Mapping[str, str] = {}
     replaced: Mapping[str, Time] = {}
+    names: Mapping[str, str] = {}
+    controllers: tuple[tuple[str, ...], ...] = ()
 
 
 NO_NOTES: Final = Notes()

@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from copy import copy
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import components, document, notes, watch
+from pathfleet.core.fabric import components, document, maintenance, notes, watch, windows
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTrouble, StoreTrouble
 from pathfleet.core.fabric.graph import Graph, Part, Testimony, build
 from pathfleet.core.fabric.impact import Impact, answers, impact
 from pathfleet.core.fabric.lookup import find
-from pathfleet.core.fabric.naming import UNPLACED, Names
+from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
+from pathfleet.core.fabric.naming import UNPLACED, Names, listed, part_name
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
+from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.typed import in_order
@@ -40,6 +43,12 @@ class Fabric:
         self._notes = self._built_with = NO_NOTES
         #: Why the stored notes are not used, None if they are.
         self.trouble: str | None = None
+        #: The stored maintenance windows, and why they are unknown.
+        self.windows: tuple[Window, ...] = ()
+        self.windows_trouble: str | None = None
+        self._placed: tuple[Window, ...] = ()
+        self._maintenance = Maintenance((), self._graph, 0)
+        self._planned: tuple[object, Planned] = None, Planned()
 
     def note(self, content: bytes | None) -> None:
         """Take the content of the store's file `notes.FILE` for the next `follow`."""
@@ -47,6 +56,48 @@ class Fabric:
             self._notes, self.trouble = notes.decode(content), None
         except Malformed as error:
             self.trouble = str(error)
+
+    def plan(self, content: bytes | None) -> None:
+        """Take the content of the store's file `windows.FILE` for the next `follow`."""
+        try:
+            self.windows, self.windows_trouble = windows.decode(content), None
+        except Malformed as error:
+            self.windows, self.windows_trouble = (), str(error)
+
+    def under(self, stored: tuple[Window, ...], now: float) -> Fabric:
+        """Return the SAN as it is with these maintenance windows."""
+        other = copy(self)
+        other.windows, other.windows_trouble = stored, None
+        other.follow(self._columns, now, is_store_lost=self._lost_at is not None)
+        return other
+
+    def completed(self, window: Window) -> Window:
+        """Return a new window with its subject and its paths."""
+        parts = [part for name in window.parts for part in self.named(name)]
+        subject = listed(part_name(part, self._graph, self.names) for part in parts)
+        return maintenance.with_paths(replace(window, subject=subject), self._graph, parts)
+
+    @property
+    def planned(self) -> Planned:
+        """The open maintenance windows with their progress."""
+        if all(each.ended is not None for each in self._placed):
+            return Planned()
+        key = self._maintenance, self.unknown, [*self._columns]
+        if key != self._planned[0]:
+            self._planned = key, self._maintenance.planned(self.names, self._columns, self.unknown)
+        return self._planned[1]
+
+    def all_windows(self) -> list[MaintenanceWindow]:
+        """Return the open maintenance windows, then the ended ones from the latest on. Raises Malformed."""
+        if self.windows_trouble:
+            raise Malformed(self.windows_trouble)
+        ended = (maintenance.entry(each) for each in reversed(self._placed) if each.ended is not None)
+        return [*self.planned.windows, *ended]
+
+    @property
+    def own_names(self) -> Mapping[str, str]:
+        """The names that admins gave to parts and to the cluster, by id."""
+        return self._notes.names
 
     @property
     def has_new_ids(self) -> bool:
@@ -70,10 +121,12 @@ class Fabric:
         troubles = tuple(_troubles(columns.values(), is_store_lost=is_store_lost))
         self._columns = dict(columns)
         is_as_before = (troubles, self._notes) == (self._troubles, self._built_with) and _same(known, self._known)
-        if self._seen and is_as_before and now < self._seen.until:
+        is_as_planned = self.windows == self._placed and now < self._maintenance.until
+        if self._seen and is_as_before and is_as_planned and now < self._seen.until:
             return (), ()
         self._known, self._troubles, before = known, troubles, self._titles
-        self._graph, self._built_with = self.graph(self._notes), self._notes
+        self._maintenance = Maintenance(self.windows, self.graph(self._notes), now)
+        self._graph, self._built_with, self._placed = self._maintenance.applied(), self._notes, self.windows
         self._seen = watch.follow(
             None if is_first else self._seen, self._graph, now, [trouble.id for trouble in troubles]
         )
@@ -107,10 +160,10 @@ class Fabric:
         seen = self._seen or Seen()
         others = [_entry(trouble, seen.since.get(trouble.id)) for trouble in self._troubles]
         found = document.entries(seen, self._graph, self.names, self._lost_at or now)
+        by_id = {cause.id: cause for cause in seen.causes}
+        marked = (self._maintenance.marked(each, by_id.get(each.id)) for each in (*found, *others))
         order = ("error", "warning", "info")
-        return CausesDocument(
-            tuple(sorted((*found, *others), key=lambda cause: order.index(cause.severity))), self.unknown
-        )
+        return CausesDocument(tuple(sorted(marked, key=lambda cause: order.index(cause.severity))), self.unknown)
 
     def successor(self, former: str) -> str | None:
         """Return the successor of a former cause, as `core.fabric.successor` does."""
@@ -123,12 +176,21 @@ class Fabric:
         if not with_answers:
             return found
         parts = (part for part in self._graph.parts.values() if part.kind not in ("connection", "access"))
-        return replace(found, answers=answers(self._graph, parts, seen.causes, found.unknown))
+        told = answers(self._graph, parts, seen.causes, found.unknown)
+        if self.windows_trouble:
+            told = {part: "no" if word == "no" else "cannot-tell" for part, word in told.items()}
+        return replace(found, answers=told)
+
+    def listing(self) -> list[tuple[str, ...]]:
+        """Return the rows of `components.listing`."""
+        return [*components.listing(self._graph, self._seen.causes if self._seen else (), self.names)]
 
     def impact(self, components: Iterable[str]) -> Impact:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
+        if self.windows_trouble and found.is_safe:
+            found = replace(found, answer="cannot-tell", reason=self.windows_trouble)
         return replace(found, limits=(*found.limits, f"pathfleet {self.trouble}")) if self.trouble else found
 
     def named(self, name: str) -> list[Part]:
@@ -162,7 +224,7 @@ class Fabric:
             if array and array not in arrays and (name := self._columns[group.node].array_of(group.luns[0])):
                 arrays[array] = name
         self._arrays = {**self._arrays, **arrays}  # an array keeps its name while no node reports it
-        return Names(self._name_of, self._arrays)
+        return Names(self._name_of, self._arrays, self.own_names)
 
     def _name_of(self, wwid: str) -> str | None:
         names = (column.name_of(wwid) for column in self._columns.values())

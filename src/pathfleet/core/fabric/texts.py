@@ -103,11 +103,13 @@ def _of_part(cause: Cause, graph: Graph, names: Names) -> str:
         case "node":
             return f"{part.name} has lost all its storage connections"
         case "switch-link":
-            return f"nothing passes between switches {part.name.replace('-', ' and ')} of fabric {part.of}"
+            return (
+                f"nothing passes between switches {' and '.join(names.ends(part))} of fabric {names.fabric(part.of)}"
+            )
         case "access":
             return f"{part.of} reaches no port of array {names.array(part.name)}"
         case "connection":
-            initiator, _, target = part.name.partition(">")
+            initiator, target = names.ends(part)
             return f"{part.of} does not reach {target} from {initiator}; both work otherwise"
     return f"{name} is down"
 

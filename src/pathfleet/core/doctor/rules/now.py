@@ -119,6 +119,34 @@ def store_file_damaged(examined: Examined) -> Iterator[Match]:
         yield Match("cluster", "cluster", f"damaged: {', '.join(examined.damaged)}")
 
 
+def _windows(examined: Examined, state: str, verb: str) -> Iterator[Match]:
+    for window in examined.planned.windows:
+        if window.state == state:
+            title, detail = f"Maintenance of {window.subject} {verb}", f"{window.purpose}; {window.progress}"
+            found = Match("cluster", f"window-{window.id}", f"{window.subject}: {detail}", detail=detail, title=title)
+            yield replace(found, names={"WINDOW": str(window.id)})
+
+
+@rule(
+    "maintenance-overdue",
+    "warning",
+    "A maintenance window has expired, and paths that worked before it are not back.",
+    "Repair the paths. If the work goes on, run `pathfleet maintenance extend WINDOW --for 1h`.",
+)
+def maintenance_overdue(examined: Examined) -> Iterator[Match]:
+    return _windows(examined, "overdue", "is overdue")
+
+
+@rule(
+    "maintenance",
+    "info",
+    "Parts are in maintenance. They count as gone, and their loss sends no warning.",
+    "After the work, run `pathfleet maintenance end WINDOW`.",
+)
+def maintenance(examined: Examined) -> Iterator[Match]:
+    return _windows(examined, "active", "is in progress")
+
+
 part_down = _of_causes(
     "part-down",
     "warning",

@@ -1,0 +1,88 @@
+"""Maintenance windows: planned work on parts of the SAN."""
+
+from __future__ import annotations
+
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+
+from pathfleet.api.cluster import ready
+from pathfleet.api.operation import Call, operation
+from pathfleet.cluster import maintenance
+from pathfleet.cluster.access import Role
+from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
+from pathfleet.core.fabric.windows import LONGEST_DAYS, REASON_LIMIT
+from pathfleet.errors import Busy
+
+_PATH: Final = "/cluster/multipath/maintenance"
+_Seconds = Annotated[int, Meta(ge=1, le=LONGEST_DAYS * 86400)]
+
+
+class WindowsQuery(Struct, frozen=True):
+    """`all`: return ended windows too."""
+
+    all: bool = False
+
+
+class NewWindow(Struct, frozen=True, forbid_unknown_fields=True):
+    """The parts to take out, by id or name, for this number of `seconds`. `force`: even if that is not safe."""
+
+    components: Annotated[list[str], Meta(min_length=1, max_length=100)]
+    seconds: _Seconds
+    reason: Annotated[str, Meta(min_length=1, max_length=REASON_LIMIT)]
+    force: bool = False
+
+
+class LongerWindow(Struct, frozen=True, forbid_unknown_fields=True):
+    """An open window, and the `seconds` from now after which it expires."""
+
+    id: int
+    seconds: _Seconds
+
+
+class EndedWindow(Struct, frozen=True, forbid_unknown_fields=True):
+    """A window whose paths must have been back for `steady` seconds, unless `force` is set."""
+
+    id: int
+    force: bool = False
+    steady: Annotated[int, Meta(ge=0)] = STEADY_SECONDS
+
+
+@operation("GET", _PATH, needs=Role.AUDITOR, summary="Maintenance windows and their progress", tag="cluster")
+async def maintenance_windows(call: Call, query: WindowsQuery) -> list[MaintenanceWindow]:
+    """Return the open windows, each with the paths that are not back."""
+    ready(call.service.live)
+    return [each for each in call.service.live.fabric.all_windows() if query.all or each.ended is None]
+
+
+@operation("POST", _PATH, needs=Role.OPERATOR, summary="Start a maintenance window", tag="cluster")
+async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
+    """Open a window. The status is 409 if the parts cannot be taken out, or if one has a window."""
+    service = call.service
+    ready(service.live)
+    service.live.fabric.impact(body.components)  # rejects unknown parts before the whole store is read
+    reason = maintenance.reason_of(body.reason)
+    found = await maintenance.start(
+        service.store, service.live, body.components, body.seconds, reason, force=body.force
+    )
+    if found.window is None:
+        raise Busy(f"cannot start the maintenance: {found.impact.reason}")
+    return found.window
+
+
+@operation("POST", f"{_PATH}/extend", needs=Role.OPERATOR, summary="Extend a maintenance window", tag="cluster")
+async def extend_maintenance(call: Call, body: LongerWindow) -> MaintenanceWindow:
+    """Set the time at which an open window expires."""
+    ready(call.service.live)
+    return await maintenance.extend(call.service.store, call.service.live, body.id, body.seconds)
+
+
+@operation("POST", f"{_PATH}/end", needs=Role.OPERATOR, summary="End a maintenance window", tag="cluster")
+async def end_maintenance(call: Call, body: EndedWindow) -> MaintenanceWindow:
+    """End a window. The status is 409 until every path that worked before is back and steady."""
+    service = call.service
+    ready(service.live)
+    return await maintenance.end(service.store, service.live, body.id, force=body.force, steady_seconds=body.steady)
+
+
+OPERATIONS = (maintenance_windows, start_maintenance, extend_maintenance, end_maintenance)

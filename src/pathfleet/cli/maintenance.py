@@ -1,0 +1,244 @@
+"""`pathfleet maintenance`: announce work on parts of the SAN, and wait until their paths are back."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from collections.abc import Callable
+from typing import Final, TypeVar
+
+import click
+from msgspec import Struct
+
+from pathfleet.cli import causes, confirm, impact, local, render
+from pathfleet.cli.arguments import Duration
+from pathfleet.cluster import live
+from pathfleet.cluster import maintenance as windows
+from pathfleet.cluster.live import Live
+from pathfleet.cluster.maintenance import Started
+from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
+from pathfleet.errors import StoreError
+from pathfleet.store import Store
+
+F = TypeVar("F", bound=Callable[..., None])
+
+_POLL_SECONDS: Final = 1.0
+
+_for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
+_window_argument = click.argument("window", required=False, shell_complete=impact.complete_component)
+
+
+class _Patience(Struct, frozen=True):
+    timeout: int
+    steady: int
+    expect_outage: bool
+
+
+def _waiting_options(command: F) -> F:
+    for option in (
+        click.option("--expect-outage", is_flag=True, help="First wait until the part has been down."),
+        click.option(
+            "--steady",
+            type=Duration(),
+            default=f"{STEADY_SECONDS}s",
+            show_default=True,
+            help="Require this quiet time.",
+        ),
+        click.option(
+            "--timeout", type=Duration(), default="15min", show_default=True, help="Give up after this time."
+        ),
+    ):
+        command = option(command)
+    return command
+
+
+@click.group()
+def maintenance() -> None:
+    """Announce work on a part, and wait until its paths are back."""
+
+
+@maintenance.command()
+@click.argument("parts", metavar="PART...", nargs=-1, required=True, shell_complete=impact.complete_component)
+@_for_option
+@click.option("--reason", required=True, help="Tell other admins why.")
+@click.option("--force", is_flag=True, help="Start even if it is not safe.")
+@confirm.yes_option
+@confirm.dry_run_option
+@render.output_option()
+@click.pass_context
+def start(
+    ctx: click.Context,
+    *,
+    parts: tuple[str, ...],
+    length: str,
+    reason: str,
+    force: bool,
+    yes: bool,
+    dry_run: bool,
+    output: str,
+) -> None:
+    """Open a maintenance window if the parts can be taken out.
+
+    From now on they count as gone for other checks, and their loss sends no warning. No path is changed.
+
+    Exit code: 0 started; 2 not safe; 3 cannot tell; 69 a part is unknown or has a window.
+    """
+    seconds, reason, current = windows.seconds_of(length), windows.reason_of(reason), local.settings(ctx)
+    san = asyncio.run(causes.fabric(current))
+    found = Started(san.impact(parts))
+    if output == "table":
+        render.print_lines(impact.lines(found.impact, san, current))
+
+    async def work(store: Store) -> Started:
+        return await windows.start(store, Live(store), parts, seconds, reason, force=force)
+
+    if (found.impact.is_safe or force) and not dry_run:
+        confirm.ask("Start the maintenance?", yes=yes, output=output)
+        found = local.in_store(ctx, work)
+    is_refused = not (found.impact.is_safe or force)
+    if new := found.window:
+        text = f"started window {new.id} for {new.subject}, until {render.moment(new.until)}"
+    else:
+        text = f"not started: {found.impact.reason if is_refused else 'this is a dry run'}"
+    render.show(found, output, lambda: render.print_line(text))
+    ctx.exit(impact.EXIT[found.impact.answer] if is_refused else 0)
+
+
+@maintenance.command("list")
+@click.option("--all", "everything", is_flag=True, help="Show ended windows too.")
+@render.output_option()
+@click.pass_context
+def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
+    """Show the open windows and their working paths."""
+    known = local.in_store(ctx, live.look, writing=False).fabric.all_windows()
+    found = [each for each in known if everything or each.ended is None]
+    rows = [
+        (
+            str(each.id),
+            each.state,
+            each.subject,
+            render.moment(each.ended or each.until),
+            "missing" if each.abandoned else "back" if each.ended else f"{each.paths_back}/{each.paths}",
+            each.purpose,
+        )
+        for each in found
+    ]
+    heads = ("WINDOW", "STATE", "PARTS", "UNTIL", "PATHS", "REASON")
+    nothing = "no maintenance window is open"
+    render.show(found, output, lambda: render.print_table(None, heads, rows) if rows else render.print_line(nothing))
+
+
+@maintenance.command()
+@_window_argument
+@_for_option
+@render.output_option()
+@click.pass_context
+def extend(ctx: click.Context, window: str | None, length: str, output: str) -> None:
+    """Give an open window more time, counted from now."""
+    seconds = windows.seconds_of(length)
+
+    async def work(store: Store) -> MaintenanceWindow:
+        seen = await live.look(store)
+        return await windows.extend(store, seen, windows.find(seen.fabric, window).id, seconds)
+
+    found = local.in_store(ctx, work)
+    render.show(
+        found, output, lambda: render.print_line(f"window {found.id} lasts until {render.moment(found.until)}")
+    )
+
+
+@maintenance.command()
+@_window_argument
+@_waiting_options
+@render.output_option()
+@click.pass_context
+def wait(
+    ctx: click.Context, *, window: str | None, timeout: int, steady: int, expect_outage: bool, output: str
+) -> None:
+    """Wait until every path that worked before is back and steady.
+
+    WINDOW is its number or one of its parts. Without it, the only open window is meant.
+
+    Exit code: 0 all paths are back; 2 some are not; 3 a node does not report.
+    """
+
+    async def work(store: Store) -> tuple[MaintenanceWindow, str | None]:
+        return await _waited(await live.look(store), window, _Patience(timeout, steady, expect_outage))
+
+    _conclude(ctx, *local.in_store(ctx, work, writing=False), output)
+
+
+@maintenance.command()
+@_window_argument
+@_waiting_options
+@click.option("--force", is_flag=True, help="End now. Missing paths become ordinary problems.")
+@render.output_option()
+@click.pass_context
+def end(
+    ctx: click.Context, *, window: str | None, timeout: int, steady: int, expect_outage: bool, force: bool, output: str
+) -> None:
+    """Wait until all paths are back and steady, then end the window.
+
+    WINDOW is its number or one of its parts. Without it, the only open window is meant.
+
+    Exit code: 0 ended; 2 paths are not back, and the window stays open; 3 a node does not report.
+    """
+
+    async def work(store: Store) -> tuple[MaintenanceWindow, str | None]:
+        seen = await live.look(store)
+        found, why = windows.find(seen.fabric, window), None
+        if not force:
+            found, why = await _waited(seen, window, _Patience(timeout, steady, expect_outage))
+        return found if why else await windows.end(store, seen, found.id, force=force, steady_seconds=steady), why
+
+    _conclude(ctx, *local.in_store(ctx, work), output)
+
+
+async def _waited(seen: Live, text: str | None, patience: _Patience) -> tuple[MaintenanceWindow, str | None]:
+    """Return a window once its paths are steady, or after the timeout with what it still waits for."""
+    number, deadline = str(windows.find(seen.fabric, text).id), time.monotonic() + patience.timeout
+    # reports tell when connections returned, but not when single paths did
+    missed, was_down, told = -math.inf, not patience.expect_outage, ""
+    while True:
+        found, now = windows.find(seen.fabric, number), time.monotonic()
+        was_down |= found.was_down
+        if found.ended is not None:
+            return found, "it was ended with paths missing" if found.abandoned else None
+        if found.missing:
+            missed, why = now, f"{found.paths_back:,} of {found.paths:,} paths are back"
+        elif not was_down:
+            why = f"{found.subject} has not been down yet"
+        elif now - missed < patience.steady or not found.is_steady(int(time.time()), patience.steady):
+            why = f"all paths are back, but for less than {patience.steady} s"
+        else:
+            return found, None
+        if now >= deadline:
+            return found, why
+        if why != told:
+            click.echo(render.clean(f"waiting: {found.progress if found.missing else why}"), err=True)
+        told = why
+        await _read_again(seen, deadline)
+
+
+async def _read_again(seen: Live, deadline: float) -> None:
+    """Read the store after a pause. It may fail for a while, because the work can include one of its members."""
+    while True:
+        await asyncio.sleep(_POLL_SECONDS)
+        try:
+            return await seen.read()
+        except StoreError:
+            if time.monotonic() >= deadline:
+                raise
+
+
+def _conclude(ctx: click.Context, found: MaintenanceWindow, why: str | None, output: str) -> None:
+    state = "is still open" if found.ended is None else "has ended"
+    outcome = why or ("paths are missing" if found.abandoned else "all paths are back")
+    texts = [
+        f"window {found.id} for {found.subject} {state}: {outcome}",
+        *(f"  {each.text}" for each in found.missing),
+    ]
+    render.show(found, output, lambda: render.print_lines([(text, "")] for text in texts))
+    is_unknown = found.missing and not any(each.initiator for each in found.missing)
+    ctx.exit(0 if why is None else impact.EXIT["cannot-tell" if is_unknown else "no"])

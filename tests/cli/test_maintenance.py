@@ -1,0 +1,53 @@
+"""`pathfleet maintenance`: exit codes and output for scripts."""
+
+import asyncio
+import json
+
+import pytest
+
+from tests.cli.test_causes import SWITCH, Cluster
+
+WORK = ("--for", "2h", "--reason", "firmware")
+
+
+@pytest.fixture
+async def cluster(tmp_path):
+    found = Cluster(tmp_path)
+    await found.has()
+    return found
+
+
+async def test_an_unsafe_start_needs_force(cluster):
+    assert (await cluster.ask("maintenance", "start", "fabric:B", *WORK, "--dry-run")).code == 0
+    assert (await cluster.ask("maintenance", "start", "fabric:A", *WORK)).code == 0
+    refused = await cluster.ask("maintenance", "start", "fabric:B", *WORK)
+    assert (refused.code, "in maintenance: fabric A, window 1: firmware (by " in refused.out) == (2, True)
+    forced = json.loads((await cluster.ask("maintenance", "start", "fabric:B", *WORK, "--force", "-o", "json")).out)
+    assert (forced["impact"]["answer"], forced["window"]["forced"]) == ("no", True)
+    assert "several are open" in (await cluster.ask("maintenance", "end")).err
+
+
+async def test_after_a_forced_end_the_loss_is_a_warning(cluster):
+    await cluster.ask("maintenance", "start", "fabric:A", *WORK)
+    await cluster.has(SWITCH)
+    waited = await cluster.ask("maintenance", "wait", "--timeout", "0")
+    assert (waited.code, waited.out.count("lacks the path")) == (2, 8)
+    await cluster.ask("maintenance", "extend", "--for", "1d")
+    (window,) = json.loads((await cluster.ask("maintenance", "list", "-o", "json")).out)
+    assert window["until"] - window["start"] >= 86400
+    assert (await cluster.ask("maintenance", "end", "1", "--force")).code == 0
+    assert (await cluster.ask("causes")).out.startswith("warning Switch 1")
+    assert (await cluster.ask("maintenance", "wait", "1")).code == 2
+
+
+async def test_impact_waits_for_the_repair(cluster, monkeypatch):
+    await cluster.has(SWITCH)
+    monkeypatch.setattr("time.sleep", lambda _: asyncio.run(cluster.has()))
+    ran = await cluster.ask("impact", "fabric:B", "--wait")
+    assert (ran.code, ran.err) == (1, "waiting: LUNs would lose their last path\n")
+
+
+@pytest.mark.parametrize("wrong", [("--for", "2"), ("--for", "8d"), ("--for", "0h"), ("--reason", " ")])
+async def test_wrong_input_starts_nothing(cluster, wrong):
+    assert (await cluster.ask("maintenance", "start", "fabric:A", *WORK, *wrong)).code == 64
+    assert (await cluster.ask("maintenance", "list")).out == "no maintenance window is open\n"

@@ -1,0 +1,249 @@
+"""Maintenance windows in the lab, with real agents."""
+
+import asyncio
+import functools
+import re
+import shlex
+import tempfile
+from pathlib import Path
+
+import pytest
+from msgspec.structs import force_setattr
+
+from pathfleet.cluster import fabric_notes, live, maintenance
+from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.core.fabric import edits, windows
+from pathfleet.errors import Busy, Malformed
+from pathfleet.lab import identity, san_file
+from pathfleet.lab.demo import Demo
+from pathfleet.lab.faults import inflict, relieve
+from pathfleet.store import open_store
+from tests.cli.commands import run
+from tests.fakes import MemoryStore
+from tests.truth import timelapse
+from tests.truth.stepped import stepped
+
+PAGE = (Path(__file__).parents[2] / "docs/maintenance.md").read_text()
+FC, ISCSI, NVME = 'transport = "fc"', 'transport = "iscsi"', 'transport = "nvme-tcp"\nnative = true'
+
+
+def topology(array=FC, hosts=""):
+    return san_file.load(f"""
+        name = "site"
+        switches = [{{name = "switch-a", fabric = "a"}}, {{name = "switch-b", fabric = "b"}}]
+        luns = [{{name = "vm", count = 2, size = "9G"}}]
+        [[arrays]]
+        name = "array1"
+        controllers = 2
+        ports = 2
+        {array}
+        [[hosts]]
+        name = "pve"
+        count = 3
+        {hosts}
+    """)
+
+
+class Site:
+    def __init__(self, cluster, store):
+        self.cluster, self.store, self.live = cluster, store, cluster.live
+        self.alerts = set()
+
+    async def passes(self, *pauses):
+        for pause in pauses or (1, 10, 25, 35):
+            await self.cluster.after(pause)
+            self.alerts |= {(each.id, each.severity) for each in Conditions(self.store, self.live).current()}
+
+    async def breaks(self, *names):
+        for name in names:
+            inflict(self.cluster.san, "break", name)
+        await self.passes()
+
+    async def repairs(self, name, *pauses):
+        relieve(self.cluster.san, "break", name)
+        await self.passes(*pauses)
+
+    async def start(self, *parts, seconds=7200, force=False):
+        return await maintenance.start(self.store, self.live, parts, seconds, "firmware", force=force)
+
+    async def end(self, number=1, **options):
+        return await maintenance.end(self.store, self.live, number, **options)
+
+
+def in_lab(*shapes):
+    """Run a test in simulated time on each of these SANs."""
+
+    def decorate(test):
+        async def work(directory, shape):
+            async with (
+                stepped(topology(*shape), directory) as cluster,
+                MemoryStore("pve1", cluster.store.memory) as store,
+            ):
+                await cluster.after(1, 35)
+                await test(Site(cluster, store))
+
+        @pytest.mark.parametrize("shape", shapes or [(FC,)])
+        def timed(shape):
+            with tempfile.TemporaryDirectory() as directory:
+                timelapse.run(work(Path(directory), shape))
+
+        return timed
+
+    return decorate
+
+
+@in_lab((FC,), (ISCSI,), (NVME,))
+async def test_planned_losses_neither_alert_nor_count_as_flaps(site):
+    await site.start("fabric:A")
+    for seconds in (1, 1, 700):
+        await site.breaks("switch-a")
+        await site.passes(seconds)
+        assert [(each.severity, each.maintenance) for each in site.live.document().causes] == [("info", 1)]
+        await site.repairs("switch-a")
+    assert site.alerts == set()
+    await site.end(force=True)
+    assert [each for each in site.live.document().causes if each.state == "unsteady"] == []
+
+
+@in_lab()
+async def test_two_admins_cannot_take_both_fabrics_at_the_same_moment(site):
+    await fabric_notes.change(site.store, site.live.fabric)
+    swap, both = site.store.swap, asyncio.Barrier(2)
+
+    async def together(*arguments):
+        await both.wait()
+        return await swap(*arguments)
+
+    site.store.swap = together
+    starts = (maintenance.start(site.store, live.Live(site.store), [f"fabric:{each}"], 60, "work") for each in "AB")
+    (refused,) = [each for each in await asyncio.gather(*starts) if each.window is None]
+    assert refused.impact.reason == "LUNs would lose their last path, because other parts are in maintenance"
+
+
+@in_lab()
+async def test_a_lost_last_path_and_a_wider_failure_alert(site):
+    await site.start("switch:A/1")
+    await site.breaks("switch-a", "array1-ct0")
+    assert {(name.partition(":")[0], severity) for name, severity in site.alerts} <= {
+        ("array-port", "warning"),
+        ("controller", "warning"),
+    }
+    assert site.alerts
+    await site.breaks("pve2-hba1")
+    assert ("switch:A/1", "error") in site.alerts
+
+
+@in_lab()
+async def test_an_earlier_failure_inside_the_part_stays_a_warning_and_is_not_awaited(site):
+    await site.breaks("pve2-hba0")
+    await site.start("fabric:A")
+    assert [each.severity for each in site.live.document().causes] == ["warning"]
+    assert not (await site.end()).abandoned
+
+
+@in_lab((FC,), (NVME,))
+async def test_a_window_ends_only_when_all_paths_are_back_and_steady(site):
+    await site.start("fabric:A", seconds=300)
+    await site.breaks("switch-a", "pve2-hba0")
+    await site.repairs("switch-a")
+    with pytest.raises(Busy, match="20 of 24 paths work; pve2 lacks the path from"):
+        await site.end()
+    assert site.alerts == set()
+    await site.passes(100, 100)
+    assert ("maintenance-overdue:window-1", "warning") in site.alerts
+    await site.repairs("pve2-hba0", 1, 22)
+    with pytest.raises(Busy, match="less than 30 s"):
+        await site.end()
+    assert site.live.fabric.impact(["fabric:B"]).answer == "no"
+    ending = asyncio.create_task(maintenance.end_expired(site.store, site.live))
+    await site.passes()
+    ending.cancel()
+    assert site.live.fabric.impact(["fabric:B"]).is_safe
+
+
+@in_lab()
+async def test_a_node_in_a_window_may_be_silent_but_no_other(site):
+    await site.start("pve3")
+    await site.breaks("pve3")
+    assert {each.plugin for each in site.live.document().problems} == {"OK"}
+    assert (await site.start("fabric:A")).window
+    await site.breaks("pve2")
+    assert site.alerts == {("report:pve2", "warning")}
+    with pytest.raises(Busy, match="pve2 does not report"):
+        await site.end(2)
+
+
+@in_lab((ISCSI, 'network = "bond"'))
+async def test_the_interfaces_of_bonds_cannot_all_be_taken(site):
+    interfaces = [name for name in site.live.fabric.parts if name.startswith("interface:pve1/")]
+    started = [bool((await site.start(name)).window) for name in interfaces]
+    assert started == [True] * (len(interfaces) - 1) + [False]
+    await site.breaks(interfaces[0].removeprefix("interface:").replace("/", "-"))
+    with pytest.raises(Busy, match="pve1 reports no link"):
+        await site.end()
+
+
+@in_lab()
+async def test_impact_tells_that_paths_are_returning(site):
+    inflict(site.cluster.san, "break", "switch-a")
+    await site.passes(1, 10)
+    await site.repairs("switch-a", 0.1)
+    for _ in range(50):
+        found = site.live.fabric.impact(["switch:B/2"])
+        if not found.repair_first:
+            break
+        await site.passes(0.1)
+    assert (found.returning, found.reason.endswith("returning: wait")) == (True, True)
+
+
+@in_lab()
+async def test_nothing_changes_the_meaning_of_an_open_window(site):
+    await site.start("fabric:A")
+    with pytest.raises(Busy, match="in maintenance already"):
+        await site.start("fabric:A", force=True)
+    with pytest.raises(Busy, match="ids cannot change"):
+        await fabric_notes.change(site.store, site.live.fabric, lambda graph: edits.lettered(graph, "A", "B"))
+    await site.store.swap(windows.FILE, b"{", (await site.store.read(windows.FILE)).revision)
+    with pytest.raises(Malformed):
+        await site.start("fabric:B")
+    assert site.live.fabric.impact(["fabric:B"]).answer == "cannot-tell"
+
+
+@pytest.mark.parametrize("title", re.findall(r"^### (.*)", PAGE, re.MULTILINE))
+def test_the_procedures_of_the_manual_work(title):
+    with tempfile.TemporaryDirectory() as directory:
+        timelapse.run(_follow(PAGE.partition(f"### {title}")[2].split("```")[1].splitlines()[1:], Path(directory)))
+
+
+async def _follow(lines, directory):
+    demo = Demo.prepared(topology(), directory)
+    hardware = {"san-a": "switch-a", "san-b": "switch-b", "upper": "array1-ct0", "lower": "array1-ct1", "pve3": "pve3"}
+
+    async def command(line):
+        arguments = "--config", str(demo.settings_file("pve1")), *shlex.split(line)[1:]
+        return await timelapse.beside(functools.partial(run, *arguments))
+
+    async with demo.running(), open_store(f"sqlite://{directory}/store/cluster.db") as store:
+        await asyncio.sleep(5)
+        parts = (await live.look(store)).fabric.parts
+        ids = [name for kind in ("switch:", "controller:") for name in parts if name.startswith(kind)]
+        for part, name in zip(ids, hardware, strict=False):
+            await command(f"pathfleet name set {part} {name}")
+        for line, following in zip(lines, [*lines[1:], ""], strict=True):
+            if not line.startswith("#"):
+                ran = await command(line + (" --timeout 5s" if " end " in line else ""))
+                assert ran.code == 0, ran
+                continue
+            assert "has not been down yet" in (await command(f"{following} --timeout 0")).out
+            component = hardware[line.split()[-1].rstrip(".")]
+            inflict(demo.san, "break", component)
+            await asyncio.sleep(25)
+            assert (await command(f"{following} --timeout 0")).code == (3 if component == "pve3" else 2)
+            assert (await command("pathfleet status --one-line")).out.startswith("PATHFLEET OK - Maintenance: ")
+            if "replace the adapter" in line:
+                force_setattr(demo.san.fabric.nexuses["pve3"][0].initiator, "address", identity.wwpn("new"))
+            relieve(demo.san, "break", component)
+            await asyncio.sleep(45)
+        after = await live.look(store)
+        assert after.document().problems == ()
+        assert (after.fabric.parts.keys() == parts.keys()) != ("adapter" in lines[0])
