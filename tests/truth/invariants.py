@@ -140,6 +140,8 @@ class Watcher:
             own = {hardware.plain(each.id) for n, each in enumerate(fabric.connections) if part.through >> n & 1}
             if cause.state == "unsteady":
                 losses = sum(before > after and before - after == before & own for before, after in seen)
+                if cause.title.startswith("Several connections of"):  # blames something unseen within the part
+                    losses = sum(len(before - after) > 1 and before - after <= own for before, after in seen)
                 if losses < _LOSSES and not self._is_marginal(own):
                     yield "wrong blame", f"{cause.id} after {losses} losses of its own"
             elif cause.kind != "scattered" and own & hardware.connected(self._san):
