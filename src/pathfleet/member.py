@@ -11,6 +11,7 @@ from pathlib import Path
 from pathfleet.agent.collect import Collector, Snapshot
 from pathfleet.agent.history import Recorder
 from pathfleet.agent.loop import NOT_COLLECTING, Agent, UeventSource
+from pathfleet.agent.users import Reader, publish_users
 from pathfleet.api.alerts import elsewhere
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Operation
@@ -38,6 +39,7 @@ from pathfleet.system.executor import Executor
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.notify import Notifier
 from pathfleet.system.state_file import StateFile
+from pathfleet.system.users import LunUsers
 
 
 class Member:
@@ -51,6 +53,7 @@ class Member:
         uevents: Callable[[], AbstractAsyncContextManager[UeventSource]],
         notifier: Notifier,
         operations: Iterable[Operation] = OPERATIONS,
+        users: Reader | None = None,
     ) -> None:
         self._executor = Executor(Path(settings.executor_socket))
         store = open_store(settings.store_url, node=settings.node, do=self._executor.do)
@@ -85,12 +88,14 @@ class Member:
             recorder,
         )
         self._server = Server(settings, service, secret, operations)
-        self.agent = Agent(
+        users = users or LunUsers(Path(settings.sysfs)).read
+        self.agent: Agent = Agent(
             store,
             collector,
             uevents=uevents,
             notifier=notifier,
             on_store={
+                "users": partial(publish_users, store, lambda: self.agent.snapshot, users),
                 "live": live.run,
                 "alerts": alerts.run,
                 "fabric-ids": partial(keep_ids, store, live),

@@ -68,7 +68,7 @@ def test_a_remote_port_that_the_kernel_gave_up_or_that_is_a_host_is_no_connectio
         write(tmp_path, f"{remote}/roles", roles)
     found = Connections(Sysfs(tmp_path), interfaces=dict).read()
     assert [(session.target.name, session.state) for session in found] == [("0x20", UP), ("0x21", DOWN)]
-    assert found[0].initiator == Initiator("0x1", "fc", UP)
+    assert found[0].initiator == Initiator("0x1", "fc", UP, host="host1")
 
 
 def test_an_address_that_changes_is_read_again_after_a_minute(tmp_path: Path) -> None:
@@ -106,7 +106,7 @@ def test_a_port_without_a_login_is_not_direct_and_may_have_link(word: str, link:
     for name, text in {"port_name": "0x1", "port_state": word, "port_type": "Point-To-Point (direct)"}.items():
         write(tmp_path, f"class/fc_host/host1/{name}", text)
     found = Connections(Sysfs(tmp_path), interfaces=dict)
-    assert (found.read(), found.current(Initiator("0x1", "fc"))) == ((), Initiator("0x1", "fc", link))
+    assert (found.read(), found.current(Initiator("0x1", "fc"))) == ((), Initiator("0x1", "fc", link, host="host1"))
 
 
 def test_a_remote_port_works_as_soon_as_it_has_its_roles_again_even_if_marginal(tmp_path: Path) -> None:

@@ -80,6 +80,8 @@ def lines(found: Impact, san: Fabric, current: Settings) -> Iterator[Line]:
     yield from _losses(found, san.names)
     if found.leaving:
         yield from ([(f"    {text}", "")] for text in asyncio.run(_users(found.leaving, san.names, current)))
+    for text in found.affected:
+        yield from ([(f"  {line}", "")] for line in render.wrapped(text, render.terminal_width(), 2))
     yield from ([(f"  {disk_use(disk)}, without a map", "")] for disk in found.disks)
     for each in san.planned.windows:
         yield [(f"in maintenance: {each.subject}, window {each.id}: {each.purpose}", "cyan")]

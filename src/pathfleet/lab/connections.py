@@ -83,16 +83,16 @@ def sessions(fabric: Fabric, nexuses: Iterable[Nexus]) -> Iterator[Session]:
 def initiator_of(fabric: Fabric, nexus: Nexus) -> Initiator:
     """Return the initiator port of a connection as its host sees it."""
     port, name, adapter = nexus.initiator, initiator_name(nexus), adapter_of(nexus)
-    link = UP if fabric.has_link(nexus) else DOWN
+    link, host = UP if fabric.has_link(nexus) else DOWN, f"host{nexus.instance}"
     if nexus.transport == "sas":
         return Initiator(name, "sas", adapter=adapter, direct=True)
     if nexus.transport == "fc":
         if link == DOWN or port.to:  # without link, a port knows nothing of the other end
-            return Initiator(name, "fc", link, adapter=adapter, direct=link == UP or None)
+            return Initiator(name, "fc", link, adapter=adapter, direct=link == UP or None, host=host)
         wwn = identity.wwnn(f"{fabric.topology.name}/fabric/{fabric.topology.fabric_of()[port.switch]}")
-        return Initiator(name, "fc", link, wwn, fabric.domains[port.switch], adapter, direct=False)
+        return Initiator(name, "fc", link, wwn, fabric.domains[port.switch], adapter, direct=False, host=host)
     if port.iscsi == "offload":
-        return Initiator(name, "iscsi", link, adapter=adapter)
+        return Initiator(name, "iscsi", link, adapter=adapter, host=host)
     physical = tuple(
         PhysicalPort(interface_name(nexus, nic), UP if fabric.has_link(nexus, nic) else DOWN, adapter)
         for nic in sorted(port.nics or (port.name,))

@@ -37,7 +37,7 @@ from pathfleet.lab.control import Control
 from pathfleet.lab.node import Node
 from pathfleet.lab.panel import Link
 from pathfleet.lab.san import San
-from pathfleet.lab.storage import Groups
+from pathfleet.lab.storage import Groups, Tools
 from pathfleet.lab.sysfs_tree import Tree
 from pathfleet.lab.topology import Topology
 from pathfleet.lab.traffic import LabCounters
@@ -208,6 +208,7 @@ class Demo:
                 uevents=node.uevents,
                 notifier=Notifier(None),
                 operations=(*OPERATIONS, *panel.operations(self._control, self.san, self.link)),
+                users=Tools(self.groups, node.kernel).users,
             ).agent
         store = open_store(settings.store_url, node=node.name)
         return Agent(store, collector, uevents=node.uevents, notifier=Notifier(None))

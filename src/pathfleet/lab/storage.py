@@ -13,6 +13,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core.report.users import GROUP, GUEST, User, guest
 from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.errors import BadRequest
 from pathfleet.lab import devices
@@ -27,6 +28,7 @@ _METADATA_BYTES: Final = 1 << 20
 #: The storage of all LUNs, and the number of storages with guests.
 _ALL_LUNS: Final = "luns"
 _STORAGES: Final = 2
+_GUEST_NAMES: Final = ("erp", "web", "mail", "wiki")
 _DONE: Final = Ended(0, "", "")
 #: The results of other programs: the device is closed, and has no signature.
 _OTHERS: Final = {"dmsetup": Ended(0, "0\n", ""), "blkid": Ended(2, "", ""), "wipefs": _DONE}
@@ -132,6 +134,18 @@ class Tools:
         if not any(map_.open for map_ in self._maps(group)):
             return []
         return [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
+
+    def users(self, luns: Mapping[str, str]) -> list[User]:
+        """Return the guests and active groups on these LUNs, even on those without a path."""
+        found: dict[tuple[str, str], set[str]] = {}
+        closed = {wwid for wwid, map_ in [*self._kernel.maps.items()] if not map_.open}
+        for group in [*self._groups.by_name.values()]:
+            active = [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
+            numbers = [volume.tags[0].removeprefix("pve-vm-") for volume in active if volume.guest]
+            guests = [(GUEST, guest("VM", each, _GUEST_NAMES[int(each) % len(_GUEST_NAMES)])) for each in numbers]
+            for key in [(GROUP, group.name), *guests] if active else ():
+                found.setdefault(key, set()).update(group.disks.keys() & luns.keys() - closed)
+        return [User(*key, frozenset(wwids)) for key, wwids in found.items() if wwids]
 
     def _maps(self, group: Group) -> list[devices.Map | Head]:
         """Return the maps and namespaces of a group's LUNs that LVM can read."""

@@ -54,6 +54,7 @@ class Connections:
         self._below: dict[str, list[str]] = {}
         self._states: dict[str, dict[str, str]] = {kind: {} for kind in _STATES}
         self._read_again = 0.0
+        self._slots: dict[str | None, str] = {}
         self._unmapped = UnmappedDisks(sysfs, clock)
 
     def read(self) -> tuple[Session, ...]:
@@ -71,6 +72,8 @@ class Connections:
         """Read everything again the next time: a port may have another address now."""
         self._kept.clear()
         self._below.clear()
+        slots = self._sysfs.names("bus/pci/slots") or ()
+        self._slots = {self._sysfs.text(f"bus/pci/slots/{each}/address"): each for each in slots}
         self._sysfs.forget_closed()
         self._read_again = self._clock() + _KEEP_SECONDS
         try:
@@ -134,10 +137,13 @@ class Connections:
         # lpfc also calls a port point-to-point while a switch refuses its login
         kind = self._slow("fc_host", host, "port_type") if self._states["fc_host"][host] == "Online" else None
         direct = _FC_DIRECT.get((kind or "").partition(" ")[0])
+        slot = self._slots.get(adapter or "")
         if direct:
-            return Initiator(name, "fc", link, adapter=adapter, direct=True)
+            return Initiator(name, "fc", link, adapter=adapter, direct=True, host=host, slot=slot)
         domain = _domain(self._slow("fc_host", host, "port_id"))
-        return Initiator(name, "fc", link, self._slow("fc_host", host, "fabric_name"), domain, adapter, direct)
+        return Initiator(
+            name, "fc", link, self._slow("fc_host", host, "fabric_name"), domain, adapter, direct, host=host, slot=slot
+        )
 
     def _iscsi(self) -> Iterator[Session]:
         ports: dict[str, Initiator] = {}
@@ -154,7 +160,9 @@ class Connections:
         if port.link is not None:
             return port
         link = _OFFLOAD_LINK.get(self._sysfs.attribute("iscsi_host", host, "port_state") or "")
-        return replace(port, link=link, adapter=port.adapter or self._adapter(f"class/iscsi_host/{host}"))
+        card = self._adapter(f"class/iscsi_host/{host}")  # software has a host for each session
+        adapter = port.adapter or card
+        return replace(port, link=link, adapter=adapter, host=card and host, slot=self._slots.get(adapter or ""))
 
     def _nvme(self) -> Iterator[Session]:
         for controller, word in self._states["nvme"].items():
@@ -183,7 +191,8 @@ class Connections:
         adapters = {each.adapter for each in physical}
         adapter = adapters.pop() if len(adapters) == 1 else None
         network = interface.network if interface else None
-        return Initiator(name, transport, link, network, adapter=adapter, physical=physical or None)
+        slot = self._slots.get(adapter or "")
+        return Initiator(name, transport, link, network, adapter=adapter, physical=physical or None, slot=slot)
 
     def _physical(self, interface: str, depth: int) -> Iterator[str]:
         """Yield the interfaces with hardware below a VLAN, a bond or a bridge, or the interface itself."""

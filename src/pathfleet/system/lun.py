@@ -10,7 +10,7 @@ import contextlib
 import errno
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -42,6 +42,24 @@ class FoundMap(Struct, frozen=True):
     size: int | None
     paths: tuple[PathSeen, ...]
     native: bool = False
+
+
+class MountEntry(Struct, frozen=True):
+    """A mount. Btrfs reports a device `number` of its own, so only the `source` identifies its device."""
+
+    number: str
+    place: str
+    source: str
+
+
+def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
+    """Yield the mounts in the lines of mountinfo, except those of FUSE, whose source any user can choose."""
+    # proc(5): field 3 is the device number, the source follows the file system type after ` - `
+    for line in lines:
+        before, _, after = line.partition(" - ")
+        fields, source = before.split(), after.split()
+        if len(fields) >= 5 and not after.startswith(("fuse ", "fuse.")):
+            yield MountEntry(fields[2], _unescaped(fields[4]), "".join(source[1:2]))
 
 
 class Lun:
@@ -243,18 +261,11 @@ class Lun:
         return volumes.volume_of_dm(unmangled(name)) if self._kind(device) == "volume" else unmangled(name)
 
     def _mounts(self, above: dict[str, str]) -> Iterator[Holder]:
-        # proc(5), mountinfo: field 3 is the device number, the source follows the file system type after ` - `
         by_number = {number: name for name in above if (number := self._text(name, "dev"))}
-        for line in self._lines("self/mountinfo"):
-            before, _, after = line.partition(" - ")
-            fields, source = before.split(), after.split()
-            # any user can choose the source of a FUSE mount
-            if len(fields) < 5 or after.startswith(("fuse ", "fuse.")):
-                continue
-            # Btrfs reports a device number of its own, so only the source identifies the device
-            name = by_number.get(fields[2]) or (self._named(source[1]) if len(source) > 1 else None)
+        for mount in mount_entries(self._lines("self/mountinfo")):
+            name = by_number.get(mount.number) or self._named(mount.source)
             if name in above:
-                yield Holder("mount", _unescaped(fields[4]), above[name])
+                yield Holder("mount", mount.place, above[name])
 
     def _swaps(self, above: dict[str, str]) -> Iterator[Holder]:
         for line in self._lines("swaps"):

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined, Match, Severity
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import HANDLING, Problem, problems, title
+from pathfleet.core.doctor.problems import HANDLING, Problem, in_use, problems, title
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
@@ -120,7 +120,7 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             (cause or problem).luns,
             problem.cause,
         )
-        for each in _lun_by_lun(whole, problem, aliases) if problem.cells and not cause else [whole]:
+        for each in _lun_by_lun(whole, problem, aliases, examined) if problem.cells and not cause else [whole]:
             found.setdefault(each.id, each)
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
@@ -134,7 +134,9 @@ def _delay(problem: Problem, *, comes_back: bool) -> int:
     return max(DELAYS[problem.severity], 0 if problem.cause else _FINDING_SECONDS)
 
 
-def _lun_by_lun(whole: Condition, problem: Problem, aliases: Mapping[str, str]) -> Iterator[Condition]:
+def _lun_by_lun(
+    whole: Condition, problem: Problem, aliases: Mapping[str, str], examined: Examined
+) -> Iterator[Condition]:
     if len(whole.luns) > _LUNS_ALONE:
         yield replace(whole, id=f"{problem.code}:cluster")
         return
@@ -145,7 +147,7 @@ def _lun_by_lun(whole: Condition, problem: Problem, aliases: Mapping[str, str]) 
             whole,
             id=f"{problem.code}:{wwid}",
             title=title(problem.code, [aliases.get(wwid, wwid)], nodes),
-            effect=f"{problem.meaning} Reason: {shortened(cells[0].reason)}.",
+            effect=f"{problem.meaning} Reason: {shortened(cells[0].reason)}{in_use(problem, examined, wwid)}.",
             remedy=BY_CODE[problem.code].finding(Match("lun", wwid, "", nodes), {}).remedy,
             nodes=nodes,
             luns=(wwid,),

@@ -14,6 +14,8 @@ from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules.now import together
 from pathfleet.core.fabric.document import STORE_TITLE, CauseEntry
+from pathfleet.core.fabric.users import used_by
+from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
 
 Plugin = Literal["CRITICAL", "WARNING", "UNKNOWN", "OK"]
@@ -136,7 +138,17 @@ def problems(examined: Examined) -> tuple[Problem, ...]:
             found += [_problem(BY_CODE[code], each, causes, aliases) for each in _matches(BY_CODE[code], examined)]
         except Exception as error:  # noqa: BLE001 - a defect in one rule must not hide other problems
             examined = replace(examined, defects=(*examined.defects, f"rule {code}: {error!r}"))
+    found = [replace(each, detail=each.detail + in_use(each, examined)) for each in found]
     return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
+
+
+def in_use(problem: Problem, examined: Examined, wwid: str | None = None) -> str:
+    """Return a clause with the users of a problem's LUNs, or of one of them. A cause names its users itself."""
+    if not problem.code.startswith("luns-"):
+        return ""
+    cells = (each for each in problem.cells if wwid is None or wwid in each.luns)
+    places = ((node, [wwid] if wwid else each.luns) for each in cells for node in each.nodes)
+    return used_by(places, reported_users(examined.columns.values()))
 
 
 def title(code: str, names: Sequence[str], nodes: Iterable[str], subject: str = "", seen: str = "") -> str:

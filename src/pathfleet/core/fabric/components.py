@@ -58,7 +58,10 @@ class ControllerEntry(Component, frozen=True):
 
 
 class HostPort(Component, frozen=True):
-    """An initiator port. `link` is null where the kernel does not report it. `interfaces` carry its address."""
+    """An initiator port. `link` is null where the kernel does not report it. `interfaces` carry its address.
+
+    `place`: its `hostN` or interfaces, and its slot, in words.
+    """
 
     node: str
     name: str
@@ -68,6 +71,7 @@ class HostPort(Component, frozen=True):
     switch: str | None = None
     link: str | None = None
     interfaces: tuple[str, ...] = ()
+    place: str = ""
 
 
 class ArrayPort(Component, frozen=True):
@@ -211,6 +215,7 @@ def _host_port(part: Part, graph: Graph, states: _States) -> HostPort:
         _switch(letter, port.switch),
         port.link,
         tuple(each.name for each in port.physical or ()),
+        place_of(part, graph),
     )
 
 

@@ -7,11 +7,12 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from pathfleet.core.fabric import texts
+from pathfleet.core.fabric import texts, users
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
 from pathfleet.core.fabric.graph import Graph, UsedDisk
-from pathfleet.core.fabric.naming import Names, count
+from pathfleet.core.fabric.naming import Names, count, place_of
+from pathfleet.core.fabric.users import AffectedUser
 from pathfleet.core.fabric.watch import Seen, is_settled
 from pathfleet.core.paths.maps import Daemon
 
@@ -37,6 +38,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     all that it concerns. `cells` says exactly which LUN on which node is in its state because of it.
     `disks` use the part without a map. `losses`: when a part that comes and goes was lost (epoch seconds).
     `maintenance`: the window that explains it, which makes it `info`. `name`: what an admin called its part.
+    `users`: up to 200 guests, mounts and volume groups on its LUNs.
     """
 
     id: str
@@ -57,6 +59,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     losses: tuple[int, ...] = ()
     maintenance: int | None = None
     name: str | None = None
+    users: tuple[AffectedUser, ...] = ()
 
 
 class Explained:
@@ -176,6 +179,8 @@ def _urgency(found: Affected) -> tuple[int, bool, bool, int]:
 
 def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names, *, settled: bool) -> CauseEntry:
     since = seen.since.get(cause.id)
+    hit = users.affected_users(users.hits_of(found, graph, is_unsteady=cause.state == "unsteady"), names.users)
+    place = place_of(cause.part, graph) if cause.part else ""
     return CauseEntry(
         cause.id,
         cause.kind,
@@ -183,8 +188,8 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         settled,
         _severity(found),
         texts.title(cause, graph, names),
-        texts.effect(cause, found, names),
-        texts.remedy(cause, seen.causes, graph, names),
+        " ".join((texts.effect(cause, found, names), *users.sentences(hit))),
+        texts.remedy(cause, seen.causes, graph, names) + (f" The port is {place}." if place else ""),
         int(since) if since is not None else None,
         texts.ports(cause.part, graph),
         found.nodes,
@@ -194,4 +199,5 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         found.disks,
         cause.flapping.losses if cause.flapping else (),
         name=names.own.get(cause.part.id) if cause.part and not cause.luns else None,
+        users=hit[: users.LISTED],
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -13,6 +13,8 @@ from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, LunGroup, Part, UsedDisk, members, union
 from pathfleet.core.fabric.naming import disk_use, gap_name, listed
 from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
+from pathfleet.core.fabric.users import LISTED, AffectedUser, Fate, affected_users, sentences
+from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 
 #: From the narrowest part to the widest: the first that all remaining paths run through is named.
@@ -55,6 +57,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     now. `pathless`: their LUNs that have no path now. `leaving`: LUNs of nodes that are taken out. `limits`: what
     hosts cannot see, so that the answer does not cover it. `maintenance`: the windows whose parts count as gone.
     `returning`: the answer can improve within seconds, because paths are returning after a repair.
+    `users`: up to 200 guests, mounts and volume groups on the LUNs. `affected` has all of them in sentences.
     """
 
     components: tuple[str, ...]
@@ -75,11 +78,30 @@ class Impact(Struct, frozen=True, rename="kebab"):
     limits: tuple[str, ...] = ()
     maintenance: tuple[int, ...] = ()
     returning: bool = False
+    users: tuple[AffectedUser, ...] = ()
+    affected: tuple[str, ...] = ()
 
     @property
     def is_safe(self) -> bool:
         """Whether every LUN is known to keep a reliable path."""
         return self.answer in ("yes", "without-spare")
+
+
+def with_users(found: Impact, known: Mapping[str, Users]) -> Impact:
+    """Return an answer with the users of its LUNs."""
+    losses: Mapping[Fate, tuple[Loss, ...]] = {
+        "no-path": found.lost + found.pathless,
+        "offline": found.leaving,
+        "standby": found.standby,
+        "unsteady": found.unsteady,
+        "no-spare": found.single,
+        "fewer-paths": found.reduced,
+    }
+    hits = [(fate, node, loss.luns) for fate, each in losses.items() for loss in each for node in loss.nodes]
+    users = affected_users(hits, known)
+    cut = in_order({node for _, node, _ in hits if node in known and known[node].cut})
+    more = [f"Further users on {listed(cut)} do not fit into the report."] if cut else []
+    return replace(found, users=users[:LISTED], affected=(*sentences(users, would=True), *more))
 
 
 def needing(graph: Graph, parts: Sequence[Part]) -> int:

@@ -18,6 +18,7 @@ from pathfleet.core.fabric.impact import needing
 from pathfleet.core.fabric.naming import UNPLACED, Names, count
 from pathfleet.core.fabric.report import NO_ROOM, UP, portal_of
 from pathfleet.core.fabric.windows import Ends, Window
+from pathfleet.core.report.users import GROUP
 from pathfleet.core.typed import in_order, natural
 
 #: Paths are steady once their connections have worked for this time.
@@ -230,7 +231,8 @@ class Maintenance:
         is_named = any(cause.part in each.parts for each in self._active)
         beside = cause.part.maybe if cause.part and is_named else 0
         cut_off = {node for each in found.cells if each.effect == "no-path" for node in each.nodes}
-        is_harmless = found.severity != "error" or (cut_off and cut_off <= self._nodes.keys() and not found.disks)
+        is_used = found.disks or any(each.effect == "no-path" and each.kind != GROUP for each in found.users)
+        is_harmless = found.severity != "error" or (cut_off and cut_off <= self._nodes.keys() and not is_used)
         if cause.state == "unsteady" or cause.through & ~self._taken & ~beside or not is_harmless:
             return None
         return next((each for each in self._active if each.explains(cause)), None)

@@ -10,6 +10,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.graph import Graph, Part, UsedDisk
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE
+from pathfleet.core.report.users import Users
 
 #: The reason of a gap: a node reports its connections, but not which LUNs use them.
 UNPLACED: Final = "unplaced"
@@ -25,12 +26,13 @@ _GAPS: Final = {
 class Names(Struct, frozen=True):
     """The names of LUNs by WWID and of arrays by id. Others keep their WWID or id.
 
-    `own`: the names that admins gave to parts, by id.
+    `own`: the names that admins gave to parts, by id. `users`: those of LUNs, by node.
     """
 
     name_of: Callable[[str], str | None]
     arrays: Mapping[str, str]
     own: Mapping[str, str] = {}
+    users: Mapping[str, Users] = {}
 
     def host_port(self, node: str, port: str) -> str:
         """Return the name of an initiator port."""
@@ -107,12 +109,13 @@ def part_name(part: Part, graph: Graph, names: Names) -> str:
 
 
 def place_of(part: Part, graph: Graph) -> str:
-    """Return how to find an initiator port in its node, such as `host3, PCI 0000:41:00`. Other parts have none."""
+    """Return how to find an initiator port in its node, such as `host3, slot 2, PCI 0000:41:00`."""
     if part.kind != "host-port":
         return ""
     port = graph.initiators[part.of or "", part.name]
+    devices = (port.host, *(each.name for each in port.physical or ()))
     return ", ".join(
-        filter(None, (*(each.name for each in port.physical or ()), port.adapter and f"PCI {port.adapter}"))
+        filter(None, (*devices, port.slot and f"slot {port.slot}", port.adapter and f"PCI {port.adapter}"))
     )
 
 

@@ -75,6 +75,7 @@ class Initiator(Struct, frozen=True, omit_defaults=True):
     `link`: `up`, `down`, or None if the kernel does not report it. `fabric`: the fabric's name or the IP network.
     `switch`: the domain in the Fibre Channel address. `adapter`: the PCI slot. `direct`: its cable ends at the array.
     `physical`: the interfaces below an IP address. VLANs share one, and a bond works while one of its own has link.
+    `host`: the `hostN` of a Fibre Channel port or an iSCSI card. `slot`: the firmware's name for the adapter's slot.
     """
 
     name: _Name
@@ -85,6 +86,8 @@ class Initiator(Struct, frozen=True, omit_defaults=True):
     adapter: _Name | None = None
     direct: bool | None = None
     physical: Annotated[tuple[PhysicalPort, ...], Meta(max_length=INITIATORS)] | None = None
+    host: _Name | None = None
+    slot: _Name | None = None
 
 
 class Target(Struct, frozen=True, omit_defaults=True):

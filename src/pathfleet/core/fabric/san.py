@@ -11,7 +11,7 @@ from pathfleet.core.fabric import components, document, maintenance, notes, watc
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTrouble, StoreTrouble
 from pathfleet.core.fabric.graph import Graph, Part, Testimony, build
-from pathfleet.core.fabric.impact import Impact, answers, impact
+from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
 from pathfleet.core.fabric.lookup import find
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
 from pathfleet.core.fabric.naming import UNPLACED, Names, listed, part_name
@@ -20,7 +20,7 @@ from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
-from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
@@ -189,6 +189,7 @@ class Fabric:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
+        found = with_users(found, self.names.users)
         if self.windows_trouble and found.is_safe:
             found = replace(found, answer="cannot-tell", reason=self.windows_trouble)
         return replace(found, limits=(*found.limits, f"pathfleet {self.trouble}")) if self.trouble else found
@@ -224,7 +225,7 @@ class Fabric:
             if array and array not in arrays and (name := self._columns[group.node].array_of(group.luns[0])):
                 arrays[array] = name
         self._arrays = {**self._arrays, **arrays}  # an array keeps its name while no node reports it
-        return Names(self._name_of, self._arrays, self.own_names)
+        return Names(self._name_of, self._arrays, self.own_names, reported_users(self._columns.values()))
 
     def _name_of(self, wwid: str) -> str | None:
         names = (column.name_of(wwid) for column in self._columns.values())

@@ -18,6 +18,7 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import proxmox
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.users import Users
 from pathfleet.core.wire import STALE
 
 __all__ = ["NO_MAPS", "UNKNOWN", "Column", "Published", "Source", "again", "judge", "read", "reported_luns"]
@@ -254,6 +255,12 @@ def _joined(first: Mapping[str, T], second: Mapping[str, T]) -> Mapping[str, T]:
 
 def _wwids(*sources: Source) -> tuple[str, ...]:
     return tuple(sorted({wwid for source in sources for wwid in (*source.maps, *source.had)}))
+
+
+def reported_users(columns: Iterable[Column]) -> dict[str, Users]:
+    """Return the users of LUNs by node, where an agent reports them now."""
+    current = (column for column in columns if not (column.doubt or column.by_proxmox))
+    return {column.node: column.published.users for column in current if column.published.users}
 
 
 def reported_luns(columns: Iterable[Column]) -> tuple[tuple[proxmox.Lun, ...], ...]:

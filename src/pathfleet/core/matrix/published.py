@@ -14,11 +14,12 @@ from pathfleet.core.config import applied
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.fabric import report as fabric
 from pathfleet.core.fabric.report import FabricReport
-from pathfleet.core.report import detail, node, proxmox, report
+from pathfleet.core.report import detail, node, proxmox, report, users
 from pathfleet.core.report import nvme as nvme_keys
 from pathfleet.core.report.detail import Detail, MapDetail
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.users import Users
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed, Torn
 
@@ -56,6 +57,7 @@ class Published(Struct, frozen=True):
     has_names: bool = False
     values: Mapping[str, bytes] = {}
     nvme: Published | None = None
+    users: Users | None = None
 
 
 def read(values: Mapping[str, bytes], before: Published | None = None) -> Published:
@@ -71,10 +73,13 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
     # after a downgrade, the values about namespaces stay in the store
     if info and info.nvme and info.nvme.version == nvme_keys.VERSION:
         nvme = _source(values, before.nvme or Published(), nvme_keys.KEY, nvme_keys.EXPECTED_KEY, nvme_keys.DETAIL_KEY)
+    is_known = before.users and users.KEY in values and values[users.KEY] == before.values.get(users.KEY)
+    used = before.users if is_known else _of_key(values, users.KEY, users.decode, warnings)
     fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
     return replace(
         found,
         info=info,
+        users=used if used and info and used.start == info.start else None,
         applied=_of_key(values, applied.KEY, applied.decode, warnings),
         fabric=_of_key(values, fabric_key, fabric.decode, warnings),
         warnings=(*found.warnings, *warnings, *(each for each in (nvme.warnings if nvme else ()) if each != CUT)),

@@ -1,0 +1,94 @@
+"""The guests, mounts and volume groups that a loss of paths affects."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Final, Literal
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.effects import Affected
+from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.naming import count, listed
+from pathfleet.core.report.users import GROUP, KINDS, Users
+from pathfleet.core.typed import natural
+
+Fate = Literal["no-path", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
+#: A fate, a node, and the LUNs that have it there.
+Hit = tuple[Fate, str, Collection[str]]
+
+#: A cause or an answer lists this number of users.
+LISTED: Final = 200
+_NAMED: Final = 4
+#: The words for one user and for several, the worst first.
+_WORDS: Final[Mapping[Fate, tuple[str, str]]] = {
+    "no-path": ("has a LUN without a path", "have a LUN without a path"),
+    "offline": ("goes offline", "go offline"),
+    "standby": ("waits for a failover", "wait for a failover"),
+    "unsteady": ("runs on unreliable paths", "run on unreliable paths"),
+    "last-path": ("runs on its last path", "run on their last path"),
+    "no-spare": ("depends on one part", "depend on one part"),
+    "fewer-paths": ("runs on fewer paths", "run on fewer paths"),
+}
+_RANK: Final = {fate: rank for rank, fate in enumerate(_WORDS)}
+
+
+class AffectedUser(Struct, frozen=True):
+    """A `guest`, `mount` or `volume-group` on a node, with the worst `effect` on any of its LUNs."""
+
+    node: str
+    kind: str
+    name: str
+    effect: Fate
+
+
+def affected_users(hits: Iterable[Hit], known: Mapping[str, Users]) -> tuple[AffectedUser, ...]:
+    """Return the users of these LUNs, the worst effect first, and guests before others."""
+    luns: dict[tuple[Fate, str], set[str]] = defaultdict(set)
+    for fate, node, wwids in hits if known else ():
+        if node in known:
+            luns[fate, node].update(wwids)
+    found: dict[tuple[str, str, str], Fate] = {}
+    for fate, node in sorted(luns, key=lambda key: _RANK[key[0]]):
+        for user in known[node].users:
+            if not user.luns.isdisjoint(luns[fate, node]):
+                found.setdefault((node, user.kind, user.name), fate)
+    users = (AffectedUser(*key, fate) for key, fate in found.items())
+    return tuple(sorted(users, key=lambda each: (_RANK[each.effect], KINDS.index(each.kind), natural(each.node))))
+
+
+def hits_of(found: Affected, graph: Graph, *, is_unsteady: bool) -> Iterator[Hit]:
+    """Yield what a cause does to LUNs."""
+    if is_unsteady:
+        yield from (("unsteady", node, found.luns) for node in found.nodes)
+        return
+    fates: Mapping[str, Fate] = {"none": "no-path", "standby": "standby", "last": "last-path"}
+    for left, by_node in found.left.items():
+        yield from ((fates.get(left, "fewer-paths"), node, luns) for node, luns in by_node.items())
+    fewer = found.left.get("fewer", {})
+    for group in graph.luns:  # half of two paths is the last one
+        if group.node in fewer and (group.usable & ~graph.down).bit_count() == 1:
+            yield "last-path", group.node, fewer[group.node].intersection(group.luns)
+
+
+def sentences(users: Sequence[AffectedUser], *, would: bool = False) -> Iterator[str]:
+    """Yield a sentence for each effect, such as `VM 104 (erp) on pve3 runs on its last path.`."""
+    for fate, (one, several) in _WORDS.items():
+        if names := _names([each for each in users if each.effect == fate]):
+            text = f"{listed(names, _NAMED)} {f'would {several}' if would else several if names[1:] else one}."
+            yield text[0].upper() + text[1:]
+
+
+def used_by(cells: Iterable[tuple[str, Collection[str]]], known: Mapping[str, Users]) -> str:
+    """Return a clause with the users of LUNs, each given with a node. It is empty without any."""
+    names = _names(affected_users((("no-path", node, luns) for node, luns in cells), known))
+    return f"; in use by {listed(names, _NAMED)}" if names else ""
+
+
+def _names(users: Sequence[AffectedUser]) -> list[str]:
+    """Return each user once, with its nodes."""
+    nodes: dict[str, list[str]] = defaultdict(list)
+    for each in users:
+        nodes[f"volume group {each.name}" if each.kind == GROUP else each.name].append(each.node)
+    return [f"{name} on {count(len(of), 'node') if of[1:] else of[0]}" for name, of in nodes.items()]

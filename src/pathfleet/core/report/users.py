@@ -1,0 +1,81 @@
+"""The node key `pathfleet-users`: the guests, mounts and volume groups on the LUNs of a node.
+
+It is written only when it changes, and holds while the agent with its `start` time reports.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Annotated, Final
+
+import msgspec
+from msgspec import Meta, Struct
+
+from pathfleet.core import wire
+from pathfleet.core.typed import natural
+from pathfleet.core.wire import Count, Time
+from pathfleet.errors import Malformed
+
+KEY: Final = "pathfleet-users"
+VERSION: Final = 1
+GUEST, MOUNT, GROUP = KINDS = ("guest", "mount", "volume-group")
+_NAME_LIMIT: Final = 100
+
+_Name = Annotated[str, Meta(max_length=_NAME_LIMIT)]
+
+
+class User(Struct, frozen=True):
+    """A guest, mount point or volume group with the WWIDs of its LUNs."""
+
+    kind: str
+    name: str
+    luns: frozenset[str]
+
+
+class Users(Struct, frozen=True):
+    """The users on a node. `cut`: the number of those without room in the value."""
+
+    start: int = 0
+    users: tuple[User, ...] = ()
+    cut: int = 0
+
+
+class _Value(Struct, frozen=True):
+    version: int
+    start: Time
+    luns: tuple[str, ...]
+    users: tuple[tuple[str, _Name, tuple[Count, ...]], ...]
+    cut: Count = 0
+
+
+def guest(kind: str, number: str | None, name: str | None) -> str:
+    """Return the name of a guest, such as `VM 104 (erp)`."""
+    return f"{kind} {number} ({name})" if number and name else f"{kind} {number or name}"
+
+
+def encode(users: Iterable[User], start: int) -> bytes:
+    """Return the value. Where room is short, guests are kept first."""
+    kept = everyone = sorted(users, key=lambda user: (KINDS.index(user.kind), natural(user.name)))
+    while True:
+        places = {wwid: place for place, wwid in enumerate(sorted({wwid for user in kept for wwid in user.luns}))}
+        rows = tuple(
+            (user.kind, user.name[:_NAME_LIMIT], tuple(sorted(places[w] for w in user.luns))) for user in kept
+        )
+        value = msgspec.json.encode(
+            _Value(VERSION, start, tuple(places), rows, len(everyone) - len(kept)), order="sorted"
+        )
+        if len(value) < wire.VALUE_LIMIT:
+            return value
+        kept = kept[: len(kept) * 9 // 10]
+
+
+_decoder = msgspec.json.Decoder(_Value)
+
+
+def decode(value: bytes) -> Users:
+    """Decode the value, without the kinds of later releases. Raises Malformed."""
+    found = wire.read(_decoder, value, KEY)
+    if any(place >= len(found.luns) for _, _, places in found.users for place in places):
+        raise Malformed(f"`{KEY}` names a LUN that it does not have")
+    users = (User(kind, name, frozenset(found.luns[each] for each in places)) for kind, name, places in found.users)
+    return Users(found.start, tuple(user for user in users if user.kind in KINDS), found.cut)

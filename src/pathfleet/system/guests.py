@@ -1,0 +1,55 @@
+"""The running guests of Proxmox VE and libvirt, from their command lines. Needs no privilege."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.report import users
+from pathfleet.system.sysfs import Sysfs, cleaned
+
+_PROGRAMS: Final = (b"kvm\n", b"qemu-kvm", b"qemu-system", b"lxc-start")
+#: People could pass any process off as a guest. Debian gives libvirt's user a number above this range.
+_PEOPLE: Final = range(1000, 60000)
+#: QEMU doubles a comma within a value.
+_VALUE: Final = r"(?:[^,]|,,)+"
+_FILE: Final = re.compile(rf'"filename": ?"(/[^"]+)"|(?:\A|[,.])file(?:name)?=(/{_VALUE})')
+
+
+class Guest(Struct, frozen=True):
+    """A guest with its `number` in Proxmox VE, and the devices and files that it started with."""
+
+    title: str
+    number: str | None
+    disks: frozenset[str] = frozenset()
+
+
+def guests(proc: Path) -> Iterator[Guest]:
+    """Yield the guests among the processes."""
+    files = Sysfs(proc)
+    for pid in filter(str.isdecimal, files.names("") or ()):
+        # only these, because a command line cannot be read while its process waits for a page from a failed disk
+        if (files.content(f"{pid}/comm") or b"").startswith(_PROGRAMS):
+            with suppress(OSError):
+                owner = (proc / pid).stat().st_uid
+                if owner not in _PEOPLE or owner == os.getuid():
+                    yield from _guest((proc / pid / "cmdline").read_text("utf-8", "replace").split("\0"))
+
+
+def _guest(arguments: Sequence[str]) -> Iterator[Guest]:
+    options = dict(pairwise(arguments))
+    is_container = arguments[0].endswith("lxc-start")
+    number = cleaned(options.get("-n" if is_container else "-id", "").encode())
+    named = re.match(rf"(?:guest=)?({_VALUE})", options.get("-name", ""))
+    name = cleaned(named[1].replace(",,", ",").encode()) if named else None
+    drives = (value for option, value in pairwise(arguments) if option in ("-drive", "-blockdev"))
+    disks = frozenset(quoted or plain.replace(",,", ",") for each in drives for quoted, plain in _FILE.findall(each))
+    if number or name:
+        yield Guest(users.guest("CT" if is_container else "VM", number, name), number, disks)

@@ -1,0 +1,42 @@
+"""Causes, answers and alerts name the guests on their LUNs."""
+
+import asyncio
+import tempfile
+from pathlib import Path
+
+from pathfleet.cluster import live, maintenance
+from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.core.report import users
+from pathfleet.lab.demo import Demo
+from pathfleet.lab.faults import inflict
+from pathfleet.store import open_store
+from tests.truth import timelapse
+from tests.truth.test_maintenance import topology
+
+
+def test_each_output_names_the_guests_with_their_nodes():
+    with tempfile.TemporaryDirectory() as directory:
+        timelapse.run(_failures(Path(directory)))
+
+
+async def _failures(directory):
+    demo = Demo.prepared(topology(), directory)
+    async with demo.running(), open_store(f"sqlite://{directory}/store/cluster.db", node="pve1") as store:
+
+        async def alerts(*fault):
+            inflict(demo.san, *fault)
+            await asyncio.sleep(20)
+            return " ".join(each.effect for each in Conditions(store, await live.look(store)).current())
+
+        await asyncio.sleep(10)
+        written = (await store.values("pve2"))[users.KEY]
+        first = (await live.look(store)).fabric.impact(["pve2"]).users[0]
+        assert (first.name, first.node, first.effect) == ("VM 102 (mail)", "pve2", "offline")
+        assert "in use by VM 101 (web) on pve1 and volume group vm1 on pve1." in await alerts("suspend", "vm1", "pve1")
+        inflict(demo.san, "break", "pve2-hba0")
+        on_pve2 = "VM 102 (mail) on pve2, volume group vm1 on pve2 and volume group vm2 on pve2"
+        assert f"{on_pve2} run on their last path." in await alerts("break", "array1-ct0")
+        # the window of a node does not excuse the last path of a guest that still runs there
+        assert (await maintenance.start(store, live.Live(store), ["pve2"], 600, "reboot")).window
+        assert f"{on_pve2} have a LUN without a path." in await alerts("break", "pve2-hba1")
+        assert (await store.values("pve2"))[users.KEY] == written
