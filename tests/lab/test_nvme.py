@@ -142,8 +142,9 @@ async def test_a_map_on_top_of_a_namespace_is_not_counted_twice(host):
     assert (await host.look(), len(host.snapshot.answer().maps)) == ("optimal 2/2", 2)
 
 
-async def test_an_unknown_path_is_neither_a_spare_nor_a_cause(host):
-    (host.directory / "sys/block/nvme1c1n1/ana_state").write_text("novel")
+@pytest.mark.parametrize("file", ["block/nvme1c1n1/ana_state", "class/nvme/nvme1/state"])
+async def test_an_unknown_path_is_neither_a_spare_nor_a_cause(host, file):
+    (host.directory / "sys" / file).write_text("novel")
     assert (await host.look(), host.status.causes) == ("degraded 1/2", ())
     assert host.impact("fabric:B") in ("no", "cannot-tell")
 

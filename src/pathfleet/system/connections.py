@@ -14,7 +14,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.observation import Session, Unmapped, distinct
-from pathfleet.core.fabric.report import DOWN, UP, Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.report import DOWN, UNTOLD, UP, Initiator, PhysicalPort, Target
+from pathfleet.core.paths.nvme import CONTROLLER_STATES, LIVE
 from pathfleet.system import addresses
 from pathfleet.system.addresses import Interface
 from pathfleet.system.ports import ip_address, pci_function, port_group
@@ -172,7 +173,8 @@ class Connections:
             port = self._sysfs.nvme_ports(f"class/nvme/{controller}")
             if port.initiator and port.target and port.transport:
                 near = self._initiator(port.initiator, port.transport)
-                yield Session(near, Target(port.target, subsystem), UP if word == "live" else DOWN)
+                state = UP if word == LIVE else DOWN if word in CONTROLLER_STATES else UNTOLD
+                yield Session(near, Target(port.target, subsystem), state)
 
     def _initiator(self, name: str, transport: str) -> Initiator:
         """Return a port by its WWPN, its IP address or its network interface."""
