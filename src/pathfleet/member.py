@@ -86,6 +86,7 @@ class Member:
             self,
             alerts,
             recorder,
+            traffic=collector.traffic,
         )
         self._server = Server(settings, service, secret, operations)
         users = users or LunUsers(Path(settings.sysfs)).read

@@ -78,6 +78,9 @@ class Node(node.Node):
         """Return the requests that failed or took more than a second."""
         return [json.loads(line) for line in self.run(f"grep disk {LOG} || true").splitlines()]
 
+    def cause_ids(self):
+        return {each["id"] for each in self.until("causes")["causes"]}
+
     def io_errors(self):
         return [each for each in self.delays() if each["failed"]]
 

@@ -35,6 +35,7 @@ from pathfleet.api import (
     sign_in,
     storage,
     tasks,
+    traffic,
 )
 from pathfleet.api.application import application
 from pathfleet.api.auth import Authenticator
@@ -82,6 +83,7 @@ OPERATIONS: tuple[Operation, ...] = (
     *sign_in.OPERATIONS,
     *storage.OPERATIONS,
     *tasks.OPERATIONS,
+    *traffic.OPERATIONS,
     *metrics.OPERATIONS,
     document,
 )

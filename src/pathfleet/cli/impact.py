@@ -85,6 +85,8 @@ def lines(found: Impact, san: Fabric, current: Settings) -> Iterator[Line]:
     yield from ([(f"  {disk_use(disk)}, without a map", "")] for disk in found.disks)
     for each in san.planned.windows:
         yield [(f"in maintenance: {each.subject}, window {each.id}: {each.purpose}", "cyan")]
+    if found.pause is not None:
+        yield [(f"  I/O pauses for up to about {found.pause} s before it takes another path", "")]
     if found.repair_first:
         yield [(f"repair first: {listed(map(san.names.labeled, found.repair_first))}", "yellow")]
         causes = (each for each in san.causes(time.time()).causes if each.id in found.repair_first)

@@ -2,8 +2,9 @@
 <script lang="ts">
   import type { Schema } from "../lib/api";
   import { texts } from "../lib/texts";
+  import { ALL_MEASURES, MEASURES } from "../lib/traffic.svelte";
 
-  let { map, causes, wide = false }: { map: Schema["MapRow"]; causes: Schema["CauseEntry"][]; wide?: boolean } = $props();
+  let { map, causes, wide = false, io }: { map: Schema["MapRow"]; causes: Schema["CauseEntry"][]; wide?: boolean; io?: Schema["LunIo"] | undefined } = $props();
   const { nvme, "path-groups": groups } = $derived(map);
   const SIGNS: Record<string, string> = { usable: "✓", standby: "◦", down: "✕" };
   const heads = $derived([
@@ -12,6 +13,7 @@
     ...(nvme ? [texts.maps.controller, texts.maps.ana] : [texts.maps.checker, texts.maps.kernel]),
     ...(wide && !nvme ? [texts.maps.priority, texts.maps.hctl] : []),
     ...(wide ? [texts.maps.initiator, texts.maps.target] : []),
+    ...(io ? Object.values(texts.io.measures) : []),
   ]);
 
   /** Return the causes of the map that have the ports of a path. Some have one end of their connections, or none. */
@@ -57,6 +59,10 @@
               <td class="mono">{path.initiator ?? ""}</td>
               <td class="mono">{path.target ?? ""}</td>
             {/if}
+            {#each io ? ALL_MEASURES : [] as measure (measure)}
+              {@const rates = io?.paths.find(({ device }) => device === path.path)?.rates}
+              <td class="number">{texts.io.value(measure, rates && MEASURES[measure](rates))}</td>
+            {/each}
           </tr>
           {#if path.state !== "usable" || path.remedy}
             <tr class="about">

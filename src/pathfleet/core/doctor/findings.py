@@ -247,6 +247,8 @@ def code_of(cause: CauseEntry) -> str:
     """Return the code of the finding about a cause."""
     if cause.kind in ("lun", "path"):
         return "lun-not-served"
+    if cause.slowness:
+        return "part-slow"
     return "part-unsteady" if cause.state == "unsteady" else "part-down"
 
 

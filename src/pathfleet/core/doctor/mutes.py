@@ -15,7 +15,7 @@ FILE = "doctor-mutes.json"
 LIMIT = 500
 
 #: The findings about causes. Each cause is muted alone, so that a later one is reported.
-OF_CAUSES = ("part-down", "part-unsteady", "lun-not-served")
+OF_CAUSES = ("part-down", "part-unsteady", "part-slow", "lun-not-served")
 
 #: Codes that the store has under an earlier name, which nodes with an earlier release need.
 _EARLIER = {"local-config-conflict": "local-config-fights", "duplicate-wwid": "two-luns-one-wwid"}

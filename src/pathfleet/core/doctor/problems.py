@@ -50,6 +50,7 @@ HANDLING: Final[Mapping[str, Handling]] = {
     "part-down": Handling(),
     "lun-not-served": Handling(),
     "part-unsteady": Handling(delay=600),
+    "part-slow": Handling(delay=300),
     "luns-failed": Handling("{luns} {have} no working path on {nodes}"),
     "luns-missing": Handling("{luns} {are} missing on {nodes}"),
     "last-report-failed": Handling("The last report of {nodes} had LUNs that it could not use"),

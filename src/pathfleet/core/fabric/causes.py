@@ -12,6 +12,7 @@ from pathfleet.core.fabric.cover import Suspect, explained, smallest, suspect
 from pathfleet.core.fabric.flapping import Flapping, flapping
 from pathfleet.core.fabric.graph import Graph, Part, union
 from pathfleet.core.fabric.parts import DIRECT_CABLES
+from pathfleet.core.fabric.slow import SLOW, Slowness, slow_parts
 from pathfleet.core.fabric.suspects import Evidence, suspects
 
 State = Literal["down", "isolated", "unsteady"]
@@ -43,6 +44,7 @@ class Cause(Struct, frozen=True):
     also_possible: tuple[Part, ...] = ()
     access: tuple[str, ...] = ()
     flapping: Flapping | None = None
+    slowness: Slowness | None = None
 
 
 def causes(graph: Graph, now: float = 0.0, served: Mapping[str, int] | None = None) -> list[Cause]:
@@ -50,7 +52,11 @@ def causes(graph: Graph, now: float = 0.0, served: Mapping[str, int] | None = No
 
     `served`: by WWID, connections that are down, and over which the LUN worked when it failed over others.
     """
-    return [*_scattered(graph, [*_of_down(graph), *_of_luns(graph, served or {})]), *_of_unsteady(graph, now)]
+    return [
+        *_scattered(graph, [*_of_down(graph), *_of_luns(graph, served or {})]),
+        *_of_unsteady(graph, now),
+        *_of_slow(graph),
+    ]
 
 
 def _of_down(graph: Graph) -> Iterator[Cause]:
@@ -73,6 +79,12 @@ def _of_unsteady(graph: Graph, now: float) -> Iterator[Cause]:
     possible = [suspect(part, part.through & shaky) for part in parts if part not in lost and part.id != DIRECT_CABLES]
     for each, others in explained(rest, possible):
         yield _cause(each, "unsteady", others)
+
+
+def _of_slow(graph: Graph) -> Iterator[Cause]:
+    for part, others, found in slow_parts(graph):
+        through = part.through & graph.current
+        yield Cause(SLOW + part.id, part.kind, "unsteady", through, part, also_possible=others, slowness=found)
 
 
 def _cause(found: Suspect, state: State, others: tuple[Part, ...]) -> Cause:

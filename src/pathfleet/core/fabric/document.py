@@ -6,12 +6,14 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric import texts, users
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
 from pathfleet.core.fabric.graph import Graph, UsedDisk
 from pathfleet.core.fabric.naming import Names, count, place_of
+from pathfleet.core.fabric.slow import Slowness, evidence
 from pathfleet.core.fabric.users import AffectedUser
 from pathfleet.core.fabric.watch import Seen, is_settled
 from pathfleet.core.paths.maps import Daemon
@@ -37,6 +39,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `severity` is `error` if a LUN has no path left on a node, `info` if no LUN is concerned. `nodes` and `luns` are
     all that it concerns. `cells` says exactly which LUN on which node is in its state because of it.
     `disks` use the part without a map. `losses`: when a part that comes and goes was lost (epoch seconds).
+    `slowness`: the evidence against a part that is slow or lossy. Its state is `unsteady`.
     `maintenance`: the window that explains it, which makes it `info`. `name`: what an admin called its part.
     `users`: up to 200 guests, mounts and volume groups on its LUNs.
     """
@@ -60,6 +63,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     maintenance: int | None = None
     name: str | None = None
     users: tuple[AffectedUser, ...] = ()
+    slowness: Slowness | None = None
 
 
 class Explained:
@@ -165,7 +169,13 @@ def entries(seen: Seen, graph: Graph, names: Names, now: float) -> tuple[CauseEn
     failing = frozenset(wwid for cause in seen.causes if cause.kind == "lun" for wwid in cause.luns)
     found = [(cause, affected(cause, graph, failing, seen.served)) for cause in seen.causes]
     found.sort(key=lambda each: _urgency(each[1]))
-    return tuple(_entry(*each, seen, graph, names, settled=settled) for each in found)
+    return tuple(_with_evidence(_entry(*each, seen, graph, names, settled=settled), each[0], now) for each in found)
+
+
+def _with_evidence(entry: CauseEntry, cause: Cause, now: float) -> CauseEntry:
+    if cause.slowness is None:
+        return entry
+    return replace(entry, effect=f"{evidence(cause.slowness, now)} {entry.effect}", slowness=cause.slowness)
 
 
 def _severity(found: Affected) -> Severity:

@@ -31,6 +31,7 @@ from pathfleet.core.fabric.report import (
     UP,
     USABLE,
     FabricReport,
+    Impaired,
     Initiator,
     Target,
     profiles_of,
@@ -138,6 +139,10 @@ class Graph(Struct, frozen=True, dict=True):
     notes: Notes = NO_NOTES
     #: The parts in maintenance, each with the number of its window.
     held: tuple[tuple[int, Part], ...] = ()
+    #: The verdicts of nodes on the I/O of connections, and by connection how long its I/O waits when it drops.
+    impaired: tuple[Impaired, ...] = ()
+    even: int = 0
+    pauses: Mapping[int, int | None] = {}
 
     def of_node(self, node: str) -> int:
         """Return the connections of a node."""
@@ -243,6 +248,9 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         },
         aliases=ports.aliases,
         notes=ports.notes,
+        impaired=tuple(replace(one, over=start + one.over) for each, start in current for one in each.report.impaired),
+        even=union(_set(each.report.even) << start for each, start in current),
+        pauses={number: pause for each, start in current for number, pause in enumerate(each.report.pauses, start)},
     )
 
 

@@ -57,6 +57,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     now. `pathless`: their LUNs that have no path now. `leaving`: LUNs of nodes that are taken out. `limits`: what
     hosts cannot see, so that the answer does not cover it. `maintenance`: the windows whose parts count as gone.
     `returning`: the answer can improve within seconds, because paths are returning after a repair.
+    `pause`: the longest time in seconds that I/O waits before it takes another path, null if none does or unknown.
     `users`: up to 200 guests, mounts and volume groups on the LUNs. `affected` has all of them in sentences.
     """
 
@@ -78,6 +79,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     limits: tuple[str, ...] = ()
     maintenance: tuple[int, ...] = ()
     returning: bool = False
+    pause: int | None = None
     users: tuple[AffectedUser, ...] = ()
     affected: tuple[str, ...] = ()
 
@@ -155,6 +157,7 @@ def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), un
         limits=tuple(_limits(graph, parts, found.own)),
         maintenance=tuple(sorted({window for window, _ in graph.held})),
         returning=is_returning,
+        pause=found.pause(),
     )
 
 
@@ -163,7 +166,9 @@ class _Paths:
 
     def __init__(self, graph: Graph, causes: Iterable[Cause]) -> None:
         self.graph = graph
-        self.shaky = graph.unsteady | union(cause.through for cause in causes if cause.flapping)
+        causes = [*causes]
+        self.slow = union(cause.through for cause in causes if cause.slowness)
+        self.shaky = graph.unsteady | self.slow | union(cause.through for cause in causes if cause.flapping)
         self._parts_of: dict[int, list[Part]] = defaultdict(list)
         shared = (part for part in graph.parts.values() if part.kind in _NARROWEST and part.id != DIRECT_CABLES)
         for part in sorted(shared, key=lambda part: _NARROWEST.index(part.kind)):
@@ -266,10 +271,12 @@ class _Removal:
         of, down = self.of, self._paths.graph.down
         is_down = len(self.already_down) == len(self._parts) and not self.own & self._paths.graph.current & ~down
         waiting = any(group.paths & self.removed & (down | group.returning) for group, _ in of["pathless"])
+        is_slow = any(group.usable & ~self.removed & self._paths.slow for group, _ in of["unsteady"])
         rules: tuple[tuple[object, Answer, str], ...] = (
             (of["lost"], "no", "LUNs would lose their last path"),
             (self.disks, "no", listed(map(disk_use, self.disks))),
             (of["standby"], "no", "LUNs would keep only standby paths, so the array must fail over first"),
+            (is_slow, "no", "LUNs would keep only paths that are slow, lossy or otherwise unreliable"),
             (of["unsteady"], "no", "LUNs would keep only paths that are marginal or come and go"),
             (waiting and is_down, "no", "it is already down, and LUNs that need it have no path"),
             (waiting, "no", "LUNs that need it have no path already"),
@@ -287,6 +294,13 @@ class _Removal:
         """Return whether LUNs that forbid the removal are about to get other paths back."""
         short = (group for kind in ("lost", "standby", "unsteady", "pathless") for group, _ in self.of[kind])
         return any(group.returning & ~self.removed & ~self._paths.graph.down for group in short)
+
+    def pause(self) -> int | None:
+        """Return the longest pause of LUNs that keep a reliable path, None unless all are known."""
+        graph = self._paths.graph
+        used = union(group.usable for kind in ("single", "reduced") for group, _ in self.of[kind])
+        pauses = [graph.pauses.get(number) for number in members(used & self.own & ~graph.down)]
+        return None if None in pauses else max((each or 0 for each in pauses), default=None)
 
     def is_helped_by(self, cause: Cause) -> bool:
         """Return whether the repair of a cause leaves more paths to LUNs that are short of them."""

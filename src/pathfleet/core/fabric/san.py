@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric import components, document, maintenance, notes, watch, windows
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTrouble, StoreTrouble
-from pathfleet.core.fabric.graph import Graph, Part, Testimony, build
+from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, build, members, union
 from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
 from pathfleet.core.fabric.lookup import find
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
@@ -197,6 +197,10 @@ class Fabric:
     def named(self, name: str) -> list[Part]:
         """Return the parts that an id or a name stands for. Raises NotFound."""
         return find(self._graph, name, self._columns)
+
+    def connections(self, parts: Iterable[Part]) -> list[Connection]:
+        """Return the connections through any of these parts."""
+        return [self._graph.connections[number] for number in members(union(part.through for part in parts))]
 
     def known_as(self, part: Part) -> tuple[str, ...]:
         """Return the WWNs or IP networks of a fabric, or of a switch's fabric."""

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from pathfleet.core.fabric.causes import UNSTEADY, Cause
 from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.slow import SLOW
 
 
 def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
@@ -14,14 +15,16 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
     Returns `former` itself if its connections still fail for several causes, or if no node reports them.
     """
     kind, _, rest = former.partition(":")
-    wwid, _, place = rest.partition("@") if kind in ("lun", "path") else ("", "", former.removeprefix(UNSTEADY))
+    wwid, _, place = (
+        rest.partition("@") if kind in ("lun", "path") else ("", "", former.removeprefix(UNSTEADY).removeprefix(SLOW))
+    )
     part = graph.parts.get(place)
     if place and not (part and part.through):  # no connection needs one interface of a working bond
         return None
     through = part.through if part else -1
     if not through & graph.current:
         return former
-    if former.startswith(UNSTEADY):  # that the part is down now is another cause
+    if former.startswith((UNSTEADY, SLOW)):  # that the part is down now is another cause
         return None
     fails = _of_lun(wwid, through, graph) if wwid else _of_part(through, graph)
     if not fails:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
 
+from pathfleet.core.fabric import slow
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.effects import Affected, Left, affected
 from pathfleet.core.fabric.graph import Graph, Part, members
@@ -119,6 +120,8 @@ def _isolated(name: str) -> str:
 
 
 def _unsteady(cause: Cause, name: str) -> str:
+    if cause.slowness:
+        return f"{name} damages frames" if cause.slowness.counters else f"{name} is slow"
     if cause.flapping and cause.flapping.blame.partly:
         return f"several connections of {name} come and go together"
     if cause.kind == "node" or (cause.flapping and cause.flapping.blame.isolated):
@@ -139,6 +142,11 @@ def effect(cause: Cause, found: Affected, names: Names) -> str:
 
 
 def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
+    if cause.slowness:
+        if found.luns:
+            yield _sentence(dict.fromkeys(found.nodes, found.luns), ("uses it", "use it"))
+        yield from (f"Without a map, {disk_use(disk)}." for disk in found.disks[:_DISKS_NAMED])
+        return
     if found.lost:
         luns = count(len(found.lost), "LUN") if len(found.lost) > 1 else f"LUN {names.lun(found.lost[0])}"
         verb = "have" if len(found.lost) > 1 else "has"
@@ -167,6 +175,8 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     part, medium = cause.part, _medium(cause, graph) if graph else "fc"
     if cause.kind in ("lun", "path"):
         return _for_luns(cause)
+    if cause.slowness and part and graph and names:
+        return slow.remedy(cause.slowness, part, cause.also_possible, graph, names)
     text = _BY_MEDIUM.get(medium, {}).get(cause.kind) or _REMEDIES.get(cause.kind, "")
     if cause.state == "isolated" or (cause.flapping and cause.flapping.blame.isolated):
         text = "Was a zone set changed?" if medium == "fc" and cause.kind not in AT_NODE else _ISOLATED[medium]

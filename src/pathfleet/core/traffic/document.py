@@ -65,12 +65,13 @@ class NodeIo(Struct, frozen=True):
 
 
 class PortIo(Struct, frozen=True):
-    """The I/O of a port. `errors`: the growth of each supported counter in ten minutes."""
+    """The I/O of a port. `errors`: the growth of each supported counter in ten minutes. `name`: its own one."""
 
     id: str
     pace: Pace
     series: Series
     errors: Mapping[str, int]
+    name: str | None = None
 
 
 class ClusterIo(Struct, frozen=True):

@@ -37,6 +37,7 @@
   {#if found}
     <p class="answer {found.answer}"><PartSign state={ANSWERS[found.answer]} />{t.answers[found.answer]}</p>
     <p>{t.reason(found.reason)}</p>
+    {#if found.pause !== null}<p>{texts.io.pause(found.pause)}</p>{/if}
     {#if found["repair-first"].length}
       <p>
         {t.repairFirst}

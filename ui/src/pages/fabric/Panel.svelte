@@ -11,6 +11,7 @@
   import Facts from "./Facts.svelte";
   import ImpactAnswer from "./ImpactAnswer.svelte";
   import { partOf, title, type Model } from "./model";
+  import PartIo from "./PartIo.svelte";
   import Replaced from "./Replaced.svelte";
 
   let { model, chosen, onchoose }: { model: Model; chosen: string[]; onchoose: (id: string) => void } = $props();
@@ -38,6 +39,7 @@
       <p class="state">{#if !behind}<PartSign state={part.state} />{/if}{behind ? t.behind : t.states[part.state]}</p>
     {/if}
     {#key chosen.join()}<ImpactAnswer {chosen} {model} {onchoose} />{/key}
+    {#key chosen.join()}<PartIo {chosen} />{/key}
     {#if part}
       <Facts {part} {model} {onchoose} />
       {#key part.id}<History of={part.kind === "node" ? { node: part.id.slice(5) } : { cause: part.kind.endsWith("-port") ? part.name : part.id }} />{/key}

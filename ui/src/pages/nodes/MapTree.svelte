@@ -7,7 +7,7 @@
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
 
-  let { node, map, open }: { node: string; map: Schema["MapRow"]; open: boolean } = $props();
+  let { node, map, open, io }: { node: string; map: Schema["MapRow"]; open: boolean; io?: Schema["LunIo"] | undefined } = $props();
 
   const about = $derived(
     [bytes(map.size), map.transport, [map.vendor, map.product].filter(Boolean).join(" "), map.device].filter(Boolean),
@@ -24,7 +24,13 @@
   </summary>
   <div class="content">
     <p class="dim"><span class="mono">{map.wwid}</span>{#if map.queueing}, {texts.maps.queueing(map.queueing)}{/if}</p>
-    <PathGroups {map} causes={status.causesAt(map.wwid, node)} wide />
+    {#if io?.paths.some(({ usable }) => usable)}
+      <p class="dim" title={Object.entries(io.stall.timers).map((each) => each.join(" ")).join(", ")}>
+        {#if io.stall["has-spare"]}{texts.io.onePath(io.stall.pause)}{/if}
+        {io.stall.queues ? texts.io.queues : texts.io.allPaths(io.stall["fails-after"])}
+      </p>
+    {/if}
+    <PathGroups {map} {io} causes={status.causesAt(map.wwid, node)} wide />
   </div>
 </details>
 

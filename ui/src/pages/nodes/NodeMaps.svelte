@@ -10,7 +10,9 @@
   import { link, route } from "../../lib/route.svelte";
   import { status, type Column } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import { Traffic } from "../../lib/traffic.svelte";
   import MapTree from "./MapTree.svelte";
+  import NodeIo from "./NodeIo.svelte";
 
   let { node, column }: { node: string; column: Column | undefined } = $props();
 
@@ -27,6 +29,8 @@
   /** Without pathfleet on the node, Proxmox VE reports its LUNs. */
   const byProxmox = $derived(column?.head["by-proxmox"] ?? false);
   const reported = $derived(byProxmox ? [...status.rows.values()].flatMap((row) => ({ row, cell: row.cells[node] })) : []);
+  const traffic = new Traffic(() => (byProxmox ? null : { component: [`node:${node}`], luns: true }));
+  const io = $derived(new Map(traffic.found?.luns.map((lun) => [lun.wwid, lun])));
 
   async function read() {
     try {
@@ -66,6 +70,7 @@
     {#each missing as row (row.wwid)}<a class="missing" href={link(["cluster"], { lun: row.wwid, node })}>{row.name}</a>{" "}{/each}
   </Notice>
 {/if}
+<NodeIo {node} {traffic} />
 <History of={{ node }} />
 {#if reported.length}
   <h2>{texts.maps.byProxmox}</h2>
@@ -83,7 +88,7 @@
 {/if}
 {#if maps?.length === 0 && !why}<p class="dim">{texts.maps.none}</p>{/if}
 {#each maps ?? [] as map (map.wwid)}
-  <MapTree {map} {node} open={opened ?? (map.wwid === wanted || (wanted === null && map.health !== "optimal"))} />
+  <MapTree {map} {node} io={io.get(map.wwid)} open={opened ?? (map.wwid === wanted || (wanted === null && map.health !== "optimal"))} />
 {/each}
 
 <style>

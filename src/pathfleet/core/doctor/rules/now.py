@@ -168,6 +168,13 @@ part_unsteady = _of_causes(
     "Check the cable, the transceiver and the error counters of the port.",
 )
 
+part_slow = _of_causes(
+    "part-slow",
+    "warning",
+    "I/O through this part of the SAN is much slower than on other paths, or its error counters keep growing.",
+    "Check the cable, the transceiver and the switch port. `pathfleet top` shows latency and errors.",
+)
+
 luns_failed = _luns(
     "luns-failed",
     "error",

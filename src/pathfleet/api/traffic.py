@@ -1,0 +1,92 @@
+"""The I/O of ports and paths. Each node has its own samples, so the cluster's are queried from all of them."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from pathfleet.api.cluster import ready
+from pathfleet.api.nodes import forwarded, own_maps
+from pathfleet.api.operation import Call, operation
+from pathfleet.cluster.access import Role
+from pathfleet.core.config import effective
+from pathfleet.core.traffic.document import ClusterIo, NodeIo, combined
+from pathfleet.core.typed import in_order
+from pathfleet.errors import CannotTell, PathfleetError
+
+_NODE_SECONDS: Final = 8.0
+
+
+class IoQuery(Struct, frozen=True):
+    """`component`: only I/O through these parts, as for `impact`. `luns`: add each LUN with its paths and stalls."""
+
+    component: Annotated[list[str], Meta(max_length=100)] = []
+    luns: bool = False
+
+
+@operation("GET", "/cluster/multipath/io", needs=Role.AUDITOR, summary="The I/O of ports and paths", tag="cluster")
+async def io_of_cluster(call: Call, query: IoQuery) -> ClusterIo:
+    """Return requests, throughput and latency of the last five minutes, and the growth of error counters."""
+    live = call.service.live
+    ready(live)
+    parts = [part for name in query.component for part in live.fabric.named(name)]
+    whole = {part.name for part in parts if part.kind == "node"} if parts else {*live.columns}
+    wanted = live.fabric.connections(parts or live.fabric.parts.values())
+    found, silent = dict[str, NodeIo](), dict[str, str]()
+
+    async def ask(node: str) -> None:
+        try:
+            found[node] = await _of_node(call, node, luns=query.luns)
+        except PathfleetError as error:
+            silent[node] = str(error)
+
+    await asyncio.gather(*map(ask, whole | {each.node for each in wanted}))
+    all_ = await asyncio.to_thread(combined, found, wanted, whole, {node: silent[node] for node in in_order(silent)})
+    own = live.fabric.names.own
+    return replace(all_, ports=tuple(replace(port, name=own.get(port.id)) for port in all_.ports))
+
+
+@operation("GET", "/nodes/{node}/multipath/io", needs=Role.AUDITOR, summary="The I/O of a node", tag="nodes")
+async def io_of_node(call: Call, node: str) -> NodeIo:
+    """Return the I/O of each connection of the node."""
+    return await _of_node(call, node, luns=False)
+
+
+@operation(
+    "GET", "/nodes/{node}/multipath/io/luns", needs=Role.AUDITOR, summary="The I/O of a node's LUNs", tag="nodes"
+)
+async def io_of_luns(call: Call, node: str) -> NodeIo:
+    """Return the I/O of each connection and path of the node, and how long each LUN stalls when paths drop."""
+    return await _of_node(call, node, luns=True)
+
+
+async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
+    service = call.service
+    if node != service.node:
+        path = ("multipath", "io", "luns") if luns else ("multipath", "io")
+        return await forwarded(call, node, path, NodeIo, deadline_seconds=_NODE_SECONDS)
+    if service.traffic is None:
+        raise CannotTell(f"the setting io-sampling is off on {node}")
+    found = service.traffic.document()
+    if not found.connections:
+        own_maps(call)  # unknown maps are not idle ones
+    if not luns:
+        return found
+    interval = await _polling_interval(call)
+    return replace(found, luns=await asyncio.to_thread(service.traffic.luns, node, interval))
+
+
+async def _polling_interval(call: Call) -> int | None:
+    try:
+        async with asyncio.timeout(_NODE_SECONDS / 2):
+            text = (await call.service.effective()).text
+    except (PathfleetError, TimeoutError):
+        return None
+    value = effective.of_text(text).get(("defaults", "polling_interval"), "")
+    return int(value) if value.isdecimal() else None
+
+
+OPERATIONS = (io_of_cluster, io_of_node, io_of_luns)

@@ -1,0 +1,136 @@
+"""`pathfleet top`: I/O, throughput and latency by port and path, and how long I/O stalls."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sys
+import time
+from collections.abc import Callable, Iterator
+
+import click
+
+from pathfleet.cli import local, render
+from pathfleet.cli.client import Client
+from pathfleet.cli.impact import complete_component
+from pathfleet.cli.render import Line
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.traffic.document import INTERVAL, ClusterIo, Pace, Series
+from pathfleet.core.traffic.rates import Rates
+from pathfleet.errors import PathfleetError
+
+_RATES = ("IO/S", "READ MB/S", "WRITE MB/S", "MS")
+_STYLES = {"slow": "bold yellow", "lossy": "bold yellow", "partly-slow": "yellow", "not-measured": "dim"}
+_BAD = ("slow", "lossy", "partly-slow")
+
+_Table = Callable[[ClusterIo], list[Line]]
+
+
+@click.command()
+@click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=complete_component)
+@click.option("--paths", is_flag=True, help="List the paths of each LUN instead of ports.")
+@click.option("--stalls", is_flag=True, help="List how long the I/O of each LUN stalls when paths drop.")
+@click.option("--once", is_flag=True, help="Print one page and exit, as without a terminal.")
+@render.output_option()
+@click.pass_context
+def top(
+    ctx: click.Context, components: tuple[str, ...], output: str, *, paths: bool, stalls: bool, once: bool
+) -> None:
+    """Show I/O, throughput and latency by port or path.
+
+    COMPONENT selects the I/O through a node or a part, named as for `impact`. Slow ones come first, then the busiest.
+    MS is the mean time of a request. PACE compares it with other paths of the same LUNs.
+
+    Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy; 3 the I/O of a node is unknown.
+    """
+    if paths and stalls:
+        raise click.UsageError("use either --paths or --stalls")
+    client = Client(local.settings(ctx).api_socket_file)
+    query = {"component": components, "luns": str(int(paths or stalls))}
+    table = _stalls if stalls else _paths if paths else _ports
+
+    def read() -> ClusterIo:
+        return asyncio.run(client.get(("cluster", "multipath", "io"), ClusterIo, query))
+
+    found = read()
+    if output == "table" and sys.stdout.isatty() and not (once or stalls):
+        _follow(found, read, table)
+    render.show(found, output, lambda: render.print_lines(_page(found, table)))
+    ctx.exit(1 if any(port.pace in _BAD for port in found.ports) else 3 if found.silent else 0)
+
+
+def _follow(first: ClusterIo, read: Callable[[], ClusterIo], table: _Table) -> None:
+    page = [*_page(first, table)]
+    while True:
+        room = max(shutil.get_terminal_size().lines - 2, 2)
+        more = f"; --once prints {len(page) - room} more lines" if page[room:] else ""
+        click.clear()
+        render.print_lines([[(f"{time.strftime('%H:%M:%S')}  press Ctrl-C to exit{more}", "dim")], *page[:room]])
+        time.sleep(INTERVAL / 2)
+        try:
+            page = [*_page(read(), table)]
+        except PathfleetError as error:
+            page = [[(str(error), "bold red")]]
+
+
+def _page(found: ClusterIo, table: _Table) -> Iterator[Line]:
+    yield from ([(f"unknown: {node}: {why}", "magenta")] for node, why in found.silent.items())
+    yield from table(found)
+
+
+def _ports(found: ClusterIo) -> list[Line]:
+    rows = [_head("PORT", *_RATES, "PACE", "ERRORS IN 10 MIN")]
+    for port in sorted(found.ports, key=lambda each: _urgency(each.pace, _last(each.series))):
+        grown = ", ".join(f"{name} +{count}" for name, count in port.errors.items() if count)
+        errors = (grown, "yellow") if grown else ("0" if port.errors else "-", "")
+        rows.append([(port.name or port.id, ""), *_figures(_last(port.series)), _pace(port.pace), errors])
+    return render.columns(rows, right=range(1, 5))
+
+
+def _paths(found: ClusterIo) -> list[Line]:
+    rows = [_head("NODE", "LUN", "PATH", "INITIATOR", "TARGET", *_RATES, "PACE")]
+    paths = ((lun, path) for lun in found.luns for path in lun.paths)
+    for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
+        names = ((name or "-", "") for name in (lun.node, lun.name, path.device, path.initiator, path.target))
+        rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
+    return render.columns(rows, right=range(5, 9))
+
+
+def _stalls(found: ClusterIo) -> list[Line]:
+    alike: dict[tuple[str, ...], list[str]] = {}
+    for lun in found.luns:
+        stall = lun.stall
+        one = _time("pauses", stall.pause) if stall.has_spare else "no spare path"
+        all_ = "waits indefinitely" if stall.queues else _time("fails after", stall.fails_after)
+        timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
+        alike.setdefault((lun.name, one, all_, timers), []).append(lun.node)
+    rows = ([(text, "") for text in (name, listed(nodes), *rest)] for (name, *rest), nodes in sorted(alike.items()))
+    return render.columns([_head("LUN", "NODES", "ONE PATH DROPS", "ALL PATHS DROP", "TIMERS"), *rows])
+
+
+def _head(*names: str) -> Line:
+    return [(name, "bold") for name in names]
+
+
+def _time(verb: str, seconds: int | None) -> str:
+    return "unknown" if seconds is None else f"{verb} {seconds} s"
+
+
+def _last(series: Series) -> Rates | None:
+    return series[-1] if series else None
+
+
+def _urgency(pace: Pace, rates: Rates | None) -> tuple[int, float]:
+    return _BAD.index(pace) if pace in _BAD else len(_BAD), -rates.iops if rates else 0
+
+
+def _pace(pace: Pace) -> tuple[str, str]:
+    return pace.replace("-", " "), _STYLES.get(pace, "")
+
+
+def _figures(rates: Rates | None) -> Line:
+    if rates is None:
+        return [("?", "dim")] * len(_RATES)
+    latency = "-" if rates.latency_ms is None else f"{rates.latency_ms:.2f}"
+    texts = f"{rates.iops:.0f}", f"{rates.read_bytes / 1e6:.1f}", f"{rates.write_bytes / 1e6:.1f}", latency
+    return [(text, "") for text in texts]

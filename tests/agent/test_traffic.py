@@ -1,0 +1,132 @@
+"""From the counters of simulated hosts to causes, impact and the tables of `top`."""
+
+import pytest
+
+from pathfleet.agent.collect import Collector
+from pathfleet.agent.connections import Connections
+from pathfleet.agent.traffic import Traffic
+from pathfleet.core.fabric import document, report, watch
+from pathfleet.core.fabric import graph as graphs
+from pathfleet.core.fabric.impact import impact
+from pathfleet.core.fabric.naming import Names
+from pathfleet.core.traffic.document import combined
+from pathfleet.core.wire import stamp
+from pathfleet.lab import san_file
+from pathfleet.lab.connections import LabConnections
+from pathfleet.lab.traffic import LabCounters
+from tests.lab.bench import SMALL, Bench
+
+
+class Host:
+    def __init__(self, bench, node):
+        def now():
+            return bench.san.clock.now
+
+        self.bench, self.name = bench, node.name
+        self.traffic = Traffic(LabCounters(node, now), clock=now, wall_clock=now)
+        connections = Connections(LabConnections(node.kernel), clock=now)
+        self.collector = Collector(
+            self, sysfs=node.sysfs, connections=connections, kernel_paths=node.kernel_paths, traffic=self.traffic
+        )
+
+    async def maps(self):
+        return self.bench.maps(self.name)
+
+    async def version(self):
+        return None
+
+    async def testimony(self):
+        found = await self.collector.collect()
+        wwids = tuple(sorted(each.map.uuid for each in found.luns.verdicts))
+        return graphs.Testimony(self.name, report.decode(stamp(found.connections, 1)), wwids)
+
+
+class Cluster(Bench):
+    def __init__(self, text=SMALL):
+        super().__init__(text)
+        self.hosts = [Host(self, node) for node in self.san.nodes.values()]
+        self.writes = 0
+
+    async def after(self, seconds):
+        for host in self.hosts:
+            await host.collector.collect()
+        for _ in range(seconds // 10):
+            self.passes(10)
+            self.writes += sum([await host.collector.sample() for host in self.hosts])
+        self.graph = graphs.build([await host.testimony() for host in self.hosts])
+        self.seen = watch.follow(None, self.graph, self.san.clock.now)
+        return document.entries(self.seen, self.graph, Names(lambda _: None, {}), self.san.clock.now)
+
+    def impact(self, part):
+        return impact(self.graph, [self.graph.parts[part]], self.seen.causes)
+
+
+@pytest.mark.parametrize(
+    ("lab", "fault", "component", "kind", "evidence"),
+    [
+        ("demo", "lag", "array1-ct0-p0", "array-port", "slower than its siblings for 1 minute, on 4 nodes"),
+        ("demo", "lag", "pve2-hba0", "host-port", "on pve2"),
+        ("demo", "lag", "switch-a", "switch", "on 4 nodes"),
+        ("demo", "lag", "pve2-hba0>array1-ct0-p0", "connection", "on pve2"),
+        ("nvme", "lag", "flash-ct0-p0", "array-port", "on 3 nodes"),
+        ("nvme", "lag", "array1-ct0-p0", "array-port", "on 3 nodes"),
+        ("demo", "errors", "pve2-hba0", "host-port", "invalid_crc_count"),
+        ("demo", "errors", "array1-ct0-p0", "array-port", "fpin_li"),
+    ],
+)
+async def test_the_bad_part_is_the_one_cause_until_it_is_repaired(lab, fault, component, kind, evidence):
+    cluster = Cluster(san_file.ready()[lab])
+    assert await cluster.after(40) == ()
+    cluster.inflict(fault, component, seconds=0)
+    (cause,) = await cluster.after(100)
+    assert (cause.kind, cause.severity) == (kind, "warning")
+    assert evidence in cause.effect
+    nexus = cluster.san.fabric.through(component)[0]
+    assert (nexus.initiator if kind == "host-port" else nexus.target).address in " ".join(cause.ports)
+    cluster.relieve(fault, component, seconds=0)
+    assert await cluster.after(60 if fault == "lag" else 620) == ()
+
+
+async def test_a_slow_switch_is_no_spare_but_can_be_taken_out():
+    cluster = Cluster()
+    cluster.inflict("lag", "switch-a")
+    await cluster.after(60)
+    other, itself = cluster.impact("switch:B/2"), cluster.impact("switch:A/1")
+    assert (other.answer, other.repair_first) == ("no", ("slow:switch:A/1",))
+    assert (itself.answer, itself.pause) == ("without-spare", 5)
+    cluster.inflict("break", "switch-a")
+    assert [each.id for each in await cluster.after(10)] == ["switch:A/1"]
+
+
+async def test_a_changing_load_and_a_busy_array_cause_no_write():
+    cluster = Cluster()
+    await cluster.after(40)
+    writes = cluster.writes
+    cluster.inflict("lag", "array1", seconds=0)
+    assert await cluster.after(600) == ()
+    assert cluster.writes == writes
+
+
+async def test_quiet_luns_take_turns_and_new_io_is_found(monkeypatch):
+    monkeypatch.setattr("pathfleet.agent.path_samples.QUIET_PATHS", 4)
+    cluster = Cluster()
+    for lun in cluster.san.fabric.luns:
+        cluster.inflict("unused", lun)
+    await cluster.after(30)
+    traffic = cluster.hosts[0].traffic
+    assert {each.pace for each in traffic.document().connections} == {"not-measured"}
+    for lun in cluster.san.fabric.luns:
+        cluster.relieve("unused", lun)
+    for busy in (1, 2, 3):
+        await cluster.after(10)
+        assert sum(any(path.rates.iops for path in lun.paths) for lun in traffic.luns("pve1", 5)) == busy
+
+
+async def test_both_ends_add_up_to_the_io_of_all_paths():
+    cluster = Cluster(san_file.ready()["nvme"])
+    await cluster.after(30)
+    found = combined({host.name: host.traffic.document() for host in cluster.hosts}, cluster.graph.connections, (), {})
+    total = sum(path.rates.iops for host in cluster.hosts for lun in host.traffic.luns("", 5) for path in lun.paths)
+    assert total > 0
+    for end in ("host-port", "array-port"):
+        assert sum(port.series[-1].iops for port in found.ports if port.id.startswith(end)) == pytest.approx(total)
