@@ -11,6 +11,7 @@ from pathfleet.core.fabric.effects import Affected, Left, affected
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.naming import Names, count, disk_use, gap_name, listed, part_name
 from pathfleet.core.fabric.parts import AT_ARRAY, AT_NODE, DIRECT_CABLES
+from pathfleet.core.fabric.report import GONE
 from pathfleet.core.paths import nvme
 from pathfleet.core.typed import in_order
 
@@ -183,8 +184,15 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     if cause.state == "unsteady" and part:
         wider = next((each for each in cause.also_possible if each.through != part.through), None)
         return _for_unsteady(cause, part, text, part_name(wider, graph, names) if wider and graph and names else "")
+    if graph and _has_gone_controller(cause, graph):
+        text += " The kernel has given up, so run `nvme connect` after the repair."
     of_fabrics = [each for each in causes if each.kind in ("switch", "fabric") and each.state != "unsteady"]
     return f"{text} Leave the other fabric alone." if of_fabrics == [cause] and cause.state == "down" else text
+
+
+def _has_gone_controller(cause: Cause, graph: Graph) -> bool:
+    gone = (each for place in members(cause.through) if (each := graph.connections[place]).session == GONE)
+    return any((graph.targets[each.target].node or "").startswith("nqn.") for each in gone)
 
 
 def _medium(cause: Cause, graph: Graph) -> str:
