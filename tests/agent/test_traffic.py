@@ -9,6 +9,7 @@ from pathfleet.core.fabric import document, report, watch
 from pathfleet.core.fabric import graph as graphs
 from pathfleet.core.fabric.impact import impact
 from pathfleet.core.fabric.naming import Names
+from pathfleet.core.fabric.successor import successor
 from pathfleet.core.traffic.document import combined
 from pathfleet.core.wire import stamp
 from pathfleet.lab import san_file
@@ -96,6 +97,7 @@ async def test_a_slow_switch_is_no_spare_but_can_be_taken_out():
     assert (itself.answer, itself.pause) == ("without-spare", 5)
     cluster.inflict("break", "switch-a")
     assert [each.id for each in await cluster.after(10)] == ["switch:A/1"]
+    assert successor("slow:switch:A/1", cluster.seen.causes, cluster.graph) == "switch:A/1"
 
 
 async def test_a_changing_load_and_a_busy_array_cause_no_write():

@@ -5,6 +5,7 @@ import os
 import pytest
 
 from tests.vm import image, machine
+from tests.vm.conftest import SUITE
 from tests.vm.machine import Machine
 from tests.vm_traffic.node import LOG, Node
 
@@ -15,7 +16,7 @@ def installed():
         pytest.skip("takes more than half an hour: make test-traffic")
     if lacking := image.missing_tools() + machine.missing_tools():
         pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
-    with Machine(image.image("trixie", full_kernel=True), memory_mib=1024) as started:
+    with Machine(image.image(SUITE), memory_mib=1024) as started:
         node = Node(started)
         node.set_up()
         yield node

@@ -20,6 +20,9 @@ CONFIGURATION = b"""defaults {
     max_polling_interval 20
     fast_io_fail_tmo 5
 }
+blacklist {
+    devnode "^nvme"
+}
 overrides {
     path_grouping_policy multibus
     no_path_retry 4

@@ -26,7 +26,7 @@ class Node:
         return self.machine.run(command, deadline=3 * SECONDS).stdout.decode().strip()
 
     def make_networks(self) -> None:
-        self.run("modprobe scsi_dh_alua && ip netns add array")
+        self.run("ip netns add array")
         for portal, address in target.PORTALS.items():
             link = f"san{portal}"
             self.run(
@@ -36,6 +36,7 @@ class Node:
 
     def install(self, package: Path) -> None:
         installation.install_commands(self.machine)
+        self.run("modprobe scsi_dh_alua")
         self.make_networks()
         self.run(f"{AT_ARRAY} /usr/local/sbin/san target {len(LUNS)} 64")
         # implicit ALUA, as on most arrays: the host cannot activate a standby port

@@ -89,7 +89,8 @@ class Traffic:
             self._read_timers()
         load = {pair: rates for pair, of in paths.over.items() if (rates := together([each.rates for each in of]))}
         self._series = {pair: (*self._series.get(pair, ()), load.get(pair))[-POINTS:] for pair in paths.over}
-        self.totals = {pair: added((self.totals.get(pair, NOTHING), *moved.get(pair, ()))) for pair in load}
+        totals = {pair: added((self.totals.get(pair, NOTHING), *moved.get(pair, ()))) for pair in load}
+        self.totals = {**self.totals, **totals}  # the sum of a port must not fall when a connection goes
         self._records = siblings.follow(self._records, siblings.compare(groups, load, self._speeds), now)
         self._at, self._found = now, self._verdicts()
         self._publish(now)

@@ -105,7 +105,9 @@ def _stalls(found: ClusterIo) -> list[Line]:
         timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
         alike.setdefault((lun.name, one, all_, timers), []).append(lun.node)
     rows = ([(text, "") for text in (name, listed(nodes), *rest)] for (name, *rest), nodes in sorted(alike.items()))
-    return render.columns([_head("LUN", "NODES", "ONE PATH DROPS", "ALL PATHS DROP", "TIMERS"), *rows])
+    table = render.columns([_head("LUN", "NODES", "ONE PATH DROPS", "ALL PATHS DROP", "TIMERS"), *rows])
+    limits = {lun.stall.limit for lun in found.luns if lun.stall.limit}
+    return [*table, *([(limit, "dim")] for limit in sorted(limits))]
 
 
 def _head(*names: str) -> Line:

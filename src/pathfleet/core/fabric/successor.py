@@ -24,7 +24,7 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
     through = part.through if part else -1
     if not through & graph.current:
         return former
-    if former.startswith((UNSTEADY, SLOW)):  # that the part is down now is another cause
+    if former.startswith(UNSTEADY):  # that the part is down now is another cause
         return None
     fails = _of_lun(wwid, through, graph) if wwid else _of_part(through, graph)
     if not fails:

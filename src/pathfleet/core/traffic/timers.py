@@ -18,13 +18,16 @@ Timers = Mapping[str, float]
 _KEEP_ALIVE: Final = 1.4
 #: The time of an NVMe connect without an answer.
 _CONNECT_SECONDS: Final = 3
+_UNREPORTED: Final = (
+    "With Fibre Channel, the times start when the fabric reports the loss. Otherwise I/O waits longer."
+)
 
 
 class Stall(Struct, frozen=True, rename="kebab"):
     """The seconds for which I/O pauses if one path drops, and after which it fails if all do. Null is unknown.
 
     `queues`: I/O waits indefinitely instead of failing. `has_spare`: there is a second usable path, without which
-    there is no `pause`. `timers`: the settings behind these times.
+    there is no `pause`. `timers`: the settings behind these times. `limit`: what they do not cover.
     """
 
     pause: int | None = None
@@ -32,6 +35,7 @@ class Stall(Struct, frozen=True, rename="kebab"):
     queues: bool = False
     has_spare: bool = True
     timers: Mapping[str, str] = {}
+    limit: str | None = None
 
 
 def pause(timers: Timers) -> int | None:
@@ -65,7 +69,8 @@ def stall(map_: Map, paths: Sequence[Timers], polling_interval: int | None) -> S
         held, settings = _held_by_map(map_, polling_interval)
         words |= settings
     total = None if first is None or held is None or held == math.inf else round(first + held)
-    return Stall(first if paths[1:] else None, total, held == math.inf, len(paths) > 1, words)
+    limit = _UNREPORTED if "dev_loss_tmo" in shown else None
+    return Stall(first if paths[1:] else None, total, held == math.inf, len(paths) > 1, words, limit)
 
 
 def _held_by_controller(timers: Timers) -> float | None:

@@ -28,6 +28,7 @@
       <p class="dim" title={Object.entries(io.stall.timers).map((each) => each.join(" ")).join(", ")}>
         {#if io.stall["has-spare"]}{texts.io.onePath(io.stall.pause)}{/if}
         {io.stall.queues ? texts.io.queues : texts.io.allPaths(io.stall["fails-after"])}
+        {io.stall.limit}
       </p>
     {/if}
     <PathGroups {map} {io} causes={status.causesAt(map.wwid, node)} wide />
