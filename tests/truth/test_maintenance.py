@@ -146,7 +146,7 @@ async def test_a_window_ends_only_when_all_paths_are_back_and_steady(site):
     await site.start("fabric:A", seconds=300)
     await site.breaks("switch-a", "pve2-hba0")
     await site.repairs("switch-a")
-    with pytest.raises(Busy, match="20 of 24 paths work; pve2 lacks the path from"):
+    with pytest.raises(Busy, match="20 of 24 paths work, incomplete on pve2; pve2 lacks the path from"):
         await site.end()
     assert site.alerts == set()
     await site.passes(100, 100)
@@ -244,6 +244,8 @@ async def _follow(lines, directory):
                 force_setattr(demo.san.fabric.nexuses["pve3"][0].initiator, "address", identity.wwpn("new"))
             relieve(demo.san, "break", component)
             await asyncio.sleep(45)
+        history = (await command("pathfleet history")).out.partition("recording starts\n")[2].splitlines()
+        assert [each.split()[2] for each in history] == ["maintenance"] * (len(lines) // 3), history
         after = await live.look(store)
         assert after.document().problems == ()
         assert (after.fabric.parts.keys() == parts.keys()) != ("adapter" in lines[0])

@@ -22,7 +22,7 @@
   $effect(() => (session.state === "in" ? feed.start() : undefined));
   $effect(() => (session.state === "in" && session.may("admin") ? lab.find() : lab.leave()));
   $effect(() => {
-    document.title = [session.state === "in" && status.summary, page?.title, texts.product].filter(Boolean).join(" · ");
+    document.title = [session.state === "in" && status.summary, page?.title, session.state === "in" && status.name, texts.product].filter(Boolean).join(" · ");
   });
 </script>
 

@@ -16,6 +16,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.history import Entry, History, Query
+from pathfleet.core.incidents import incidents
 from pathfleet.core.wire import Time
 from pathfleet.errors import Malformed, NotFound, StoreError
 from pathfleet.store import Store
@@ -26,7 +27,7 @@ class HistoryQuery(Struct, frozen=True):
 
     `since` is in epoch seconds, or a time such as `90min` or `2026-12-24T09:12:00Z`. `lun` is a WWID or an alias,
     `cause` the id of a cause or the name of a port. `each`: return repeated changes one by one. `limit`: the number of
-    changes to read.
+    changes to read. `incidents`: return a cause or a maintenance window as one entry with its duration.
     """
 
     since: Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None = None
@@ -35,6 +36,7 @@ class HistoryQuery(Struct, frozen=True):
     cause: str | None = None
     each: bool = False
     limit: Annotated[int, Meta(ge=1, le=10_000)] = 2000
+    incidents: bool = False
 
 
 @operation(
@@ -55,10 +57,17 @@ async def history(call: Call, query: HistoryQuery) -> History:
     meant = _Meant(live, await call.service.history.names() if is_narrow else ())
     names = tuple(find(text) for find, text in ((meant.lun, query.lun), (meant.node, query.node)) if text)
     causes = meant.causes(query.cause) if query.cause else ()
-    found = await call.service.history.find(Query(_since(query.since), names, query.limit, query.each, causes))
+    found = await call.service.history.find(
+        Query(_since(query.since), names, query.limit, query.each or query.incidents, causes)
+    )
     columns, luns = live.columns.values(), {wwid for entry in found.entries for wwid in entry.luns}
     aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in luns}
     entries, trouble = found.entries, found.trouble
+    if query.incidents:
+        windows = () if live.fabric.windows_trouble else live.fabric.all_windows()
+        recent = (each for each in windows if each.ended is None or each.ended >= found.since)
+        asked = {*causes, *(f"node:{name}" for name in names)}
+        entries = tuple(incidents(entries, (e for e in recent if not is_narrow or asked.intersection(e.components))))
     if not is_narrow:
         try:
             entries += tuple(await _configured(call.service.store, found.since))

@@ -88,6 +88,11 @@ Break something:
   pathfleet lab faults                # list the other faults
   pathfleet lab mend --all            # repair everything
 
+Plan the same as maintenance:
+  pathfleet impact                    # list all parts; `pathfleet name set` names them
+  pathfleet maintenance start fabric:A --for 1h --reason firmware
+  pathfleet maintenance end           # wait until all paths are back
+
 {_storages(cluster)}Configure all hosts, and find other problems:
   pathfleet config set no-path-retry=24 && pathfleet config status
   pathfleet doctor

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 
 import click
 
+from pathfleet.agent.history_tables import duration
 from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.maps import complete_wwid
@@ -44,7 +45,8 @@ class Moment(click.ParamType[int]):
 @click.option(
     "--limit", type=click.IntRange(1, 10_000), default=2000, show_default=True, help="Read this number of changes."
 )
-@click.option("--each", is_flag=True, help="Show repeated changes one by one.")
+@click.option("--each", is_flag=True, help="Show all changes one by one.")
+@click.option("--incidents", is_flag=True, help="Fold JSON and CSV into incidents, as the table does.")
 @render.output_option("csv")
 @click.pass_context
 def history(
@@ -57,14 +59,17 @@ def history(
     limit: int,
     each: bool,
     output: str,
+    incidents: bool = False,
 ) -> None:
     """Show what changed in the cluster, and how often.
 
-    The agent on this node records changes for 90 days. The latest change is the last line. A change that
-    repeats is one line.
+    The agent on this node records changes for 90 days. The latest change is the last line. A cause or a
+    maintenance window is one line with its duration, and so is a change that repeats.
 
     Exit code: 0; 69 if the agent does not respond, or if a name is unknown.
     """
+    if each and incidents:
+        raise click.UsageError("--each and --incidents exclude each other")
     client = Client(local.settings(ctx).api_socket_file)
     asked = {
         "since": str(since),
@@ -73,13 +78,14 @@ def history(
         "node": node,
         "cause": cause,
         "each": "1" if each else None,
+        "incidents": "1" if incidents or (output == "table" and not each) else None,
     }
     query = {name: value for name, value in asked.items() if value is not None}
     found = asyncio.run(client.get(("cluster", "multipath", "history"), History, query))
     if found.unknown:
         raise NotFound("; ".join(filter(None, (*found.unknown.values(), found.trouble))))
     if output == "csv":
-        render.put(_csv(found).rstrip("\n"))
+        render.put(_csv(found, (*_COLUMNS, "seconds") if incidents else _COLUMNS).rstrip("\n"))
     else:
         render.show(found, output, lambda: render.print_lines(lines(found, since)))
     if found.trouble:
@@ -94,6 +100,8 @@ def lines(found: History, since: int) -> Iterator[Line]:
         before, after = _words(entry)
         details = _details(entry)
         times = f"  ({entry.times} times since {_moment(entry.first)})" if entry.times > 1 else ""
+        if entry.seconds is not None:
+            details += f", for {duration(entry.seconds)}{' in total' if times else ''}"
         yield [
             (f"{_moment(entry.time)}  {_subject(entry, found.names)}", ""),
             *([(before, STYLES.get(before, "")), (" -> ", ""), (after, STYLES.get(after, ""))] if before else []),
@@ -119,7 +127,7 @@ def _subject(entry: Entry, names: dict[str, str]) -> str:
         case "node":
             word = "node " if len(entry.nodes) == 1 else "nodes " if len(entry.nodes) <= 3 else ""
             return f"{word}{nodes}  {entry.text}{' ' if entry.text else ''}"
-        case "cause" | "configuration":
+        case "cause" | "configuration" | "maintenance":
             return f"{entry.kind}  "
     return ""
 
@@ -136,13 +144,13 @@ def _moment(seconds: int) -> str:
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(seconds))
 
 
-def _csv(found: History) -> str:
+def _csv(found: History, columns: tuple[str, ...]) -> str:
     """Return the changes as CSV, the latest last. Lists are separated by blanks."""
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
-    writer.writerow(_COLUMNS)
+    writer.writerow(columns)
     for entry in reversed(found.entries):
-        values = [getattr(entry, name.replace("-", "_")) for name in _COLUMNS]
+        values = [getattr(entry, name.replace("-", "_")) for name in columns]
         writer.writerow(_cell(" ".join(each) if isinstance(each, tuple) else str(each or "")) for each in values)
     return text.getvalue()
 

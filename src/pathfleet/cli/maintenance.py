@@ -23,7 +23,8 @@ from pathfleet.store import Store
 
 F = TypeVar("F", bound=Callable[..., None])
 
-_POLL_SECONDS: Final = 1.0
+#: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
+_NODES: Final = 16
 
 _for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
 _window_argument = click.argument("window", required=False, shell_complete=impact.complete_component)
@@ -206,7 +207,7 @@ async def _waited(seen: Live, text: str | None, patience: _Patience) -> tuple[Ma
         if found.ended is not None:
             return found, "it was ended with paths missing" if found.abandoned else None
         if found.missing:
-            missed, why = now, f"{found.paths_back:,} of {found.paths:,} paths are back"
+            missed, why = now, found.summary
         elif not was_down:
             why = f"{found.subject} has not been down yet"
         elif now - missed < patience.steady or not found.is_steady(int(time.time()), patience.steady):
@@ -216,7 +217,7 @@ async def _waited(seen: Live, text: str | None, patience: _Patience) -> tuple[Ma
         if now >= deadline:
             return found, why
         if why != told:
-            click.echo(render.clean(f"waiting: {found.progress if found.missing else why}"), err=True)
+            click.echo(render.clean(f"waiting: {why}"), err=True)
         told = why
         await _read_again(seen, deadline)
 
@@ -224,7 +225,7 @@ async def _waited(seen: Live, text: str | None, patience: _Patience) -> tuple[Ma
 async def _read_again(seen: Live, deadline: float) -> None:
     """Read the store after a pause. It may fail for a while, because the work can include one of its members."""
     while True:
-        await asyncio.sleep(_POLL_SECONDS)
+        await asyncio.sleep(max(1, len(seen.columns) / _NODES))
         try:
             return await seen.read()
         except StoreError:

@@ -67,6 +67,7 @@ def _headline(document: Status) -> Line:
     online = sum(node.online is True for node in nodes)
     there = number(online, "node") if online == len(nodes) else f"{online} of {number(len(nodes), 'node')}"
     text = f"{number(len(luns), 'LUN')}: {tally(luns)}" if luns else "no LUNs"
+    text = f"{document.name}: {text}" if document.name else text
     style = STYLES[luns[0].cluster_state.value] if luns else ""
     return _plain(f"{text}; {there} online", style if "bold" in style else f"bold {style}".strip())
 

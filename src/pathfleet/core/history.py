@@ -18,7 +18,7 @@ K = TypeVar("K")
 #: Names with their times, by the number of the group and by what they have in common.
 _Groups = dict[tuple[int, K], dict[str, int]]
 
-Kind = Literal["lun", "node", "cause", "configuration", "gap"]
+Kind = Literal["lun", "node", "cause", "configuration", "gap", "maintenance"]
 
 
 class Change(Struct, frozen=True):
@@ -40,7 +40,7 @@ class Entry(Change, frozen=True, kw_only=True, rename="kebab"):
     """A change with its `time` (epoch seconds).
 
     The same change of the same LUNs and nodes is one entry: it happened `times` times since `first`. `luns` has up to
-    50 of the `lun_count` LUNs.
+    50 of the `lun_count` LUNs. `seconds`: how long an incident lasted, null if it has not ended or is none.
     """
 
     time: int
@@ -49,6 +49,12 @@ class Entry(Change, frozen=True, kw_only=True, rename="kebab"):
     nodes: tuple[str, ...] = ()
     luns: tuple[str, ...] = ()
     lun_count: int = 0
+    seconds: int | None = None
+
+    @property
+    def has_flags(self) -> bool:
+        """Whether a flag of a LUN changed."""
+        return any(detail.startswith(("now ", "no longer ")) for detail in self.text.split("; "))
 
 
 class History(Struct, frozen=True, kw_only=True):

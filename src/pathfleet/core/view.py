@@ -36,9 +36,10 @@ _EXAMINED_SECONDS: Final = 10
 
 
 class Status(Document, frozen=True, kw_only=True, rename="kebab"):
-    """The matrix with all `problems`, the worst first."""
+    """The matrix with all `problems`, the worst first. `name`: what an admin called the cluster."""
 
     problems: tuple[Problem, ...]
+    name: str | None = None
 
 
 class ProblemsChange(Struct, frozen=True):
@@ -212,7 +213,10 @@ class View:
     def status(self, now: float) -> Status:
         """Return matrix, causes and problems as of the last `update`."""
         found, examined = self.matrix.document(int(now)), self.examined(now)
-        return Status(found.luns, found.nodes, self._warnings, examined.causes, problems=self._problems_of(examined))
+        name = self.fabric.own_names.get(notes.CLUSTER)
+        return Status(
+            found.luns, found.nodes, self._warnings, examined.causes, problems=self._problems_of(examined), name=name
+        )
 
 
 def _is_ageless(problem: Problem) -> bool:

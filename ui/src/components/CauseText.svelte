@@ -6,6 +6,7 @@
   import { texts } from "../lib/texts";
   import type { PartState } from "../pages/fabric/model";
   import Commands from "./Commands.svelte";
+  import Glyph from "./Glyph.svelte";
   import PartSign from "./PartSign.svelte";
 
   let { cause, titled = false, wide = false }: { cause: Cause; titled?: boolean; wide?: boolean } = $props();
@@ -13,7 +14,11 @@
 </script>
 
 <span class="cause" class:wide>
-  <PartSign state={["report", "store"].includes(cause.kind) ? "unknown" : (cause.state as PartState)} />
+  {#if cause.maintenance !== null}
+    <Glyph state="maintenance" />
+  {:else}
+    <PartSign state={["report", "store"].includes(cause.kind) ? "unknown" : (cause.state as PartState)} />
+  {/if}
   <span>
     {#if titled}<strong>{cause.title}</strong>{/if}
     <span class:dim={titled && !wide}>{cause.effect}</span>

@@ -4,6 +4,7 @@
   import { pages } from "../lib/pages";
   import { link, route } from "../lib/route.svelte";
   import { session } from "../lib/session.svelte";
+  import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import { choice } from "../lib/theme.svelte";
   import Button from "./Button.svelte";
@@ -19,7 +20,7 @@
   <a class="skip" href="#content" onclick={(event) => (event.preventDefault(), document.getElementById("content")?.focus())}>
     {texts.skip}
   </a>
-  <span class="product">{texts.product}</span>
+  <span class="product">{status.name ?? texts.product}</span>
   <nav aria-label={texts.nav.label}>
     {#each Object.entries(pages) as [name, page] (name)}
       <a href={link([name])} aria-current={at === name && !inLab ? "page" : undefined}>{page.title}</a>
@@ -50,6 +51,10 @@
     background: var(--surface);
   }
   .product {
+    max-width: 12rem;
+    overflow: hidden;
+    text-overflow: ellipsis;
+    white-space: nowrap;
     font-weight: 650;
     letter-spacing: -0.01em;
   }

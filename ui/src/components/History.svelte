@@ -9,7 +9,7 @@
   let { of }: { of: { lun?: string; node?: string; cause?: string } } = $props();
   const WEEK_SECONDS = 7 * 86_400;
   const question = new Question(() =>
-    get("/cluster/multipath/history", { query: { ...of, since: Math.floor(Date.now() / 1000) - WEEK_SECONDS } }),
+    get("/cluster/multipath/history", { query: { ...of, incidents: true, since: Math.floor(Date.now() / 1000) - WEEK_SECONDS } }),
   );
   const { found, why } = $derived(question);
 </script>

@@ -1,7 +1,7 @@
 <!-- Recorded changes, the newest first. -->
 <script lang="ts">
   import type { Schema } from "../lib/api";
-  import { moment } from "../lib/format";
+  import { age, moment } from "../lib/format";
   import type { State } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import Notice from "./Notice.svelte";
@@ -15,7 +15,7 @@
   function subject(entry: Entry): string {
     const [first = ""] = entry.luns;
     const luns = entry["lun-count"] === 1 ? (found.names[first] ?? first) : t.luns(entry["lun-count"]);
-    return entry.kind === "lun" ? t.on(luns, entry.nodes) : entry.kind === "node" ? t.node(entry.nodes, entry.text) : entry.kind === "configuration" ? t.configuration : "";
+    return entry.kind === "lun" ? t.on(luns, entry.nodes) : entry.kind === "node" ? t.node(entry.nodes, entry.text) : entry.kind === "configuration" ? t.configuration : entry.kind === "maintenance" ? texts.maintenance.title : "";
   }
   const isChange = ({ kind, before, after }: Entry) => (kind === "lun" || kind === "node") && before !== after;
 </script>
@@ -33,6 +33,7 @@
         {#if subject(entry)}<strong>{subject(entry)}</strong>{/if}
         {#if isChange(entry)}{@render word(entry.before)}<span aria-label={t.to}>→</span>{@render word(entry.after)}{/if}
         {#if entry.kind !== "node"}<span>{entry.kind === "cause" && !entry.after ? t.resolved(entry.text) : entry.text}</span>{/if}
+        {#if entry.seconds !== null}<span class="dim">{t.lasted(age(entry.seconds), entry.times)}</span>{/if}
         {#if entry.times > 1}<span class="times">{t.times(entry.times, moment(entry.first))}</span>{/if}
       </p>
     </li>

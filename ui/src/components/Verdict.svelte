@@ -1,5 +1,6 @@
 <!-- The state of the cluster, on every page. A click lists all problems. -->
 <script lang="ts">
+  import { link } from "../lib/route.svelte";
   import { signOf, status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import Button from "./Button.svelte";
@@ -11,6 +12,9 @@
   const worst = $derived(status.troubles.find((each) => !each.mute) ?? status.troubles[0]);
 </script>
 
+{#if status.problems.some(({ code }) => code === "maintenance")}
+  <a href={link(["fabric"])}>{texts.maintenance.title}</a>
+{/if}
 {#if worst}
   <Button kind="quiet" onclick={() => (open = true)}><Glyph state={signOf(worst)} /> {status.summary}</Button>
 {/if}

@@ -114,6 +114,8 @@ class Status {
   causes = $state.raw<Cause[]>([]);
   /** Everything that is wrong, the worst first. */
   problems = $state.raw<Problem[]>([]);
+  /** What an admin called the cluster. */
+  name = $state<string | null>(null);
   troubles = $derived(this.problems.filter(({ severity }) => severity !== "info"));
   /** "1 error, 2 warnings", or nothing. */
   summary = $derived(
@@ -149,6 +151,7 @@ class Status {
     }
     [this.rows, this.columns, this.warnings, this.causes] = [rows, columns, document.warnings, document.causes];
     this.problems = document.problems;
+    this.name = document.name;
     this.known = true;
     this.version++;
   }

@@ -1,7 +1,7 @@
 <!-- The SAN from nodes to arrays: what broke, and what happens without a part. The selected parts are in the address. -->
 <script lang="ts">
   import Notice from "../components/Notice.svelte";
-  import { get } from "../lib/api";
+  import { get, type Schema } from "../lib/api";
   import { route } from "../lib/route.svelte";
   import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
@@ -10,15 +10,17 @@
   import Panel from "./fabric/Panel.svelte";
   import Parts from "./fabric/Parts.svelte";
   import Picture from "./fabric/Picture.svelte";
+  import Window from "./fabric/Window.svelte";
 
   const REFRESH_MS = 30_000;
   const t = texts.fabric;
   let fabric = $state.raw<Fabric | null>(null);
+  let windows = $state.raw<Schema["MaintenanceWindow"][]>([]);
   let why = $state("");
 
   const model = $derived.by(() => {
     void status.version;
-    return fabric && new Model(fabric, status.causes, status.rows.values(), status.columns);
+    return fabric && new Model(fabric, status.causes, status.rows.values(), status.columns, windows.flatMap((each) => each.components));
   });
   const asTable = $derived(route.query.get("view") === "table");
   const chosen = $derived((route.query.get("part") ?? "").split("|").filter((id) => model?.parts.has(id)));
@@ -26,6 +28,8 @@
   async function read() {
     try {
       [fabric, why] = [await get("/cluster/multipath/fabric"), ""];
+      status.name = fabric.names["cluster"] ?? null;
+      windows = await get("/cluster/multipath/maintenance");
     } catch (error) {
       why = error instanceof Error ? error.message : String(error);
     }
@@ -46,7 +50,7 @@
   });
 </script>
 
-<svelte:window onkeydown={(event) => event.key === "Escape" && chosen.length && route.set({ part: undefined })} />
+<svelte:window onkeydown={(event) => event.key === "Escape" && chosen.length && !document.querySelector("dialog[open]") && route.set({ part: undefined })} />
 
 <div class="bar">
   <h1 class="hidden">{t.title}</h1>
@@ -61,10 +65,11 @@
 </div>
 {#if why}<div class="notice"><Notice kind="error" title={t.failedToRead}>{why}</Notice></div>{/if}
 {#if model && fabric && fabric.connections.length === 0}<div class="notice"><Notice>{t.empty}</Notice></div>{/if}
+{#each windows as work (work.id)}<Window {work} ondone={read} />{/each}
 {#if model}
   <div class="page">
     {#if asTable}<Parts {model} onchoose={(id) => choose([id], false)} />{:else}<Picture {model} {chosen} onchoose={choose} />{/if}
-    <Panel {model} {chosen} onchoose={(id) => choose([id], false)} />
+    <Panel {model} {chosen} ondone={read} onchoose={(id) => choose([id], false)} />
   </div>
 {/if}
 

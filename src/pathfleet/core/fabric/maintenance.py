@@ -15,7 +15,7 @@ from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
 from pathfleet.core.fabric.graph import Graph, Outage, Part, members, union
 from pathfleet.core.fabric.impact import needing
-from pathfleet.core.fabric.naming import UNPLACED, Names, count
+from pathfleet.core.fabric.naming import UNPLACED, Names, count, listed
 from pathfleet.core.fabric.report import NO_ROOM, UP, portal_of
 from pathfleet.core.fabric.windows import Ends, Window
 from pathfleet.core.report.users import GROUP
@@ -73,11 +73,17 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
         return f"{self.reason} (by {self.author or 'an unknown author'})"
 
     @property
+    def summary(self) -> str:
+        """The number of working paths, and the nodes that lack some."""
+        nodes = listed(dict.fromkeys(each.node for each in self.missing))
+        return f"{self.paths_back:,} of {self.paths:,} paths work" + (f", incomplete on {nodes}" if nodes else "")
+
+    @property
     def progress(self) -> str:
         """The number of working paths, and what is missing."""
         texts = [each.text for each in self.missing[:_MISSING_NAMED]]
         more = [f"and {len(rest)} more"] if (rest := self.missing[_MISSING_NAMED:]) else []
-        return "; ".join([f"{self.paths_back:,} of {self.paths:,} paths work", *texts, *more])
+        return "; ".join([self.summary, *texts, *more])
 
     def is_steady(self, now: float, seconds: int = STEADY_SECONDS) -> bool:
         """Return whether all paths have been back for this time."""

@@ -10,7 +10,7 @@
   /** The agent writes a change after 10 quiet seconds. */
   const LATER_MS = 15_000;
   const question = new Question(() =>
-    get("/cluster/multipath/history", { query: { since: Math.floor(new Date().setHours(0, 0, 0, 0) / 1000) } }),
+    get("/cluster/multipath/history", { query: { incidents: true, since: Math.floor(new Date().setHours(0, 0, 0, 0) / 1000) } }),
   );
   const { found } = $derived(question);
   const count = $derived((found?.entries ?? []).reduce((sum, { kind, times }) => sum + (kind === "gap" ? 0 : times), 0));

@@ -9,10 +9,10 @@
 </script>
 
 <li class="box" class:on={context.connected.has(id)} data-anchor={id}>
-  <PartButton ids={[id]} {context}><strong>{t.fabric(name)}</strong></PartButton>
+  <PartButton ids={[id]} {context}><strong>{t.fabric(context.model.fabric.names[id] ?? name)}</strong></PartButton>
   {#each context.model.parts.get(id)?.["known-as"] ?? [] as known (known)}<p class="dim mono">{known}</p>{/each}
   {#each switches as each (each.id)}
-    <div class="inner" data-anchor={each.id}><PartButton ids={[each.id]} {context}>{t.short(each.domain)}</PartButton></div>
+    <div class="inner" data-anchor={each.id}><PartButton ids={[each.id]} {context}>{t.short(context.model.parts.get(each.id)!.name)}</PartButton></div>
   {/each}
 </li>
 

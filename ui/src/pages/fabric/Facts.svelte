@@ -18,10 +18,10 @@
 </script>
 
 <dl>
-  <dt>{t.name}</dt>
-  <dd class="mono">{part.kind === "array" ? part.id.slice("array:".length) : part.name}</dd>
+  <dt>{t.id}</dt>
+  <dd class="mono">{part.id}</dd>
   {#if part["known-as"]?.length}<dt>{t.knownAs}</dt><dd class="mono">{part["known-as"].join(", ")}</dd>{/if}
-  {#if part.interfaces?.length}<dt>{t.interfaces}</dt><dd class="mono">{part.interfaces.join(", ")}</dd>{/if}
+  {#if part.place}<dt>{t.place}</dt><dd class="mono">{part.place}</dd>{/if}
   {#if part.link}<dt>{t.link}</dt><dd>{part.link}</dd>{/if}
   {#each found as { name, to } (name)}
     <dt>{name}</dt>

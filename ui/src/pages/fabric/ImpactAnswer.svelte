@@ -4,12 +4,14 @@
   import PartSign from "../../components/PartSign.svelte";
   import { get, type Schema } from "../../lib/api";
   import { range } from "../../lib/format";
+  import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { ANSWERS, partOf, title, type Model } from "./model";
+  import StartMaintenance from "./StartMaintenance.svelte";
 
   type Impact = Schema["Impact"];
-  let { chosen, model, onchoose }: { chosen: string[]; model: Model; onchoose: (id: string) => void } = $props();
+  let { chosen, model, onchoose, ondone }: { chosen: string[]; model: Model; onchoose: (id: string) => void; ondone: () => void } = $props();
   const t = texts.fabric;
   let found = $state.raw<Impact | null>(null);
   let why = $state("");
@@ -51,6 +53,15 @@
         {/each}
       </p>
     {/if}
+    {#each found.affected as text (text)}<p class="note">{text}</p>{/each}
+    {#if found.users.length}
+      <details>
+        <summary>{t.users}</summary>
+        <ul>
+          {#each found.users as user, place (place)}<li>{t.user(user.name, user.node)} <span class="dim">{user.effect.replace("-", " ")}</span></li>{/each}
+        </ul>
+      </details>
+    {/if}
     {#each losses as { kind, loss }, place (place)}
       <details>
         <summary>{t.luns(loss.luns.length)} <span class="dim">{t.losses[kind]}</span></summary>
@@ -65,6 +76,9 @@
     {#if found.unknown.length}<p class="note">{t.unknown(range(found.unknown))}</p>{/if}
     {#each found.doubts as doubt (doubt.reason)}<p class="note">{t.doubt(range(doubt.nodes), doubt.reason)}</p>{/each}
     {#each found.limits as limit (limit)}<p class="note dim"><Commands text={limit} /></p>{/each}
+    {#if session.may("operator") && !chosen.some((id) => model.held.includes(id))}
+      <div class="note"><StartMaintenance impact={found} subject={chosen.map(partName).join(", ")} {ondone} /></div>
+    {/if}
   {/if}
 </section>
 

@@ -6,15 +6,17 @@
   import PartSign from "../../components/PartSign.svelte";
   import { range } from "../../lib/format";
   import { route } from "../../lib/route.svelte";
+  import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import Edits from "./Edits.svelte";
   import Facts from "./Facts.svelte";
   import ImpactAnswer from "./ImpactAnswer.svelte";
   import { partOf, title, type Model } from "./model";
   import PartIo from "./PartIo.svelte";
   import Replaced from "./Replaced.svelte";
 
-  let { model, chosen, onchoose }: { model: Model; chosen: string[]; onchoose: (id: string) => void } = $props();
+  let { model, chosen, onchoose, ondone }: { model: Model; chosen: string[]; onchoose: (id: string) => void; ondone: () => void } = $props();
   const t = texts.fabric;
 
   const part = $derived(chosen.length === 1 ? model.parts.get(chosen[0]!) : undefined);
@@ -38,7 +40,7 @@
       {@const behind = model.look(part) === "behind"}
       <p class="state">{#if !behind}<PartSign state={part.state} />{/if}{behind ? t.behind : t.states[part.state]}</p>
     {/if}
-    {#key chosen.join()}<ImpactAnswer {chosen} {model} {onchoose} />{/key}
+    {#key chosen.join()}<ImpactAnswer {chosen} {model} {onchoose} {ondone} />{/key}
     {#key chosen.join()}<PartIo {chosen} />{/key}
     {#if part}
       <Facts {part} {model} {onchoose} />
@@ -60,6 +62,7 @@
     {#if silent.length}<p class="dim hint">{t.silent(range(silent))}</p>{/if}
     <p class="dim hint">{t.hint}</p>
   {/if}
+  {#if session.may("admin")}{#key chosen.join()}<Edits {model} {chosen} {ondone} />{/key}{/if}
 </aside>
 
 <style>

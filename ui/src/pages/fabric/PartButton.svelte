@@ -1,6 +1,7 @@
 <!-- A part, or several that fare alike. A cause stands out; what is down because of one is dim. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import Glyph from "../../components/Glyph.svelte";
   import PartSign from "../../components/PartSign.svelte";
   import { texts } from "../../lib/texts";
   import { title, type Model } from "./model";
@@ -15,6 +16,8 @@
   const part = $derived(context.model.parts.get(ids[0]!)!);
   const look = $derived(context.model.look(part));
   const isUnknown = $derived(look === "unknown" && part.kind !== "node"); // the box of a node has a sign of its own
+  const held = $derived(ids.some((id) => context.model.held.includes(id)));
+  const planned = $derived(look === "cause" ? context.model.planned.has(part.id) : held);
   const said = $derived(
     `${ids.length > 1 ? texts.fabric.ports(ids.length) : title(part, context.model.parts)}, ${look === "behind" ? texts.fabric.behind : texts.fabric.states[part.state]}`,
   );
@@ -24,11 +27,12 @@
   type="button"
   class={look === "cause" ? `cause ${part.state}` : look}
   class:on={ids.some((id) => context.connected.has(id))}
+  class:planned
   data-ids={ids.join("|")}
   aria-pressed={ids.every((id) => context.chosen.includes(id))}
-  aria-label={said}
+  aria-label={held ? `${said}, ${texts.maintenance.held}` : said}
 >
-  {#if look === "cause" || isUnknown}<PartSign state={part.state} />{/if}
+  {#if planned}<Glyph state="maintenance" />{:else if look === "cause" || isUnknown}<PartSign state={part.state} />{/if}
   <span class="text">{@render children()}</span>
 </button>
 
@@ -70,6 +74,10 @@
   .cause.unsteady {
     background: var(--degraded-soft);
     color: var(--degraded);
+  }
+  .planned {
+    background: var(--accent-soft);
+    color: var(--text);
   }
   .on:not(.cause) {
     background: var(--accent-soft);

@@ -21,7 +21,8 @@ export interface Part {
   controller?: string | null;
   array?: string;
   link?: string | null;
-  interfaces?: string[];
+  place?: string;
+  joined?: string[];
   "known-as"?: string[];
 }
 
@@ -59,6 +60,8 @@ const FOLD_PORTS = 16;
 export class Model {
   readonly parts: ReadonlyMap<string, Part>;
   readonly nodes: string[];
+  /** The parts that are down as planned. */
+  readonly planned: ReadonlySet<string>;
   readonly #causes: ReadonlySet<string>;
   readonly #through: ReadonlySet<string>[];
   readonly #health: ReadonlyMap<string, Health>;
@@ -68,7 +71,10 @@ export class Model {
     causes: readonly Cause[],
     rows: Iterable<Row>,
     columns: ReadonlyMap<string, Column>,
+    /** The ids of the parts in maintenance. */
+    readonly held: readonly string[] = [],
   ) {
+    this.planned = new Set(causes.filter((each) => each.maintenance !== null).map(partOf));
     this.#causes = new Set(causes.map(partOf));
     this.#health = health(rows, columns);
     this.nodes = [...columns.keys()].sort(natural);
@@ -127,7 +133,7 @@ export class Model {
       fold ? `${port.switch ?? port.fabric} ${this.look(this.#part(port.id))}` : port.id;
     return [...Map.groupBy(ports, key).values()].map((alike) => ({
       ids: alike.map((port) => port.id),
-      name: alike.length === 1 ? shortened(alike[0]!.name) : texts.fabric.ports(alike.length),
+      name: alike.length === 1 ? shortened(this.#part(alike[0]!.id).name) : texts.fabric.ports(alike.length),
       look: this.look(this.#part(alike[0]!.id)),
       anchor: alike[0]!.switch ?? alike[0]!.fabric,
     }));
@@ -164,7 +170,7 @@ export function title(part: Part, parts: ReadonlyMap<string, Part>): string {
 
 /** Return the end of a port's name; of an iSCSI or NVMe port, its address. */
 export function shortened(name: string): string {
-  const address = name.slice(name.lastIndexOf("@") + 1);
+  const address = name.replace(/^.*@(?=.*:\d+$)/, "");
   return /^0x[0-9a-f]{16}$/.test(address) ? `…${address.slice(-6)}` : address;
 }
 
@@ -180,7 +186,7 @@ function parts(fabric: Fabric, nodes: string[], healths: ReadonlyMap<string, Hea
     ...fabric.controllers.map((each) => ({ ...each, kind: "controller" as const, name: String(each.group) })),
     ...fabric.arrays.map((each) => ({ ...each, kind: "array" as const })),
   ];
-  return new Map(all.map((part) => [part.id, part]));
+  return new Map(all.map((part) => [part.id, { ...part, name: fabric.names[part.id] ?? part.name }]));
 }
 
 function adapter(id: string, ports: Fabric["host-ports"]): Part {

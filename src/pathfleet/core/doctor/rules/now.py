@@ -122,7 +122,8 @@ def store_file_damaged(examined: Examined) -> Iterator[Match]:
 def _windows(examined: Examined, state: str, verb: str) -> Iterator[Match]:
     for window in examined.planned.windows:
         if window.state == state:
-            title, detail = f"Maintenance of {window.subject} {verb}", f"{window.purpose}; {window.progress}"
+            progress = window.progress if state == "overdue" else window.summary
+            title, detail = f"Maintenance of {window.subject} {verb}", f"{window.purpose}; {progress}"
             found = Match("cluster", f"window-{window.id}", f"{window.subject}: {detail}", detail=detail, title=title)
             yield replace(found, names={"WINDOW": str(window.id)})
 

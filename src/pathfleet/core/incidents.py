@@ -1,0 +1,89 @@
+"""The history by incidents: a cause or a maintenance window is one entry, with the changes that it explains."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.fabric.maintenance import PLANNED, MaintenanceWindow
+from pathfleet.core.history import Entry
+
+#: Path checkers and sessions notice a failure or a repair within this time of each other.
+_NEAR_SECONDS: Final = 40
+#: More incidents of one cause are one entry.
+_APART: Final = 5
+#: The states that a cause explains. A LUN that fails or is missing always keeps its entry.
+_OF_PATHS: Final = frozenset(("optimal", "degraded"))
+_OF_SILENCE: Final = _OF_PATHS | {"unknown"}
+_OF_NODE: Final = ("report:", "daemon:")
+
+
+def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = ()) -> list[Entry]:
+    """Return single changes as incidents, both with the newest first. Other changes that repeat are one entry."""
+    causes = _paired(each for each in reversed(changes) if each.kind == "cause")
+    planned = [_of_window(each) for each in windows]
+    spans = [(each.time - _NEAR_SECONDS, _end(each) + _NEAR_SECONDS, each) for each in causes if each.after]
+    rest = [
+        each
+        for each in changes
+        if each.kind != "cause"
+        and not any(start <= each.time <= end and _explains(cause, each) for start, end, cause in spans)
+    ]
+    unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
+    return sorted((*_merged(rest, 1), *_merged(unplanned, _APART), *planned), key=lambda each: -each.time)
+
+
+def _paired(changes: Iterable[Entry]) -> list[Entry]:
+    """Return the beginnings of causes with their durations. An end stays if its beginning is not in the list."""
+    found: list[Entry] = []
+    begun: dict[str | None, int] = {}
+    for each in changes:
+        place = begun.pop(each.cause, None)
+        if place is not None:
+            found[place] = replace(found[place], seconds=each.time - found[place].time)
+        if each.after:
+            begun[each.cause] = len(found)
+        if each.after or place is None:
+            found.append(each)
+    return found
+
+
+def _of_window(window: MaintenanceWindow) -> Entry:
+    notes = ["started by force"] * window.forced + ["ended with paths missing"] * window.abandoned
+    text = "; ".join((f"{window.subject}: {window.purpose}", *notes))
+    seconds = None if window.ended is None else max(window.ended - window.start, 0)
+    return Entry("maintenance", text, after=window.state, time=window.start, first=window.start, seconds=seconds)
+
+
+def _end(entry: Entry) -> float:
+    return math.inf if entry.seconds is None else entry.time + entry.seconds
+
+
+def _includes(window: Entry, cause: Entry) -> bool:
+    is_within = window.time - _NEAR_SECONDS <= cause.time and _end(cause) <= _end(window) + _NEAR_SECONDS
+    return is_within and cause.text.startswith(PLANNED)
+
+
+def _explains(cause: Entry, change: Entry) -> bool:
+    is_of_node = (cause.cause or "").startswith(_OF_NODE)
+    if cause.after == "unsteady" or not {*change.nodes}.issubset(cause.nodes):
+        return False
+    if change.kind != "lun":
+        return is_of_node and change.kind == "node" and change.text in ("", "multipathd")
+    has_luns = cause.lun_count > len(cause.luns) or {*change.luns}.issubset(cause.luns)
+    states = _OF_SILENCE if is_of_node else _OF_PATHS
+    return has_luns and {change.before, change.after} <= states and not change.has_flags
+
+
+def _merged(entries: Iterable[Entry], apart: int) -> Iterator[Entry]:
+    """Yield entries that repeat more often than `apart` as one, with the sum of their durations."""
+    alike: dict[Entry, list[Entry]] = defaultdict(list)
+    for each in entries:
+        alike[replace(each, time=0, first=0, seconds=each.seconds and 0)].append(each)
+    for same in alike.values():
+        seconds = None if same[0].seconds is None else sum(each.seconds or 0 for each in same)
+        yield from [replace(same[0], first=same[-1].time, times=len(same), seconds=seconds)] if same[apart:] else same

@@ -1,0 +1,43 @@
+"""The history folded into incidents."""
+
+from pathfleet.core.history import Entry
+from pathfleet.core.incidents import incidents
+
+
+def change(time, before, after, node="pve1", text=""):
+    return Entry("lun", text, before, after, time=time, first=time, nodes=(node,), luns=("a",), lun_count=1)
+
+
+def outage(start):
+    about = {"cause": "switch:A/1", "nodes": ("pve1", "pve2"), "luns": ("a",), "lun_count": 1}
+    return [
+        change(start - 2, "optimal", "degraded"),
+        Entry("cause", "down", None, "down", time=start, first=start, **about),
+        change(start + 15, "optimal", "degraded", "pve2"),
+        Entry("cause", "down", "down", None, time=start + 100, first=start + 100, **about),
+        change(start + 110, "degraded", "optimal"),
+    ]
+
+
+def folded(*entries):
+    found = incidents(sorted(entries, key=lambda each: -each.time))
+    return [(each.time, each.times, each.seconds) for each in reversed(found)]
+
+
+def test_each_outage_is_one_entry_with_its_duration():
+    assert folded(*outage(1000), *outage(2000)) == [(1000, 1, 100), (2000, 1, 100)]
+
+
+def test_many_outages_share_an_entry_but_not_the_one_that_lasts():
+    past = [each for start in range(1000, 7000, 1000) for each in outage(start)]
+    assert folded(*past, *outage(9000)[:3]) == [(6000, 6, 600), (9000, 1, None)]
+
+
+def test_changes_that_the_cause_does_not_explain_stay():
+    others = (
+        change(1010, "degraded", "failed"),
+        change(1020, "optimal", "degraded", "pve3"),
+        change(1030, "degraded", "degraded", text="now suspended"),
+        change(1500, "optimal", "degraded"),
+    )
+    assert [time for time, _, _ in folded(*outage(1000), *others)] == [1000, 1010, 1020, 1030, 1500]

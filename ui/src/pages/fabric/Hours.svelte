@@ -1,0 +1,11 @@
+<!-- The length of a maintenance window. -->
+<script lang="ts">
+  import Field from "../../components/Field.svelte";
+  import { texts } from "../../lib/texts";
+
+  let { hours = $bindable() }: { hours: number } = $props();
+</script>
+
+<Field label={texts.maintenance.hours}>
+  {#snippet children(control)}<input {...control} type="number" min="0.25" max="168" step="0.25" bind:value={hours} required />{/snippet}
+</Field>

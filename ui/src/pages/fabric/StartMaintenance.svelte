@@ -1,0 +1,31 @@
+<!-- Opens a maintenance window for the parts of an answer. An unsafe one needs a further confirmation. -->
+<script lang="ts">
+  import Field from "../../components/Field.svelte";
+  import Notice from "../../components/Notice.svelte";
+  import { post, type Schema } from "../../lib/api";
+  import { texts } from "../../lib/texts";
+  import FormDialog from "./FormDialog.svelte";
+  import Hours from "./Hours.svelte";
+
+  let { impact, subject, ondone }: { impact: Schema["Impact"]; subject: string; ondone: () => void } = $props();
+  const t = texts.maintenance;
+  let hours = $state(2);
+  let reason = $state("");
+  let force = $state(false);
+  const safe = $derived(impact.answer === "yes" || impact.answer === "without-spare");
+  const send = () =>
+    post("/cluster/multipath/maintenance", { body: { components: impact.components, seconds: hours * 3600, reason, force: force && !safe } });
+</script>
+
+<FormDialog verb={t.start} {send} {ondone}>
+  <p><strong>{subject}</strong></p>
+  <p>{t.about}</p>
+  <Hours bind:hours />
+  <Field label={t.reason}>
+    {#snippet children(control)}<input {...control} bind:value={reason} maxlength="200" autocomplete="off" required />{/snippet}
+  </Field>
+  {#if !safe}
+    <Notice kind="error">{texts.fabric.reason(impact.reason)} {impact.affected.join(" ")}</Notice>
+    <label><input type="checkbox" bind:checked={force} required /> {t.forceStart}</label>
+  {/if}
+</FormDialog>

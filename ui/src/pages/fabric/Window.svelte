@@ -1,0 +1,74 @@
+<!-- An open maintenance window with the paths that are not back. -->
+<script lang="ts">
+  import { post, type Schema } from "../../lib/api";
+  import { moment } from "../../lib/format";
+  import { session } from "../../lib/session.svelte";
+  import { texts } from "../../lib/texts";
+  import FormDialog from "./FormDialog.svelte";
+  import Hours from "./Hours.svelte";
+
+  let { work, ondone }: { work: Schema["MaintenanceWindow"]; ondone: () => void } = $props();
+  const t = texts.maintenance;
+  let hours = $state(1);
+  let force = $state(false);
+  const progress = $derived(t.progress(work["paths-back"], work.paths));
+  const extend = () => post("/cluster/multipath/maintenance/extend", { body: { id: work.id, seconds: hours * 3600 } });
+  const end = () => post("/cluster/multipath/maintenance/end", { body: { id: work.id, force } as Schema["EndedWindow"] });
+</script>
+
+<section class={work.state} aria-label={t.of(work.subject)}>
+  <p>
+    <strong>{t.of(work.subject)}</strong>
+    {work.reason} <span class="dim">{t.by(work.author, moment(work.until), work.state === "overdue")}</span>
+  </p>
+  <label><progress value={work["paths-back"]} max={work.paths || 1}></progress> {progress}</label>
+  {#if session.may("operator")}
+    <FormDialog verb={t.extend} send={extend} {ondone}><Hours bind:hours /></FormDialog>
+    <FormDialog verb={t.end} send={end} {ondone}>
+      <p>{progress}. {t.aboutEnd}</p>
+      <label><input type="checkbox" bind:checked={force} /> {t.forceEnd}</label>
+    </FormDialog>
+  {/if}
+  {#if work.missing.length}
+    <details>
+      <summary>{t.missing}</summary>
+      <ul>
+        {#each work.missing as each, place (place)}<li>{each.text}</li>{/each}
+      </ul>
+    </details>
+  {/if}
+</section>
+
+<style>
+  section {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: var(--space-1) var(--space-3);
+    padding: var(--space-2) var(--space-4);
+    border-bottom: 1px solid var(--line);
+    background: var(--accent-soft);
+    overflow-wrap: anywhere;
+  }
+  .overdue {
+    background: var(--degraded-soft);
+  }
+  section > p {
+    flex: 1 1 20rem;
+  }
+  strong {
+    display: block;
+  }
+  progress {
+    accent-color: var(--accent);
+  }
+  details {
+    width: 100%;
+  }
+  summary {
+    cursor: pointer;
+  }
+  ul {
+    list-style: none;
+  }
+</style>
