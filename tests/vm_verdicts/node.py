@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from tests.vm import installation
-from tests.vm.guest import target
-from tests.vm.machine import Machine
+from tests.vm.guest import preloaded, target
+from tests.vm.machine import PRELOADED, Machine
 
 SECONDS = 300
 LUNS = [target.wwid(number) for number in range(3)]
@@ -44,6 +44,9 @@ class Node:
         self.run(f"san login && san healthy {SECONDS}")
         self.machine.put(package, "/root/pathfleet.deb")
         self.run("rm -f /usr/sbin/policy-rc.d && dpkg --install /root/pathfleet.deb")
+        self.machine.put(preloaded.CLIENT.format(program="/usr/bin/pathfleet").encode(), f"{PRELOADED}/pathfleet")
+        self.run(f"chmod +x {PRELOADED}/pathfleet; ln -s /usr/lib/pathfleet {installation.HOME}")
+        self.run(f"rm {preloaded.ADDRESS}; {installation.PRELOAD}")
 
     def forget_outages(self) -> None:
         self.run("systemctl stop pathfleet-agent; rm -f /var/lib/pathfleet/connections.json")
