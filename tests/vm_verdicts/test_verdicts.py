@@ -54,18 +54,18 @@ def test_a_disk_that_is_mounted_without_a_map_counts(node: Node) -> None:
 
 def test_a_port_that_takes_a_last_path_is_an_error_from_its_own_start(node: Node) -> None:
     overridden(node.machine, NO_QUEUE)
-    node.run(f"san offline {node.device(2, B)} && san unmap 0")
-    node.until_cells(FAILED, OPTIMAL, HALF)
+    node.run(f"san offline {node.device(2, B)} && san unmap 1")  # in place of LUN 0, the target would serve a dummy
+    node.until_cells(OPTIMAL, FAILED, HALF)
     node.until_causes(2)
     dropped = node.now()
     node.drop(A)
-    node.until_cells(FAILED, HALF, FAILED)
+    node.until_cells(HALF, FAILED, FAILED)
     causes = {cause["id"]: cause for cause in node.until_causes(3)}
     port = causes[PORT[A]]
     assert port["severity"] == "error"
     assert port["since"] >= dropped
     assert "3 LUNs" not in port["effect"]
-    assert [cause["luns"] for cause in causes.values() if "not served" in cause["title"]] == [[LUNS[0]]]
+    assert [cause["luns"] for cause in causes.values() if "not served" in cause["title"]] == [[LUNS[1]]]
 
 
 def test_nothing_can_be_taken_out_in_a_total_outage(node: Node) -> None:

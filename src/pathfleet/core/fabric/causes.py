@@ -113,7 +113,7 @@ def _of_luns(graph: Graph, served: Mapping[str, int]) -> Iterator[Cause]:
     alike: dict[tuple[int, int], list[str]] = defaultdict(list)
     for wwid, (fails, works) in failing_alone(graph).items():
         alike[fails, works | served.get(wwid, 0)].append(wwid)
-    sharing = Counter(fails for (fails, _), luns in alike.items() for _ in luns)
+    sharing = Counter(fails for (fails, works), luns in alike.items() if works for _ in luns)
     found: dict[str, list[str]] = defaultdict(list)
     parts: dict[str, tuple[Part | None, int]] = {}
     for (fails, works), luns in alike.items():
