@@ -350,7 +350,14 @@ async def test_all_maps_stay_expected_without_a_daemon(tmp_path: Path) -> None:
         await until_expected(store, "pve1")
 
 
-SAMPLES = {"switch": "switch-a", "host": "pve1", "lun": "vm1", "path": "pve1:sda", "store": "store"}
+SAMPLES = {
+    "hba": "pve1-hba0",
+    "switch": "switch-a",
+    "host": "pve1",
+    "lun": "vm1",
+    "path": "pve1:sda",
+    "store": "store",
+}
 VALUES = {"resize": "20G", "clone": "vm2", "alua": "array1-ct0=standby", "suspend": "pve1"}
 
 
