@@ -5,6 +5,7 @@ import functools
 import re
 import shlex
 import tempfile
+import time
 from pathlib import Path
 
 import pytest
@@ -99,6 +100,7 @@ async def test_planned_losses_neither_alert_nor_count_as_flaps(site):
         await site.breaks("switch-a")
         await site.passes(seconds)
         assert [(each.severity, each.maintenance) for each in site.live.document().causes] == [("info", 1)]
+        assert site.live.fabric.impact(["fabric:B"]).reason.endswith("are in maintenance")
         await site.repairs("switch-a")
     assert site.alerts == set()
     await site.end(force=True)
@@ -118,6 +120,17 @@ async def test_two_admins_cannot_take_both_fabrics_at_the_same_moment(site):
     starts = (maintenance.start(site.store, live.Live(site.store), [f"fabric:{each}"], 60, "work") for each in "AB")
     (refused,) = [each for each in await asyncio.gather(*starts) if each.window is None]
     assert refused.impact.reason == "LUNs would lose their last path, because other parts are in maintenance"
+
+
+@in_lab((FC,), (ISCSI, 'network = "bond"'), (ISCSI, 'network = "vlan"'), (NVME,))
+async def test_a_part_is_safe_beside_a_window_only_if_both_are_safe_together(site):
+    await site.breaks("array1-ct0-p0")
+    san, now = site.live.fabric, int(time.time())
+    parts = [name for kind, name, *_ in san.listing() if kind != "node" and "pve3" not in name]
+    for first in (each for each in parts if san.impact([each]).is_safe):
+        during = san.under((san.completed(windows.Window(1, (first,), "", now, now + 60, "work")),), now)
+        for second in parts:
+            assert during.impact([second]).is_safe == san.impact([first, second]).is_safe, (first, second)
 
 
 @in_lab()

@@ -39,4 +39,7 @@
   .unknown {
     color: var(--unknown);
   }
+  .maintenance {
+    color: var(--accent);
+  }
 </style>

@@ -132,11 +132,7 @@ def impact(graph: Graph, parts: Sequence[Part], causes: Iterable[Cause] = (), un
     is_returning = word == "no" and found.is_returning()
     if is_returning:
         reason += "; other paths are returning: wait"
-    elif (
-        word in ("no", "cannot-tell")
-        and graph.held
-        and impact(replace(graph, held=()), parts, causes, unknown).is_safe
-    ):
+    elif word == "no" and found.is_held_up():
         reason += ", because other parts are in maintenance"
     return Impact(
         components=tuple(part.id for part in parts),
@@ -292,8 +288,14 @@ class _Removal:
 
     def is_returning(self) -> bool:
         """Return whether LUNs that forbid the removal are about to get other paths back."""
-        short = (group for kind in ("lost", "standby", "unsteady", "pathless") for group, _ in self.of[kind])
-        return any(group.returning & ~self.removed & ~self._paths.graph.down for group in short)
+        return any(group.returning & ~self.removed & ~self._paths.graph.down for group in self._short())
+
+    def is_held_up(self) -> bool:
+        """Return whether LUNs that forbid the removal have other paths through parts in maintenance."""
+        return any(group.paths & self.removed & ~self.own for group in self._short())
+
+    def _short(self) -> Iterator[LunGroup]:
+        return (group for kind in ("lost", "standby", "unsteady", "pathless") for group, _ in self.of[kind])
 
     def pause(self) -> int | None:
         """Return the longest pause of LUNs that keep a reliable path, None unless all are known."""
@@ -309,7 +311,7 @@ class _Removal:
             for group, _ in self.of[kind]:
                 works = group.usable & ~self._paths.graph.down
                 lacks = works & ~self._paths.sound(group) if cause.state == "unsteady" else group.paths & ~works
-                kept = -1 if kind == "pathless" else ~self.removed
+                kept = -1 if kind == "pathless" else ~self.own
                 if cause.through & lacks & kept and not (luns and luns.isdisjoint(group.luns)):
                     return True
         return False
