@@ -68,10 +68,11 @@ async def _ended(tasks: list[asyncio.Task[None]]) -> None:
 
 
 async def until_all_say(servers: EtcdServers, word: bytes) -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS), store(servers, None) as reader:
+    async with asyncio.timeout(PATIENCE_SECONDS):
         while True:
             try:
-                values = await reader.all_values()
+                async with store(servers, None) as reader:  # opening fails too while etcd elects a leader
+                    values = await reader.all_values()
             except StoreError:
                 values = {}
             if all(word in values.get(name, {}).get("multipath", b"") for name in NAMES):

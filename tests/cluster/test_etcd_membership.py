@@ -366,3 +366,47 @@ async def test_simultaneous_commands_leave_a_valid_member(nodes: list[Node]) -> 
     done = await asyncio.gather(_token(a, b), _token(a, c), return_exceptions=True)
     assert sum(isinstance(one, Token) for one in done) == 1
     assert sum(isinstance(one, StoreError) for one in done) == 1
+
+
+async def test_further_nodes_join_as_clients_and_change_their_role(nodes, monkeypatch):
+    a, b, c = nodes
+    monkeypatch.setattr(etcd_join, "VOTERS", 1)
+    await _init(a)
+    await asyncio.gather(_let_in(a, b), _let_in(a, c))
+    assert (b.asked, c.asked) == ([], [])
+    async with open_store(_url(c), node="c") as store:
+        await store.put("multipath", b"x")
+        assert await store.voters() == 1
+    with pytest.raises(StoreError, match="without a the cluster has no quorum"):
+        await etcd_leave.demote(a.machine, say)
+
+    monkeypatch.setattr(etcd_join, "MOST_VOTERS", 1)
+    with pytest.raises(StoreError, match="slows down writes"):
+        await etcd_join.promote(b.machine, say)
+    b.breaks = True
+    with pytest.raises(StoreError, match="broken for the test"):
+        await etcd_join.promote(b.machine, say, force=True)
+    b.breaks = False
+    await etcd_join.promote(b.machine, say, force=True)
+    await etcd_join.refresh(c.machine)
+    assert (await etcd_leave.demote(a.machine, say)).endpoints == (f"{b.address}:2379",)
+    assert not a.runs
+    assert not a.environment.exists()
+    for node in nodes:
+        async with open_store(_url(node)) as store:
+            assert await store.values("c") == {"multipath": b"x"}
+
+    await etcd_leave.leave(c.machine, say)
+    assert (c.machine.record(), c.asked) == (None, [])
+    await _let_in(a, c)
+    assert [member.name for member in await etcd_join.members(c.machine)] == ["b"]
+
+
+def test_settings_of_an_earlier_release_get_limits_and_keep_edits(nodes):
+    file, service = nodes[0].environment, nodes[0].machine.service
+    file.parent.mkdir()
+    head = '# Written by `pathfleet cluster`\nETCD_NAME="a"\nETCD_AUTO_COMPACTION_MODE="periodic"\n'
+    for before, after in (("1h", "5m"), ("20m", "20m")):
+        file.write_text(f'{head}ETCD_AUTO_COMPACTION_RETENTION="{before}"\n')
+        assert [service.update(), service.update()] == [True, False]
+        assert file.read_text() == f'{head}ETCD_AUTO_COMPACTION_RETENTION="{after}"\nETCD_SNAPSHOT_COUNT="1000"\n'

@@ -17,7 +17,10 @@ from typing import Any
 import msgspec
 import pytest
 
+from pathfleet.cluster import check, doctor
 from pathfleet.core import wire
+from pathfleet.core.facts import NodeFacts
+from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import report
 from pathfleet.errors import Conflict, LockBusy, SettingsError, StoreError, StoreUnavailable
 from pathfleet.store import VALUE_LIMIT, Change, File, etcd, etcd_gateway, open_store
@@ -26,6 +29,7 @@ from pathfleet.store.etcd_gateway import Gateway
 from pathfleet.store.etcd_messages import KeyValue
 from pathfleet.store.etcd_url import Address, parse
 from pathfleet.store.etcd_watch import Watch
+from pathfleet.store.large import Seat
 from tests.patience import BUSY_SECONDS
 from tests.store.conftest import ETCD, eventually, require_etcd
 from tests.store.etcd_servers import EtcdServers, free_ports
@@ -345,7 +349,8 @@ class TestSizes:
     async def test_more_than_four_megabytes_are_read_at_once(self, one: EtcdServers, prefix: str) -> None:
         value = b"v" * (VALUE_LIMIT - 1)
         async with store(one, prefix) as a:
-            await asyncio.gather(*(a.put(f"multipath.{number}", value) for number in range(140)))
+            for number in range(140):  # in parallel, they would share one deadline
+                await a.put(f"multipath.{number}", value)
             assert len(await a.values("a")) == 140
 
     async def test_a_response_that_would_fill_the_memory_is_an_error(
@@ -725,7 +730,7 @@ async def test_tls_verifies_both_sides(tmp_path: Path, certificates: Path, monke
                 await open_store(f"{url}?{parameters}", node="a").__aenter__()
             assert time.monotonic() - started < 30, "what does not pass is not tried again until the deadline"
         with pytest.raises(StoreUnavailable, match=r"connection lost.*if etcd uses TLS, add ca=FILE"):
-            await EtcdStore(Address(tuple(servers.endpoints)), deadline_seconds=0.5).__aenter__()
+            await EtcdStore(Address(tuple(servers.endpoints)), deadline_seconds=2).__aenter__()
 
 
 async def opens(url: str) -> None:
@@ -761,3 +766,48 @@ async def test_each_attempt_at_a_lock_has_a_lease_of_its_own(
         monkeypatch.setattr(locks, "_take", lost_at_first)
         async with a.lock("x"):
             assert len({*leases}) == 2
+
+
+async def test_etcd_filters_values_and_changes(one, prefix, monkeypatch):
+    monkeypatch.setattr(etcd, "_PAGE", 3)
+    monkeypatch.setattr(etcd, "_BATCH", 2)
+    async with store(one, prefix) as a, store(one, prefix, "ab") as ab:
+        changes = a.file_changes()
+        await anext(changes)
+        values = {"k": b"1", "k.1": b"2"}
+        for key, value in values.items():
+            await asyncio.gather(a.put(key, value), ab.put(key, value))
+        await a.swap("f", b"", None)
+        assert await anext(changes) == Change(files=frozenset({"f"}))
+        assert await a.all_values() == {"a": values, "ab": values}
+        assert await a.values_of(["a"]) == {"a": values}
+        assert await a.values_of(["a", "x", "ab"], "k") == {"a": {"k": b"1"}, "x": {}, "ab": {"k": b"1"}}
+
+
+async def test_a_seat_has_one_node_and_survives_its_restart(one, prefix):
+    async with store(one, prefix) as a, store(one, prefix, "b") as b, store(one, prefix) as restarted:
+        assert [await a.sit(0, 60), await b.sit(0, 60), await b.sit(1, 60), await a.sit(0, 60)] == [1, 0, 1, 1]
+        assert await b.seats() == (Seat(0, "a", True), Seat(1, "b", True))
+        assert await restarted.sit(0, 60)
+        assert [seat.node for seat in await b.seats()] == ["b", "a"]
+
+
+async def test_the_check_warns_until_etcd_compacts(one, prefix, monkeypatch):
+    monkeypatch.setattr(check, "_VERSIONS_KEPT", 3)
+    async with store(one, prefix) as a:
+        for _ in range(6):
+            await a.put("pathfleet", b"x")
+        await a.alive()
+        last = (await check.check(store(one, prefix, None)))[-1]
+        assert (last.outcome, "keeps 5 old versions" in last.says) == ("warning", True)
+        assert one.ask(0, "kv/compaction", {"revision": await a.swap("f", b"", None)}, seconds=30)
+        await a.put("pathfleet", b"x")
+        assert {step.outcome for step in await check.check(store(one, prefix, None))} == {"ok"}
+
+
+@pytest.mark.parametrize(("most", "seen"), [(3, []), (2, ["etcd has 3 voting members"])])
+async def test_the_doctor_counts_the_voters(three, prefix, monkeypatch, most, seen):
+    monkeypatch.setattr("pathfleet.core.doctor.rules.nodes.MOST_VOTERS", most)
+    async with store(three, prefix) as a:
+        found = await doctor.of_node(a, NodeFacts("a", 1, Daemon.RUNNING), 1)
+    assert [each.seen for each in found.findings if each.code == "too-many-voters"] == seen

@@ -16,8 +16,8 @@ from pathfleet import saved
 from pathfleet.cli import local, render
 from pathfleet.cluster import etcd_join, etcd_leave, first_store
 from pathfleet.cluster.etcd_join import MemberStatus
-from pathfleet.cluster.etcd_node import Machine, Record
-from pathfleet.cluster.join_token import Token
+from pathfleet.cluster.etcd_node import Machine, Record, file_errors
+from pathfleet.cluster.join_token import CLIENT, Token
 from pathfleet.errors import SettingsError, StoreError
 from pathfleet.settings import API_PORT, DEFAULT_FILE, SIZE_LIMIT, Endpoint, Settings
 from pathfleet.store import open_store
@@ -29,6 +29,7 @@ MACHINE = Machine()
 
 #: All services that use the store.
 _SERVICES = ("pathfleet-agent", "pathfleet-executor")
+_TELL_OTHERS = "run `pathfleet cluster settings` on the other nodes, which use only the members that they know"
 
 #: Release 0.1 needed it.
 _write_settings = click.option("--write-settings", is_flag=True, hidden=True, expose_value=False)
@@ -61,18 +62,22 @@ def init_(ctx: click.Context, address: str, *, prints: bool) -> None:
 @cluster.command("token")
 @click.argument("node")
 @click.argument("address")
+@click.option("--client/--member", default=None, help="The role of NODE. By default, the first five are members.")
 @click.pass_context
-def token_(ctx: click.Context, node: str, address: str) -> None:
+def token_(ctx: click.Context, node: str, address: str, *, client: bool | None = None) -> None:
     """Print the token with which NODE joins the cluster. ADDRESS is the IP address of NODE.
 
-    Keep the token secret, because it contains the node's key. It expires after 24 hours, or when you create another
-    one for NODE. Adds NODE to the setting `store` of this node, and restarts pathfleet's services, so that they can
-    use its etcd too.
+    Keep the token secret, because it contains the node's key. It expires after 24 hours.
+
+    A member runs etcd. Its token replaces an earlier one. This node adds it to the setting `store`, and restarts
+    pathfleet's services. A client runs no etcd, and many can join at a time.
     """
-    found = asyncio.run(etcd_join.token(MACHINE, node, address, _progress))
+    found = asyncio.run(etcd_join.token(MACHINE, node, address, _progress, client=client))
     _progress(f"run `pathfleet cluster join -` on {node} and paste this line, which is secret:")
     click.echo(found.text())
-    if local.settings(ctx).store_url.startswith("etcd:"):
+    if found.ident == CLIENT:
+        _progress(f"{node} joins as a client, without an etcd of its own")
+    elif local.settings(ctx).store_url.startswith("etcd:"):
         endpoints = dict.fromkeys((*found.endpoints, endpoint(found.address)))
         asyncio.run(_write(ctx, {"store": MACHINE.store_url(tuple(endpoints))}))
 
@@ -93,6 +98,28 @@ def join_(ctx: click.Context, token: str, *, prints: bool) -> None:
         _progress("paste the token and press Enter:")
     given = Token.parse(saved.read_line() if token == "-" else token)  # noqa: S105 - a dash
     asyncio.run(_configure(ctx, etcd_join.join(MACHINE, node, given, _progress), prints=prints))
+
+
+@cluster.command("promote")
+@click.option("--force", is_flag=True, help="Allow more than seven members.")
+@_prints
+@click.pass_context
+def promote_(ctx: click.Context, *, force: bool, prints: bool) -> None:
+    """Make this client a voting member, with an etcd of its own."""
+    asyncio.run(_configure(ctx, etcd_join.promote(MACHINE, _progress, force=force), prints=prints))
+    _progress(_TELL_OTHERS)
+
+
+@cluster.command("demote")
+@_prints
+@click.pass_context
+def demote_(ctx: click.Context, *, prints: bool) -> None:
+    """Make this member a client: stop its etcd, and use the other members.
+
+    Fails if they would have no quorum.
+    """
+    asyncio.run(_configure(ctx, etcd_leave.demote(MACHINE, _progress), prints=prints))
+    _progress(_TELL_OTHERS)
 
 
 @cluster.command("leave")
@@ -126,6 +153,9 @@ def settings_(ctx: click.Context, *, prints: bool) -> None:
     If this node's own etcd does not respond, the agent uses the next member in that setting.
     """
     asyncio.run(_configure(ctx, etcd_join.refresh(MACHINE), prints=prints))
+    with file_errors():
+        if not prints and MACHINE.service.update():
+            _progress(f"updated {MACHINE.service.environment}; run on one member at a time: systemctl restart etcd")
 
 
 @cluster.command("members")

@@ -50,7 +50,7 @@ def check_(ctx: click.Context, output: str, *, write: bool) -> None:
         output,
         lambda: _print(current.store_url, rows),
     )
-    if any(step.outcome != "ok" for step in steps):
+    if any(step.outcome == "failed" for step in steps):
         ctx.exit(EXIT_UNAVAILABLE)
 
 

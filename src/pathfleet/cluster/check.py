@@ -13,18 +13,22 @@ from msgspec import Struct
 from pathfleet.cluster import store_files
 from pathfleet.core import typed
 from pathfleet.core.config import configuration
+from pathfleet.core.report import node
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
+from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.sqlite import SQLiteStore
 
 #: The temporary file and lock of the test.
 SCRATCH = f"check-{socket.gethostname().partition('.')[0].lower()[:32]}-{os.getpid()}"
 _NOTICE_SECONDS = 5.0
+#: A node writes its values every minute, and a retention of one hour keeps up to two hours.
+_VERSIONS_KEPT = 180
 _NOT_ONLINE = {False: "offline", None: "unknown"}
 
 
 class Step(Struct, frozen=True):
-    """A test and its result. `outcome` is ok, failed or skipped, `took` is in milliseconds."""
+    """A test and its result. `outcome` is ok, warning, failed or skipped, `took` is in milliseconds."""
 
     step: str
     outcome: str
@@ -41,6 +45,8 @@ async def check(store: Store) -> list[Step]:
     if opened.outcome != "ok":
         return [opened, *(Step(name, "skipped", "the store is not open") for name in tests)]
     found = [opened, *[await _tested(name, test, store) for name, test in tests.items()]]
+    if isinstance(store, EtcdStore) and all(step.outcome == "ok" for step in found):
+        found += await _compaction(store)
     await store.__aexit__(None, None, None)
     return found
 
@@ -52,6 +58,20 @@ async def _tested(name: str, test: Callable[[Store], Awaitable[str]], store: Sto
     except StoreError as error:
         outcome, says = "failed", str(error)
     return Step(name, outcome, says, round((time.monotonic() - began) * 1000, 2))
+
+
+async def _compaction(store: EtcdStore) -> list[Step]:
+    """Return a warning if etcd keeps old values for hours."""
+    try:
+        online = [name for name, member in (await store.members()).nodes.items() if member.online]
+        kept = max([await store.versions_kept(name, node.KEY) for name in online[:3]], default=0)
+    except StoreError as error:
+        return [Step("compaction", "warning", f"unknown: {error}")]
+    says = (
+        f"etcd keeps {kept} old versions of a node's value, and rejects all writes when it is full; start its members"
+        " with --auto-compaction-mode=periodic --auto-compaction-retention=5m"
+    )
+    return [Step("compaction", "warning", says)] if kept > _VERSIONS_KEPT else []
 
 
 async def _open(store: Store) -> str:

@@ -26,6 +26,7 @@ from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed
 from pathfleet.store import File, Store
+from pathfleet.store.large import values_with
 
 #: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
 Edit = Callable[[str], str]
@@ -34,19 +35,18 @@ Edit = Callable[[str], str]
 async def read(store: Store) -> Current:
     """Return both files. Raises StoreError."""
     file, overrides = await store.read(FILE), await store.read(OVERRIDES_FILE)
-    by_proxmox = proxmox.is_active(store, await store.all_values())
+    by_proxmox = await proxmox.configures(store)
     return Current(_content(file), _content(overrides), _revision(file), _revision(overrides), by_proxmox)
 
 
 async def published(store: Store) -> Published:
     """Return the reports of all nodes about themselves, None for an invalid one. Raises StoreError."""
     known: Published = {}
-    for name, values in sorted((await store.all_values()).items()):
-        if node.KEY in values:
-            try:
-                known[name] = node.decode(values[node.KEY])
-            except Malformed:
-                known[name] = None
+    for name, value in sorted((await values_with(store, node.KEY)).items()):
+        try:
+            known[name] = node.decode(value)
+        except Malformed:
+            known[name] = None
     return known
 
 

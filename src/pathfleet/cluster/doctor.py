@@ -27,6 +27,7 @@ from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.store import Store, change_file
+from pathfleet.store.large import LargeStore
 
 log = logging.getLogger(__name__)
 
@@ -86,7 +87,8 @@ async def _stored(store: Store, seen: Live | None, now: Callable[[], float]) -> 
     invalid = current.view.files.mutes_trouble
     examined, unread = current.view.examined(now()), [Unexamined("mutes", invalid)] if invalid else []
     try:
-        return replace(examined, damaged=tuple(await store_files.damaged(store))), unread
+        voters = await store.voters() if isinstance(store, LargeStore) else None
+        return replace(examined, voters=voters, damaged=tuple(await store_files.damaged(store))), unread
     except StoreError as error:
         return examined, [*unread, Unexamined("the files of the store", str(error))]
 

@@ -1,7 +1,8 @@
 """Create an etcd cluster, create tokens for other nodes, and join with a token.
 
 Each command can run again after a failure. The record of a membership is written last. A new node joins as a learner
-and gets its vote when it has all data, so that the other members never wait for it.
+and gets its vote when it has all data, so that the other members never wait for it. A client only gets a
+certificate, and runs no etcd.
 """
 
 from __future__ import annotations
@@ -19,10 +20,12 @@ from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cluster.etcd_members import Cluster, Member, at, check_ports
 from pathfleet.cluster.etcd_node import Machine, Record, file_errors
-from pathfleet.cluster.join_token import Token
+from pathfleet.cluster.join_token import CLIENT, Token
+from pathfleet.core.cluster_size import MOST_VOTERS
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
 from pathfleet.store.etcd_errors import EtcdRefused
 from pathfleet.store.etcd_url import Address
@@ -32,6 +35,8 @@ from pathfleet.system.etcd_service import PEER_PORT, endpoint, set_aside, url
 
 #: The lifetime of a token.
 TOKEN_SECONDS: Final = 24 * 3600
+#: Further nodes join as clients.
+VOTERS: Final = 5
 
 #: The deadline for etcd to start. A new member copies the whole database first.
 _READY_SECONDS: Final = 60.0
@@ -75,8 +80,11 @@ async def init(machine: Machine, node: str, address: str, progress: Progress) ->
         return machine.remember(Record(node, address, ident, (), str(data)))
 
 
-async def token(machine: Machine, node: str, address: str, progress: Progress) -> Token:
-    """Add node `node` as a learner, and return the token with which it joins. Raises StoreError, SettingsError."""
+async def token(machine: Machine, node: str, address: str, progress: Progress, *, client: bool | None = None) -> Token:
+    """Return the token with which `node` joins, and add it as a learner unless it is a `client`.
+
+    By default it is a client if the cluster has VOTERS members. Raises StoreError, SettingsError.
+    """
     record = machine.member()
     address = _checked(node, address)
     certificates.program()
@@ -89,18 +97,26 @@ async def token(machine: Machine, node: str, address: str, progress: Progress) -
         cluster = machine.cluster(record)
         await cluster.check_quorum()
         members = await cluster.members()
-        replaced = _replaced(members, node, url(address, PEER_PORT))
+        peer = url(address, PEER_PORT)
+        if client is None:
+            client = sum(peer not in member.peers for member in members) >= VOTERS
+        # a client need not wait for a member that joins
+        rivals = tuple(each for each in members if not client or each.name == node or peer in each.peers)
+        replaced = _replaced(rivals, node, peer)
         progress(f"creating a certificate for {node} at {address}")
         pair = await machine.authority.sign(node, address)
         if replaced is not None:
             progress("revoking its earlier token")
             await cluster.remove(replaced.ident)
-        added = await cluster.add(url(address, PEER_PORT))
+        ident = CLIENT if client else (await cluster.add(peer)).ident
+        # tokens for clients can be created in parallel, so they write no file
+        voting = tuple(member.endpoint for member in members if member.endpoint and not member.learner)
+        endpoints = voting if client else machine.remember(record, members).endpoints
         return Token(
             node=node,
             address=address,
-            ident=added.ident,
-            endpoints=machine.remember(record, members).endpoints,
+            ident=ident,
+            endpoints=endpoints,
             expires=int(time.time()) + TOKEN_SECONDS,
             authority=machine.authority.certificate.read_text("ascii"),
             certificate=pair.certificate,
@@ -112,7 +128,7 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress) ->
     """Join the cluster of a token. Raises StoreError, SettingsError."""
     if given.node != node:
         raise SettingsError(f"the token is for node {given.node!r}, but this is {node!r}; create another token")
-    _check_machine(machine, node, given.address)
+    _check_machine(machine, node, given.address, needs_etcd=given.ident != CLIENT)
     again = f"`pathfleet cluster token {shlex.quote(node)} {shlex.quote(given.address)}`"
     if given.expires < time.time():
         raise SettingsError(f"the token has expired; check the clock, or create a new token: {again}")
@@ -122,7 +138,11 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress) ->
         certificates.check(given.authority, pair, machine.directory)
         progress(f"connecting to {', '.join(given.endpoints)}")
         members = await _members_by_token(machine, given)
-        data = machine.service.data_root / f"pathfleet-{int(given.ident):x}"
+        if given.ident == CLIENT:
+            progress(f"joining as a client; certificates: {machine.directory}")
+            machine.install(given.authority, pair)
+            return machine.remember(Record(node, given.address, CLIENT, given.endpoints, ""), members)
+        data = _data(machine, given.ident)
         mine = next((member for member in members if member.ident == given.ident), None)
         if mine is None:
             raise SettingsError(f"the token is no longer valid; create a new one: {again}")
@@ -134,14 +154,56 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress) ->
         await check_ports(member for member in members if member is not mine)
         progress(f"certificates: {machine.directory}")
         machine.install(given.authority, pair)
-        await machine.service.stop()
-        names = {member.ident: member.name for member in members} | {given.ident: node}
-        cluster = ",".join(f"{names[member.ident]}={peer}" for member in members for peer in member.peers)
-        await _start(machine, node, given.address, data, cluster=cluster, state="existing", progress=progress)
-        progress("waiting until it has all data")
-        members = await _wait_voting(Cluster(at(machine.address, given.endpoints)), given.ident)
-        await _wait_healthy(Cluster(at(machine.address, (endpoint(given.address),))))
-        return machine.remember(Record(node, given.address, given.ident, given.endpoints, str(data)), members)
+        return await _enter(
+            machine, Record(node, given.address, given.ident, given.endpoints, str(data)), members, progress
+        )
+
+
+async def promote(machine: Machine, progress: Progress, *, force: bool = False) -> Record:
+    """Make this client a voting member. `force` allows more than MOST_VOTERS. Raises StoreError, SettingsError."""
+    record = machine.member()
+    if not record.is_client:
+        progress(f"{record.node} is already a member")
+        return await refresh(machine)
+    _check_machine(machine, record.node, record.address, is_new=False)
+    cluster, peer = machine.cluster(record), url(record.address, PEER_PORT)
+    await cluster.check_quorum()
+    members = await cluster.members()
+    # an earlier attempt may have added it
+    mine = next((each for each in members if peer in each.peers and each.name in ("", record.node)), None)
+    others = tuple(member for member in members if member is not mine)
+    _replaced(others, record.node, peer)
+    if len(others) >= MOST_VOTERS and not force:
+        raise StoreError(
+            f"etcd has {len(others)} members, and each further one slows down writes; run `pathfleet cluster demote`"
+            " on one of them, or use --force"
+        )
+    await check_ports(others)
+    with file_errors():
+        # again, because etcd's user may be newer than the files
+        files = machine.files()
+        machine.install(files.authority.read_text(), Pair(files.certificate.read_text(), files.key.read_text()))
+        mine = mine or await cluster.add(peer)
+        record = replace(record, ident=mine.ident, data=str(_data(machine, mine.ident)))
+        return await _enter(machine, record, (*others, mine), progress)
+
+
+def _data(machine: Machine, ident: str) -> Path:
+    return machine.service.data_root / f"pathfleet-{int(ident):x}"
+
+
+async def _enter(machine: Machine, record: Record, members: tuple[Member, ...], progress: Progress) -> Record:
+    """Start etcd as one of `members`, wait for its vote, and write the record."""
+    await machine.service.stop()
+    names = {member.ident: member.name for member in members} | {record.ident: record.node}
+    cluster = ",".join(f"{names[member.ident]}={peer}" for member in members for peer in member.peers)
+    await _start(
+        machine, record.node, record.address, Path(record.data), cluster=cluster, state="existing", progress=progress
+    )
+    progress("waiting until it has all data")
+    members = await _wait_voting(Cluster(at(machine.address, record.endpoints)), record.ident)
+    await _wait_healthy(Cluster(at(machine.address, (endpoint(record.address),))))
+    return machine.remember(record, members)
 
 
 async def members(machine: Machine) -> list[MemberStatus]:
@@ -170,14 +232,15 @@ async def refresh(machine: Machine) -> Record:
         return machine.remember(record, await machine.cluster(record).members())
 
 
-def _check_machine(machine: Machine, node: str, address: str) -> str:
+def _check_machine(machine: Machine, node: str, address: str, *, needs_etcd: bool = True, is_new: bool = True) -> str:
     """Return the normalized address. Raises StoreError, SettingsError if this node cannot become a member."""
     machine.check_no_proxmox()
     address = _checked(node, address)
     certificates.program()
-    with file_errors():
-        machine.service.check()
-    if record := machine.record():
+    if needs_etcd:
+        with file_errors():
+            machine.service.check()
+    if is_new and (record := machine.record()):
         raise StoreError(
             f"this node is already a member ({record.node} at {record.address}); see `pathfleet cluster members`, or"
             " remove it with `pathfleet cluster leave`"

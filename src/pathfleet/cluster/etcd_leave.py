@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from pathfleet.cluster.etcd_join import Progress
 from pathfleet.cluster.etcd_members import Cluster, Condition, Member, at
 from pathfleet.cluster.etcd_node import Machine, Record, file_errors
+from pathfleet.cluster.join_token import CLIENT
 from pathfleet.core import typed
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.system.etcd_service import endpoint, set_aside
@@ -19,6 +22,8 @@ async def leave(machine: Machine, progress: Progress, *, force: bool = False) ->
     """
     record = machine.member()
     with file_errors():
+        if record.is_client:
+            return [*filter(None, [set_aside(machine.directory)])]
         try:
             record = await _removed(machine, record, force=force)
             progress(f"removed {record.node} from the cluster")
@@ -33,6 +38,29 @@ async def leave(machine: Machine, progress: Progress, *, force: bool = False) ->
     return [path for path in kept if path is not None]
 
 
+async def demote(machine: Machine, progress: Progress) -> Record:
+    """Make this member a client. Raises StoreError if the other members would have no quorum."""
+    record = machine.member()
+    with file_errors():
+        members = await machine.cluster(record).members()
+        if record.is_client:
+            progress(f"{record.node} is already a client")
+            return machine.remember(record, members)
+        rest = [member for member in members if member.ident != record.ident and not member.learner]
+        conditions = await machine.cluster(record).conditions(members)
+        if 2 * sum(conditions[member.ident].healthy is True for member in rest) <= len(rest):
+            raise StoreError(
+                f"without {record.node} the cluster has no quorum; repair the other members first, or run `pathfleet"
+                " cluster promote` on another node"
+            )
+        record = await _removed(machine, record, force=True)
+        await machine.service.stop()
+        if kept := set_aside(Path(record.data)):
+            progress(f"kept: {kept}")
+        machine.service.unconfigure()
+        return machine.remember(replace(record, ident=CLIENT, data=""))
+
+
 async def expel(machine: Machine, name: str, progress: Progress, *, force: bool = False) -> None:
     """Remove another node that is gone, by its name, id or peer URL. Raises StoreError."""
     record = machine.member()
@@ -41,7 +69,10 @@ async def expel(machine: Machine, name: str, progress: Progress, *, force: bool 
     name = typed.node(name, (member.name for member in members if member.name))
     found = next((member for member in members if name in (member.name, member.ident, *member.peers)), None)
     if found is None:
-        raise StoreError(f"no member {name!r}; members: {', '.join(member.label for member in members)}")
+        raise StoreError(
+            f"no member {name!r};"
+            f" members: {', '.join(member.label for member in members)}; `pathfleet store forget` removes a client"
+        )
     if found.ident == record.ident:
         raise StoreError(f"{name} is this node; run `pathfleet cluster leave` without a name")
     conditions = await cluster.conditions(members)

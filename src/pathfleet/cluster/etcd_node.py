@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -13,6 +14,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.cluster.etcd_members import Cluster, Member, at
+from pathfleet.cluster.join_token import CLIENT
 from pathfleet.errors import StoreError
 from pathfleet.store.etcd_url import PREFIX, Address, parse
 from pathfleet.system import certificates
@@ -28,6 +30,11 @@ class Record(Struct, frozen=True):
     ident: str
     endpoints: tuple[str, ...]
     data: str
+
+    @property
+    def is_client(self) -> bool:
+        """Whether the node has no etcd of its own."""
+        return self.ident == CLIENT
 
 
 class Machine(Struct, frozen=True):
@@ -90,7 +97,13 @@ class Machine(Struct, frozen=True):
     def remember(self, record: Record, members: tuple[Member, ...] = ()) -> Record:
         """Write the record with the endpoints of `members`, and return it. This makes the node a member."""
         others = [member.endpoint for member in members if member.endpoint is not None]
-        endpoints = tuple(dict.fromkeys([endpoint(record.address), *(others or record.endpoints)]))
+        own, known = endpoint(record.address), others or record.endpoints
+        if record.is_client:  # each starts with another member, which spreads the load
+            known = sorted({*known} - {own})
+            first = zlib.crc32(record.node.encode()) % max(len(known), 1)
+            endpoints = (*known[first:], *known[:first])
+        else:
+            endpoints = tuple(dict.fromkeys([own, *known]))
         record = msgspec.structs.replace(record, endpoints=endpoints)
         certificates.write(self.directory / "node.json", msgspec.json.encode(record).decode() + "\n")
         return record

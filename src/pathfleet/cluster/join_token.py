@@ -12,6 +12,8 @@ from msgspec import Struct
 from pathfleet.errors import SettingsError
 
 _LIMIT: Final = 64 * 1024
+#: The member id of a node without an etcd of its own. etcd never assigns it.
+CLIENT: Final = "0"
 
 
 class Token(Struct, frozen=True):

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathfleet.core.report import proxmox
 from pathfleet.errors import Refused, Unreachable
 from pathfleet.store import Store
+from pathfleet.store.large import LargeStore
 
 
 class ManagedByProxmox(Refused, code="managed-by-proxmox", status=409):
@@ -18,9 +19,14 @@ def is_active(store: Store, values: Mapping[str, Mapping[str, bytes]]) -> bool:
     return store.has_proxmox_multipath or bool(proxmox.active_on(values))
 
 
+async def configures(store: Store) -> bool:
+    """Return the result of `is_active`. Proxmox VE never writes to etcd. Raises StoreError."""
+    return not isinstance(store, LargeStore) and is_active(store, await store.all_values())
+
+
 async def refuse(store: Store) -> None:
     """Raise ManagedByProxmox if Proxmox VE configures multipath; StoreError."""
-    if is_active(store, await store.all_values()):
+    if await configures(store):
         raise ManagedByProxmox(
             "nothing was changed: Proxmox VE configures multipath in this cluster (version 9.3 or later), and applies"
             " its configuration on every node automatically"

@@ -14,13 +14,15 @@ from pathfleet.core.config.renames import Confirmed, Rename
 from pathfleet.core.config.rollout import Roll
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
-from pathfleet.store import Members, Store, change_file, checked_content
+from pathfleet.store import Member, Members, Store, change_file, checked_content
+from pathfleet.store.large import LargeStore
 
 
 class Cluster(Struct, frozen=True):
     """The content of the store that a node needs for one decision.
 
     `configured` tells whether the store has configuration files, even empty ones. `renames` are the confirmed ones.
+    `is_large`: `members` and `values` can be limited to this node and the canary node.
     """
 
     members: Members
@@ -30,6 +32,7 @@ class Cluster(Struct, frozen=True):
     roll: Roll | None
     values: Mapping[str, Mapping[str, bytes]]
     renames: Confirmed
+    is_large: bool = False
 
     def applied(self, now: float) -> dict[str, Applied]:
         """Return the reports of online nodes at the time `now`, in epoch seconds.
@@ -45,13 +48,25 @@ class Cluster(Struct, frozen=True):
         return {node: each for node, each in said.items() if abs(now - each.time) <= STALE}
 
 
-async def look(store: Store) -> Cluster:
-    """Return the state that a node needs for its decision. Raises StoreError."""
+async def look(store: Store, *, all_nodes: bool = True) -> Cluster:
+    """Return the state that a node needs for its decision. Raises StoreError.
+
+    Without `all_nodes`, a node of a large cluster reads only its own report and that of the canary node.
+    """
     files = [await store.read(name) for name in (configuration.FILE, configuration.OVERRIDES_FILE, renames.FILE)]
     content, overrides, confirmed = [file.content if file else b"" for file in files]
     known = await read(store)
-    members, values = await store.members(), await store.all_values()
-    return Cluster(members, any(files[:2]), content, overrides, known, values, renames.decode(confirmed))
+    is_large = False
+    if isinstance(store, LargeStore) and await store.seats():
+        few = filter(None, (store.node, known.first if known else None))
+        if all_nodes:
+            members = await store.members()
+        else:  # these reads fail without quorum
+            members = Members({node: Member(await store.is_online(node)) for node in few})
+        is_large, values = True, await store.values_of({*members.nodes, store.node or ""}, applied.KEY)
+    else:
+        members, values = await store.members(), await store.all_values()
+    return Cluster(members, any(files[:2]), content, overrides, known, values, renames.decode(confirmed), is_large)
 
 
 async def confirm(store: Store, fresh: Collection[Rename], aliases: Mapping[str, str]) -> None:

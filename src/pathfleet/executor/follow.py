@@ -22,7 +22,9 @@ from pathfleet.core.config.rollout import Go, Stopped, Turn, turn
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor.apply import Applier, Outcome
 from pathfleet.store import Change, Store
+from pathfleet.store.large import LargeStore
 from pathfleet.system.disk import DiskTrouble
+from pathfleet.system.mode import Mode
 from pathfleet.system.notify import Notifier
 from pathfleet.system.supervise import for_ever, until_signalled
 from pathfleet.system.waiting import finished
@@ -79,6 +81,7 @@ class Follower:
         self._passed: Passed | None = None
         self._plan = Wanted()
         self._yields = False
+        self._is_large = Mode(False)
 
     async def run(self) -> None:
         """Run until SIGTERM or SIGINT. A running apply finishes first."""
@@ -96,11 +99,12 @@ class Follower:
 
     async def _session(self) -> None:
         async with self._store, asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._listen())
+            tasks.create_task(self._is_large.runs(self._listen))
             tasks.create_task(self._cycles())
 
-    async def _listen(self) -> None:
-        async for change in self._store.changes():
+    async def _listen(self, is_large: bool) -> None:
+        store = self._store
+        async for change in store.file_changes() if is_large and isinstance(store, LargeStore) else store.changes():
             if change == Change() or change.files & _FILES or (self._waiting and change.nodes):
                 self._wake.set()
 
@@ -141,7 +145,8 @@ class Follower:
 
     async def _cycle(self) -> Outcome | None:
         """Do what is due; return the outcome, None while another node is the canary."""
-        cluster = await rollout_state.look(self._store)
+        cluster = await rollout_state.look(self._store, all_nodes=False)
+        self._is_large.set(cluster.is_large)
         self._values.check(cluster.values.get(self._node, {}))
         outcome = await self._outcome(cluster)
         # also while waiting, because a node that publishes nothing counts as stopped
@@ -195,7 +200,8 @@ class Follower:
         if (passed := self._passed) and passed.digest == plan.digest and time.monotonic() < passed.until:
             return passed.outcome
         try:
-            async with self._store.lock(rollout.LOCK):
+            # hundreds of nodes that poll the lock would overload the store
+            async with self._store.lock(rollout.LOCK, wait_seconds=0 if cluster.is_large else 10):
                 return await self._as_canary(plan)
         except LockBusy:
             return None

@@ -1,7 +1,7 @@
 """The store in an etcd v3 cluster.
 
 Keys below the prefix: value/NODE/KEY, alive/NODE (with a lease), member/NODE and wrote/NAME (the last write of that
-node or to that file), file/NAME, lock/NAME (with a lease).
+node or to that file), file/NAME, lock/NAME (with a lease), seat/NUMBER.
 
 If the outcome of a request is unknown, it is sent again, and a slow member may still do the first one minutes later.
 Therefore each write leaves a token at member/NODE or wrote/NAME, and takes effect only if that key has not changed
@@ -45,6 +45,7 @@ from pathfleet.store.etcd_messages import (
     Done,
     KeyValue,
     Range,
+    Servers,
     Wrote,
     at,
     below,
@@ -53,17 +54,23 @@ from pathfleet.store.etcd_messages import (
     reading,
     removing,
 )
+from pathfleet.store.etcd_seats import Seats
 from pathfleet.store.etcd_url import Address
 from pathfleet.store.etcd_watch import Watch
+from pathfleet.store.large import LargeStore, Seat
 
 DEADLINE_SECONDS: Final = 5.0
 #: The deadline of calls for interactive commands, because a slow etcd needs that long to elect a leader.
 PATIENCE_SECONDS: Final = 30.0
 #: The part of the deadline that `members` reserves for a second query without quorum.
 _RESERVE: Final = 0.4
+#: The keys in one response, and the nodes in one transaction (etcd's default limit is 128 operations).
+_PAGE: Final = 1000
+_BATCH: Final = 100
+_VALUES_BYTES: Final = 256 * 1024 * 1024
 
 
-class EtcdStore:
+class EtcdStore(LargeStore):
     """The store in the etcd at `address`, used by `node`, or read-only if `node` is None.
 
     `online_seconds`: validity of one `alive`; etcd rounds up to at least 1.5 election timeouts. `lease_seconds`:
@@ -97,6 +104,7 @@ class EtcdStore:
         self._writing = asyncio.Lock()
         self._alive_lease = 0
         self._watches: set[Watch] = set()
+        self._seats = Seats(self._gateway, self._key("seat", ""))
         self._locks = Locks(
             self._gateway, self._key("lock", ""), lease_seconds=lease_seconds, deadline_seconds=deadline_seconds
         )
@@ -149,6 +157,54 @@ class EtcdStore:
 
     async def all_values(self) -> dict[str, dict[str, bytes]]:
         return await self._values(self._key("value", ""))
+
+    async def values_of(self, nodes: Iterable[str], key: str | None = None) -> dict[str, dict[str, bytes]]:
+        found: dict[str, dict[str, bytes]] = {node: {} for node in nodes}
+        operations = [reading((at if key else below)(self._key("value", node, key or ""))) for node in found]
+        for start in range(0, len(operations), _BATCH):
+            done = (await self._gateway.ask("kv/txn", {"success": operations[start : start + _BATCH]}, Done)).found
+            found |= self._by_node(kv for index in range(_BATCH) for kv in done.found(index))
+        return found
+
+    async def is_online(self, node: str) -> bool:
+        return bool((await self._range(at(self._key("alive", node)))).kvs)
+
+    async def seats(self) -> tuple[Seat, ...]:
+        return await self._seats.all()
+
+    async def sit(self, number: int, seconds: float) -> bool:
+        return await self._seats.sit(number, self._writer(), seconds, self._until())
+
+    async def remove_seats(self) -> None:
+        self._writer()
+        await self._seats.remove()
+
+    async def voters(self) -> int | None:
+        """Return the number of etcd's voting members, None if this user may not ask. Raises StoreError."""
+        try:
+            found = (await self._gateway.ask("cluster/member/list", {}, Servers)).found
+        except EtcdRefused:
+            return None
+        return sum(not member.is_learner for member in found.members)
+
+    async def versions_kept(self, node: str, key: str) -> int:
+        """Return how many former versions of a value etcd has not compacted. Raises StoreError."""
+        question = {**at(self._key("value", node, key)), "keys_only": True}
+        latest = next(iter((await self._range(question)).kvs), None)
+        if latest is None:
+            return 0
+        low, high, oldest = 1, latest.mod_revision, latest.version
+        while low < high:
+            middle = (low + high) // 2
+            try:
+                then = (await self._range({**question, "revision": str(middle)})).kvs
+            except EtcdRefused:  # compacted
+                then = ()
+            if then:
+                high, oldest = middle, min(oldest, then[0].version)
+            else:
+                low = middle + 1
+        return latest.version - oldest
 
     async def members(self) -> Members:
         until = self._until()
@@ -212,8 +268,11 @@ class EtcdStore:
         async with self._locks.hold(checked_file(name), self._writer(), wait_seconds):
             yield
 
-    async def changes(self) -> AsyncIterator[Change]:
-        watch = Watch(self._gateway, self._root, check_seconds=self._deadline_seconds)
+    def file_changes(self) -> AsyncIterator[Change]:
+        return self.changes(only="file/")
+
+    async def changes(self, *, only: str = "") -> AsyncIterator[Change]:
+        watch = Watch(self._gateway, self._root, check_seconds=self._deadline_seconds, only=only)
         self._watches.add(watch)
         try:
             await watch.start()
@@ -225,9 +284,19 @@ class EtcdStore:
             await watch.stop()
 
     async def _values(self, prefix: str) -> dict[str, dict[str, bytes]]:
+        question = {**below(prefix), "limit": str(_PAGE)}
+        pages = [await self._range(question)]
+        while pages[-1].more and pages[-1].kvs:
+            if sum(len(kv.value) for page in pages for kv in page.kvs) > _VALUES_BYTES:
+                raise StoreUnavailable(f"store {self._name}: the values of the nodes exceed {_VALUES_BYTES} bytes")
+            rest = {"key": pages[-1].kvs[-1].key + b"\0", "revision": str(pages[0].header.revision)}
+            pages.append(await self._range(question | rest))
+        return self._by_node(kv for page in pages for kv in page.kvs)
+
+    def _by_node(self, kvs: Iterable[KeyValue]) -> dict[str, dict[str, bytes]]:
         skipped = len(self._key("value", ""))
         found: dict[str, dict[str, bytes]] = {}
-        for kv in (await self._range(below(prefix))).kvs:
+        for kv in kvs:
             node, _, key = kv.key.decode(errors="replace")[skipped:].rpartition("/")
             found.setdefault(node, {})[key] = kv.value
         return found

@@ -142,7 +142,10 @@ class Gateway:
                         self._last_seconds = now() - began
                         return Answer(found, certain)
                     except TimeoutError:
-                        troubles[endpoint] = Trouble("no answer in time")
+                        certain = False
+                        # a last attempt that had little time must not hide why the earlier ones failed
+                        if endpoint not in troubles or now() - began >= share / 2:
+                            troubles[endpoint] = Trouble("no answer in time")
                     except Trouble as trouble:
                         troubles[endpoint] = trouble
                     certain = certain and not troubles[endpoint].sent

@@ -28,6 +28,7 @@ class KeyValue(Struct, frozen=True):
 class Range(Struct, frozen=True):
     header: Header = Header()
     kvs: tuple[KeyValue, ...] = ()
+    more: bool = False
 
 
 class Response(Struct, frozen=True):
@@ -79,6 +80,16 @@ class Lease(Struct, frozen=True):
 
 class Kept(Struct, frozen=True):
     result: Lease = Lease()
+
+
+class _Server(Struct, frozen=True):
+    is_learner: bool = field(default=False, name="isLearner")
+
+
+class Servers(Struct, frozen=True):
+    """The members of etcd itself."""
+
+    members: tuple[_Server, ...] = ()
 
 
 class Nothing(Struct, frozen=True):

@@ -18,11 +18,15 @@ _RETRY_SECONDS: Final = (0.2, 0.5, 1.0, 2.0)
 
 
 class Watch:
-    """The changes below `prefix` ("…/"). After `check_seconds` without events, it checks the endpoint."""
+    """The changes below `prefix` ("…/"). After `check_seconds` without events, it checks the endpoint.
 
-    def __init__(self, gateway: Gateway, prefix: str, *, check_seconds: float) -> None:
+    With `only`, etcd sends just the keys that continue with this text.
+    """
+
+    def __init__(self, gateway: Gateway, prefix: str, *, check_seconds: float, only: str = "") -> None:
         self._gateway = gateway
         self._prefix = prefix
+        self._keys = below(prefix + only)
         self._check_seconds = check_seconds
         self._pending: Change | None = None
         self._something = asyncio.Event()
@@ -81,7 +85,7 @@ class Watch:
 
     async def _follow(self, position: int) -> None:
         """Collect the changes after revision `position` until an error occurs."""
-        request = {**below(self._prefix), "start_revision": str(position + 1)}
+        request = {**self._keys, "start_revision": str(position + 1)}
         async with self._gateway.stream("watch", {"create_request": request}, Watched) as (endpoint, pieces):
             told = asyncio.Event()
             try:
@@ -111,7 +115,7 @@ class Watch:
             told.clear()
 
     async def _position(self, only: str | None = None) -> int:
-        question = {**below(self._prefix), "limit": "1", "keys_only": True}
+        question = {**self._keys, "limit": "1", "keys_only": True}
         return (await self._gateway.ask("kv/range", question, Range, only=only)).found.header.revision
 
     def _add(self, change: Change) -> None:

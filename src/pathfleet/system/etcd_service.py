@@ -26,6 +26,14 @@ _UNITS: Final = tuple(Path(base, "systemd/system/etcd.service") for base in ("/e
 #: The first words are the same in all releases, because they identify pathfleet's own file.
 _OURS: Final = "# Written by `pathfleet cluster`"
 _HEAD: Final = f"{_OURS}; `pathfleet cluster leave` restores the previous file.\n"
+_LIMITS: Final = {
+    # Otherwise old values fill the database of 2 GiB. Each node rewrites its values every minute.
+    "AUTO_COMPACTION_MODE": "periodic",
+    "AUTO_COMPACTION_RETENTION": "5m",
+    # etcd keeps all writes since its last snapshot in memory, by default up to 100,000.
+    "SNAPSHOT_COUNT": "1000",
+}
+_FORMER_RETENTION: Final = 'ETCD_AUTO_COMPACTION_RETENTION="1h"'
 
 
 class Files(Struct, frozen=True):
@@ -84,9 +92,7 @@ class EtcdService(Struct, frozen=True):
             "INITIAL_CLUSTER": cluster,
             "INITIAL_CLUSTER_STATE": state,
             "INITIAL_CLUSTER_TOKEN": data.name,
-            # Otherwise the history of all keys fills the database.
-            "AUTO_COMPACTION_MODE": "periodic",
-            "AUTO_COMPACTION_RETENTION": "1h",
+            **_LIMITS,
         }
         for side in ("", "PEER_"):
             variables |= {
@@ -100,6 +106,17 @@ class EtcdService(Struct, frozen=True):
         lines = [f'ETCD_{variable}="{value}"\n' for variable, value in variables.items()]
         self.environment.parent.mkdir(parents=True, exist_ok=True)
         write(self.environment, _HEAD + "".join(lines))
+
+    def update(self) -> bool:
+        """Add the limits that an earlier release did not write. Return whether etcd needs a restart for them."""
+        if not self._is_ours():
+            return False
+        lines = [line for line in self.environment.read_text().splitlines() if line != _FORMER_RETENTION]
+        known = {line.partition("=")[0].strip() for line in lines}
+        more = [f'ETCD_{name}="{value}"' for name, value in _LIMITS.items() if f"ETCD_{name}" not in known]
+        if more:
+            write(self.environment, "\n".join((*lines, *more, "")))
+        return bool(more)
 
     async def start(self) -> None:
         """Start etcd with its current settings, now and at every boot. Raises StoreError."""

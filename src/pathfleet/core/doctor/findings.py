@@ -155,6 +155,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     warnings: tuple[str, ...] = ()
     damaged: tuple[str, ...] = ()
     planned: Planned = Planned()
+    #: The number of voting members of etcd, if known.
+    voters: int | None = None
 
     @cached_property
     def broken(self) -> tuple[Broken, ...]:

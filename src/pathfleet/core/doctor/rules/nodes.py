@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from pathfleet.core import typed
+from pathfleet.core.cluster_size import MOST_VOTERS
 from pathfleet.core.config import drift, render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.config.rollout import proves
@@ -285,3 +286,15 @@ def config_drifted(examined: Examined) -> Iterator[Match]:
         other = [str(each) for each in differences if each.proven and each.keyword != "reservation_key"]
         if other:
             yield on_node(node, listed(other))
+
+
+@rule(
+    "too-many-voters",
+    "warning",
+    "Each write waits for most members of etcd, which is made for at most seven. More make it slow and less stable.",
+    "Keep five members. Run `pathfleet cluster demote` on the others, one at a time, then `pathfleet cluster settings`"
+    " on all nodes.",
+)
+def too_many_voters(examined: Examined) -> Iterator[Match]:
+    if examined.voters and examined.voters > MOST_VOTERS:
+        yield Match("cluster", "cluster", f"etcd has {examined.voters} voting members")
