@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager
 from functools import partial
 from pathlib import Path
@@ -12,17 +12,21 @@ from pathfleet.agent.collect import Collector, Snapshot
 from pathfleet.agent.history import Recorder
 from pathfleet.agent.loop import NOT_COLLECTING, Agent, UeventSource
 from pathfleet.agent.users import Reader, publish_users
+from pathfleet.api import history
 from pathfleet.api.alerts import elsewhere
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Operation
+from pathfleet.api.relay import Relay
 from pathfleet.api.server import OPERATIONS, Server
 from pathfleet.api.service import Service
 from pathfleet.cluster import drift, luns
 from pathfleet.cluster.access import Access, new_secret
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.fabric_notes import keep_ids
+from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import end_expired
+from pathfleet.cluster.scaled_live import ScaledLive
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
@@ -33,12 +37,14 @@ from pathfleet.core.storage.tasks import Examine
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
+from pathfleet.store.large import LargeStore
 from pathfleet.system.deliver import deliver
 from pathfleet.system.examine import examine
 from pathfleet.system.executor import Executor
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.notify import Notifier
 from pathfleet.system.state_file import StateFile
+from pathfleet.system.supervise import Body
 from pathfleet.system.users import LunUsers
 
 
@@ -57,8 +63,11 @@ class Member:
     ) -> None:
         self._executor = Executor(Path(settings.executor_socket))
         store = open_store(settings.store_url, node=settings.node, do=self._executor.do)
-        # a lambda, because the agent is created later
-        live, access = Live(store, on_own=lambda stored: self.agent.check(stored)), Access(store)  # noqa: PLW0108
+        holders, access = None, Access(store)
+        if isinstance(store, LargeStore):
+            holders = Holders(store, ScaledLive(store, on_own=self._check), is_reachable=bool(settings.api_public))
+        live = holders.live if holders else Live(store, on_own=self._check)
+        senders = holders.senders if holders else lambda: None
         # new at each start, which publishes its hash for the other nodes
         secret = new_secret()
         peers = Peers(live, settings.node, secret)
@@ -69,7 +78,8 @@ class Member:
             store,
             live,
             deliver,
-            ask=partial(elsewhere, live, peers, settings.node),
+            ask=partial(elsewhere, live, peers, settings.node, senders),
+            senders=senders,
             outage_file=StateFile(Path(settings.state_directory), "outage.json", Record),
         )
         service = Service(
@@ -87,26 +97,34 @@ class Member:
             alerts,
             recorder,
             traffic=collector.traffic,
+            relay=Relay(holders, peers) if holders else None,
         )
         self._server = Server(settings, service, secret, operations)
+        # in a large cluster, only the holders of the view run these
+        duties: dict[str, Body] = {
+            "alerts": alerts.run,
+            "fabric-ids": partial(keep_ids, store, live),
+            "maintenance": partial(end_expired, store, live),
+        }
+        on_store: dict[str, Body] = {"live": live.run, **duties}
+        record: Body = recorder.run
+        if holders:
+            on_store = {name: partial(holders.duty, body) for name, body in duties.items()}
+            on_store |= {"live": holders.follow, "role": holders.run}
+            record = partial(recorder.run, holders.on_duty, partial(history.sources, holders, peers))
         users = users or LunUsers(Path(settings.sysfs)).read
+        on_store["users"] = partial(publish_users, store, lambda: self.agent.snapshot, users)
         self.agent: Agent = Agent(
             store,
             collector,
             uevents=uevents,
             notifier=notifier,
-            on_store={
-                "users": partial(publish_users, store, lambda: self.agent.snapshot, users),
-                "live": live.run,
-                "alerts": alerts.run,
-                "fabric-ids": partial(keep_ids, store, live),
-                "maintenance": partial(end_expired, store, live),
-            },
+            on_store=on_store,
             beside={
                 "api-socket": self._server.serve_socket,
                 "api": self._server.serve_network,
                 "matrix": live.keep_judging,
-                "history": recorder.run,
+                "history": record,
             },
             introduce=self._server.introduce,
             on_alive=live.heartbeat,
@@ -124,6 +142,9 @@ class Member:
     async def accept(self, wwids: Collection[str] | None) -> tuple[ExpectedLun, ...]:
         """Accept the current state of these LUNs, or of all, as expected. Raises PathfleetError."""
         return await self.agent.accept(wwids)
+
+    def _check(self, stored: Mapping[str, bytes]) -> None:
+        self.agent.check(stored)
 
     async def _examine(self) -> NodeFacts:
         """Examine this node through the executor. Without one, this process does it and sees less."""

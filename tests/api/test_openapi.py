@@ -93,8 +93,11 @@ def test_operations_need_different_names() -> None:
         openapi.document((version, version))
 
 
-def test_only_the_version_needs_no_token() -> None:
-    assert [operation.path for operation in OPERATIONS if operation.needs is None] == ["/version"]
+def test_only_the_version_and_the_hashes_of_nodes_need_no_token() -> None:
+    assert [operation.path for operation in OPERATIONS if operation.needs is None] == [
+        "/version",
+        "/access/hash/{peer}",
+    ]
 
 
 def test_changes_need_more_than_an_auditor() -> None:

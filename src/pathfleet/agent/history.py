@@ -6,9 +6,9 @@ import asyncio
 import logging
 import sqlite3
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from sqlite3 import Connection
 from typing import Final, TypeVar
@@ -16,17 +16,19 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
+from pathfleet.agent import history_copy
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history_tables import Seen
 from pathfleet.cluster.live import Live
 from pathfleet.core.fabric.document import CauseEntry
-from pathfleet.core.history import History, Query, of_cell, of_head
+from pathfleet.core.history import Copy, History, Query, of_cell, of_head
 from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
 from pathfleet.core.view import Change
-from pathfleet.errors import StoreError, StoreUnavailable
+from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
 from pathfleet.store.sqlite_file import SQLiteFile
 from pathfleet.store.worker import Worker
+from pathfleet.system.mode import Mode
 
 log = logging.getLogger(__name__)
 
@@ -50,6 +52,9 @@ ALIVE_SECONDS: Final = 600.0
 _AGAIN: Final = 6
 _DEADLINE_SECONDS: Final = 10.0
 _DAMAGED: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
+
+#: Returns a page of another node's history after a time. Raises PathfleetError.
+Source = Callable[[int], Awaitable[Copy]]
 
 
 class Recorder:
@@ -97,11 +102,18 @@ class Recorder:
         self._began = 0
         self._later: set[str] = set()
 
-    async def run(self) -> None:
-        """Record changes until cancelled."""
+    async def run(self, on_duty: Mode[bool] | None = None, sources: Callable[[], Iterable[Source]] = tuple) -> None:
+        """Record changes until cancelled, or only while `on_duty`. First copy what `sources` recorded meanwhile."""
+
+        async def shift(is_on: bool) -> None:
+            if is_on:
+                await self._follow(sources)
+            else:
+                await self._worker.run(self._stop)
+
         self._worker.open()
         try:
-            await self._follow()
+            await (on_duty.runs(shift) if on_duty else shift(True))
         finally:
             await self._worker.close(self._stop)
 
@@ -114,6 +126,25 @@ class Recorder:
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
         return await self._do(lambda: self._file.read(tables.known_names))
+
+    async def copy(self, after: int) -> Copy:
+        """Return the first changes after a time, for another node. Raises StoreError."""
+        now = self._now() if self._is_recording else None
+        return await self._do(lambda: self._file.read(lambda db: history_copy.page(db, after, now)))
+
+    async def _catch_up(self, source: Source) -> bool:
+        """Copy what another node recorded after this one. Return whether that reaches the present."""
+        try:
+            while True:
+                end = await self._do(lambda: self._file.read(history_copy.end))
+                copy = await source(end)
+                if copy.until > end:
+                    await self._do(partial(self._file.write, partial(history_copy.append, copy=copy), kept=False))
+                if copy.until <= end or copy.present is not None:
+                    return copy.is_current
+        except PathfleetError as error:
+            log.warning("history-not-copied error=%s", error)
+            return False
 
     def _now(self) -> int:
         """Return the time, without a jump of the clock that the file does not have yet."""
@@ -138,10 +169,14 @@ class Recorder:
         if self._is_recording:  # else it is part of the gap
             await self._write(record)
 
-    async def _follow(self) -> None:
+    async def _follow(self, sources: Callable[[], Iterable[Source]]) -> None:
         journal = self._live.journal
         while not self._live.ready:
             await journal.wait(journal.latest, 1.0)
+        self._allow_time()
+        for source in sources():
+            if await self._catch_up(source):
+                break
         last: str | None = None
         while True:
             news, last = journal.since(last), journal.latest
@@ -155,10 +190,16 @@ class Recorder:
                 await asyncio.sleep(self._gather_seconds)
                 continue
             self._look_at_causes(self._now())
+            self._allow_time()
             seen = _all(self._live.document(), self._now()) if self._whole else _changed(self._changes)
             self._whole = not await self._write(partial(self._record, seen, self._whole))
             self._changes = []
             await self._follow_clock()
+
+    def _allow_time(self) -> None:
+        """Give the file more time for each hundred nodes, because one write can have all their cells."""
+        seconds = _DEADLINE_SECONDS * max(1, len(self._live.view.online) / 100)
+        self._worker.deadline_seconds, self._file.patience_seconds = seconds, seconds / 2
 
     def _patience(self) -> float:
         """Return the time to wait for another change before the next write."""
@@ -267,6 +308,7 @@ class Recorder:
         if self._is_recording:
             with suppress(StoreError):
                 self._file.write(last, kept=False)
+        self._is_recording, self._changes, self._causes, self._ended, self._began = False, [], {}, [], 0
         self._file.close()
 
 
@@ -288,7 +330,8 @@ def _is_damage(error: Exception) -> bool:
 
 
 def _all(document: Document, now: int) -> list[Seen]:
-    cells = ((now, lun.wwid, node, of_cell(cell)) for lun in document.luns for node, cell in lun.nodes.items())
+    facts = cache(of_cell)  # most cells are alike
+    cells = ((now, lun.wwid, node, facts(cell)) for lun in document.luns for node, cell in lun.nodes.items())
     return [*((now, "", node.node, of_head(node)) for node in document.nodes), *cells]
 
 

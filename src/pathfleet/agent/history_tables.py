@@ -219,6 +219,12 @@ def _delete(db: Connection, entries: Sequence[tuple[int, str]]) -> int:
     return len(pairs)
 
 
+def after(db: Connection, time: int) -> Iterable[tuple[int, str, str]]:
+    """Return the entries after a time, the oldest first: time, change and the ids of names."""
+    query = "SELECT id >> ?, change, about FROM entry WHERE id >= ? ORDER BY id"
+    return db.execute(query, (_NUMBERS, time + 1 << _NUMBERS))
+
+
 def known_names(db: Connection) -> list[str]:
     """Return all names that a query can ask for."""
     return [text for (text,) in db.execute("SELECT text FROM name WHERE text NOT IN (?, ?)", (_GAP, _LEAP))]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Callable
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
@@ -18,6 +19,7 @@ from pathfleet.cluster.live import Live
 from pathfleet.core.alerts import routes
 from pathfleet.core.alerts.overview import Overview
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.cluster_size import SMALL
 from pathfleet.errors import PathfleetError
 
 _DEADLINE_SECONDS: Final = 3.0
@@ -57,6 +59,7 @@ async def alerts(call: Call) -> Overview:
     needs=Role.AUDITOR,
     summary="Whether the store works on this node, and which routes accepted its report of a failure",
     tag="alerts",
+    local=True,
 )
 async def outage(call: Call) -> Elsewhere:
     """Return the facts that a node without the store needs before it reports the failure."""
@@ -90,8 +93,10 @@ async def test(call: Call, name: str) -> Sent:
     return await alert_routes.test(call.service.store, name, call.service.alerts.deliver, int(time.time()))
 
 
-async def elsewhere(live: Live, peers: Peers, own: str) -> Elsewhere:
-    """Return the answers of the other nodes about a failure of the store."""
+async def elsewhere(
+    live: Live, peers: Peers, own: str, senders: Callable[[], list[str] | None] = lambda: None
+) -> Elsewhere:
+    """Return the answers of the other nodes about a failure of the store, or of the `senders` and some more."""
 
     async def one(node: str) -> Elsewhere:
         path = ("cluster", "multipath", "alerts", "outage")
@@ -100,7 +105,9 @@ async def elsewhere(live: Live, peers: Peers, own: str) -> Elsewhere:
         except PathfleetError:
             return Elsewhere()
 
-    found = await asyncio.gather(*(one(node) for node in live.columns if node != own))
+    first = senders()
+    nodes = live.columns if first is None else {*first, *sorted(live.columns)[:SMALL]}
+    found = await asyncio.gather(*(one(node) for node in nodes if node != own))
     return Elsewhere.of(found)
 
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable
+from contextlib import suppress
 from email.utils import formatdate
+from functools import partial
 
 from starlette.datastructures import MutableHeaders
 from starlette.requests import ClientDisconnect, Request
@@ -12,13 +14,15 @@ from starlette.responses import Response
 from starlette.routing import Route, Router
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from pathfleet.api import envelope
+from pathfleet.api import envelope, parameters
 from pathfleet.api.auth import Authenticator
 from pathfleet.api.openapi import PREFIX
 from pathfleet.api.operation import Call, Operation
+from pathfleet.api.relay import NotHolder, Relay
 from pathfleet.api.service import Service
 from pathfleet.cluster.access import USER, Principal
 from pathfleet.cluster.author import name_of_user, written_by
+from pathfleet.cluster.scaled_live import NoView
 from pathfleet.errors import Forbidden, NotAllowed, NotFound
 
 log = logging.getLogger(__name__)
@@ -69,7 +73,29 @@ class Resource:
             if method != "GET":
                 log.info("api-asked by=%s method=%s path=%s", client.name, method, request.scope["raw_path"].decode())
         with written_by(_author(client) if client else None):
-            return await operation.respond(Call(self._service, client, request))
+            call, relay = Call(self._service, client, request), self._service.relay
+            if relay and client and not operation.local and not relay.holders.answers:
+                return await self._without_view(relay, operation, call)
+            return await operation.respond(call)
+
+    async def _without_view(self, relay: Relay, operation: Operation, call: Call) -> Response:
+        """Respond here if that needs only this node, else through a holder, else from the store."""
+        client, request = call.principal, call.request
+        if client.via:
+            raise NotHolder(f"node {self._service.node} does not hold the view")
+        is_own = request.path_params.get("node") == self._service.node
+        if operation.method != "GET":
+            if client.is_node or (is_own and operation.tag == "internal"):
+                return await operation.respond(call)
+        elif is_own or client.is_node:
+            with suppress(NoView):
+                return await operation.respond(call)
+        if not client.is_node:
+            check = partial(self._authenticator.principal, request)
+            if response := await relay.respond(request, await parameters.read(request), client, check):
+                return response
+        await relay.holders.borrow()
+        return await operation.respond(call)
 
 
 def _author(client: Principal) -> str:

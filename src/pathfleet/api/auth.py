@@ -9,11 +9,13 @@ import re
 import time
 from collections.abc import Callable, Mapping
 from typing import Final
+from urllib.parse import unquote
 
 from starlette.requests import Request
 
 from pathfleet import __version__
-from pathfleet.api.forward import ROLE_HEADER
+from pathfleet.api.forward import CLIENT_HEADER, ROLE_HEADER
+from pathfleet.api.node_proof import Proofs
 from pathfleet.api.session import CSRF_HEADER, Sessions, proven
 from pathfleet.cluster.access import NODE, USER, Access, Principal, Role, digest
 from pathfleet.core.matrix.column import Column
@@ -31,6 +33,7 @@ _ADDRESSES: Final = 1024
 _BEARER: Final = re.compile(r"Bearer +(?P<secret>[\x21-\x7e]{1,256})", re.IGNORECASE)
 _PROXMOX: Final = re.compile(r"PVEAPIToken=[^!=\s]{1,128}!(?P<name>[^!=\s]{1,64})=(?P<secret>[\x21-\x7e]{1,256})")
 _NODE: Final = re.compile(r"PathfleetNode +(?P<name>[^:\s]{1,253}):(?P<secret>[\x21-\x7e]{1,256})")
+_CLIENT: Final = re.compile(rf"{USER}[0-9]{{1,10}}|(?!{USER})[\x21-\x7e]{{1,64}}")
 _REMEDY: Final = "send a token of `pathfleet token add` as `Authorization: Bearer SECRET`"
 
 
@@ -54,7 +57,10 @@ class Authenticator:
         columns: Callable[[], Mapping[str, Column]],
         sessions: Sessions | None = None,
         clock: Callable[[], float] = time.monotonic,
+        *,
+        proofs: Proofs | None = None,
     ) -> None:
+        self._proofs = proofs
         self._this_node = node
         self._access = access
         self._columns = columns
@@ -75,7 +81,11 @@ class Authenticator:
         if found is None:
             raise self._refusal(request.client.host if request.client else "unix")
         asked = request.headers.get(ROLE_HEADER)
-        return Principal(found.name, Role(asked)) if asked in list(Role) and _NODE.fullmatch(header) else found
+        if asked not in list(Role) or not _NODE.fullmatch(header):
+            return found
+        if self._proofs and _CLIENT.fullmatch(client := unquote(request.headers.get(CLIENT_HEADER, ""))):
+            return Principal(client, Role(asked), via=found.name.removeprefix(NODE))
+        return Principal(found.name, Role(asked))
 
     async def _signed_in(self, request: Request) -> Principal:
         session = self._sessions.of(request)
@@ -93,16 +103,19 @@ class Authenticator:
             found = await self._access.verify(proxmox["secret"])
             return found if found is not None and found.name == proxmox["name"] else None
         if node := _NODE.fullmatch(header):
-            return self._node(node["name"], node["secret"])
+            return await self._node(node["name"], node["secret"])
         return None
 
-    def _node(self, name: str, secret: str) -> Principal | None:
+    async def _node(self, name: str, secret: str) -> Principal | None:
         """Return the node that sent a secret, or None if it published another hash for this node.
 
         A node can read, and forwards requests with the role of its client. Raises Unreachable for an older release.
         """
-        column = self._columns().get(name)
-        info = column.published.info if column is not None else None
+        if self._proofs:
+            info = await self._proofs.holders.info(name)
+        else:
+            column = self._columns().get(name)
+            info = column.published.info if column is not None else None
         if info is not None and is_first_release(info):
             raise Unreachable(
                 f"node {self._this_node} has pathfleet {__version__}, which accepts no requests from releases before"
@@ -110,6 +123,8 @@ class Authenticator:
             )
         expected = info.api_token_hashes.get(self._this_node, "") if info is not None else ""
         same = hmac.compare_digest(digest(secret).encode(), expected.encode())
+        if not same and info is not None and self._proofs:
+            same = await self._proofs.confirms(name, digest(secret))
         return Principal(f"{NODE}{name}", Role.AUDITOR) if same else None
 
     def _refusal(self, address: str) -> Unauthorized | TooMany:

@@ -82,7 +82,7 @@ async def members(call: Call) -> list[ClusterEntry | MemberEntry]:
     names = typed.in_order(found.nodes)
     return [
         ClusterEntry("cluster", found.name or "pathfleet", len(names), found.quorate),
-        *(_entry(name, found.nodes[name], local=name == call.service.node) for name in names),
+        *(_entry(name, found.nodes[name], local=name == call.asked_node) for name in names),
     ]
 
 
@@ -119,6 +119,7 @@ status = replace(status, returns=StatusDocument)
 
 def ready(live: Live) -> None:
     """Raise StoreUnavailable until the store was read, because an empty matrix would look healthy."""
+    _ = live.view  # raises NoView on a node without one
     if not live.ready:
         raise StoreUnavailable(f"the store is still being read: {live.trouble or 'try again in a moment'}")
 

@@ -6,6 +6,7 @@ import time
 from typing import Annotated
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
@@ -76,9 +77,12 @@ async def of_cluster(call: Call) -> Diagnosis:
 @operation("GET", "/nodes/{node}/doctor", needs=Role.AUDITOR, summary="Findings for one node", tag="nodes")
 async def of_node(call: Call, node: str) -> NodeDiagnosis:
     """Examine the node now."""
-    if node != call.service.node:
+    if call.service.relay and call.service.relay.holders.is_large:  # the node itself may have no view
+        if call.service.live.outage is None:
+            ready(call.service.live)
+    elif node != call.service.node:
         return await forwarded(call, node, ("doctor",), NodeDiagnosis, deadline_seconds=PEER_SECONDS)
-    facts = await call.service.examine()
+    facts = replace(await Executors(call).facts(node), node=node)
     found = await doctor.of_node(call.service.store, facts, time.time(), call.service.live)
     return NodeDiagnosis(found.findings, found.muted, found.unexamined, found.examined, facts=facts)
 

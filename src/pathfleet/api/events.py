@@ -16,7 +16,6 @@ from msgspec import Struct
 from starlette.responses import StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from pathfleet.api.auth import Authenticator
 from pathfleet.api.cluster import ready
 from pathfleet.api.envelope import with_numbers
 from pathfleet.api.operation import Call, operation
@@ -145,14 +144,12 @@ def _framed(kind: str, id_: str, data: bytes) -> bytes:
 
 
 async def _may_still(call: Call) -> bool:
-    """Return whether the token is still valid. While the store fails, it is not."""
-    service = call.service
-    authenticator = Authenticator(service.node, service.access, lambda: service.live.columns, service.sessions)
+    """Return whether the token is still valid, which it is not while the store fails, and the view still held."""
     try:
-        await authenticator.principal(call.request)
+        await call.service.authenticator().principal(call.request)
     except PathfleetError:
         return False
-    return True
+    return call.service.live.ready
 
 
 OPERATIONS = (events,)

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import Final, TypeVar
 
 from pathfleet.api.exchange import Agent, Failure
-from pathfleet.cluster.access import Role, secret_for
+from pathfleet.cluster.access import Role, digest, secret_for
 from pathfleet.cluster.live import Live
 from pathfleet.core import typed
 from pathfleet.core.report.node import PublishedNodeInfo, is_first_release
@@ -26,6 +26,8 @@ DEADLINE_SECONDS: Final = 5.0
 ANSWER_LIMIT: Final = 32 * 1024 * 1024
 #: The role of the client whose request a node forwards. Only accepted from nodes.
 ROLE_HEADER: Final = "X-Pathfleet-Role"
+#: The name of the client whose request a node relays to a holder of the view. Only accepted from nodes.
+CLIENT_HEADER: Final = "X-Pathfleet-Client"
 
 _MESSAGE_LIMIT: Final = 1000
 
@@ -75,6 +77,14 @@ class Peers:
         self._secret = secret
         self._deadline_seconds = deadline_seconds
 
+    def identity(self, node: str) -> str:
+        """Return the `Authorization` header for requests to a node."""
+        return f"PathfleetNode {self._name}:{secret_for(node, self._secret)}"
+
+    def hash_for(self, node: str) -> str:
+        """Return the hash by which a node recognizes this one. It reveals no secret."""
+        return digest(secret_for(node, self._secret))
+
     async def ask(
         self,
         node: str,
@@ -93,8 +103,7 @@ class Peers:
         """
         base, tls = self._way_to(node, may_be_offline=may_be_offline)
         agent = Agent(f"node {node} at {base}", "check that pathfleet-agent runs there", ANSWER_LIMIT, base, tls)
-        identity = f"PathfleetNode {self._name}:{secret_for(node, self._secret)}"
-        headers = {"Authorization": identity, ROLE_HEADER: role.value}
+        headers = {"Authorization": self.identity(node), ROLE_HEADER: role.value}
         seconds = deadline_seconds or self._deadline_seconds
         status, found = await agent.ask(path, kind, deadline_seconds=seconds, content=content, headers=headers)
         if isinstance(found, Failure):
@@ -123,10 +132,11 @@ class Peers:
             raise Unreachable(
                 f"node {node} has pathfleet {info.versions.pathfleet}, which is too old for this request: upgrade it"
             )
-        return _trusted(node, info, info.api)
+        return trusted(node, info, info.api)
 
 
-def _trusted(node: str, info: PublishedNodeInfo, api: str) -> tuple[str, ssl.SSLContext | bool]:
+def trusted(node: str, info: PublishedNodeInfo, api: str) -> tuple[str, ssl.SSLContext | bool]:
+    """Return the address of a node with the TLS context for it. Raises Unreachable, Malformed."""
     scheme, _, address = api.partition("://")
     try:
         ip = Endpoint.parse(address).ip

@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
+from functools import partial
 from typing import Annotated
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import config_revert
 from pathfleet.cluster.access import Role
+from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
-from pathfleet.core.history import Entry, History, Query
+from pathfleet.core.history import Copy, Entry, History, Query
 from pathfleet.core.incidents import incidents
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed, NotFound, StoreError
+from pathfleet.errors import Malformed, NotFound, StoreError, Unreachable
 from pathfleet.store import Store
 
 
@@ -52,7 +55,10 @@ async def history(call: Call, query: HistoryQuery) -> History:
     The same change of the same LUNs and nodes is one entry with the number of `times`. Entries of the kind `gap` show
     when nothing was recorded.
     """
-    live = call.service.live
+    live, relay = call.service.live, call.service.relay
+    if relay and not relay.holders.on_duty.value:
+        holders = ", ".join(relay.holders.names) or "none yet"
+        raise Unreachable(f"cannot reach the nodes that record the history ({holders}); try again in 90 s")
     is_narrow = bool(query.lun or query.node or query.cause)
     meant = _Meant(live, await call.service.history.names() if is_narrow else ())
     names = tuple(find(text) for find, text in ((meant.lun, query.lun), (meant.node, query.node)) if text)
@@ -80,6 +86,30 @@ async def history(call: Call, query: HistoryQuery) -> History:
         unknown=meant.unknown,
         names={wwid: alias for wwid, alias in aliases.items() if alias},
     )
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history/after/{second}",
+    needs=Role.AUDITOR,
+    summary="A page of this node's history for another node",
+    tag="internal",
+    local=True,
+)
+async def copy(call: Call, second: Time) -> Copy:
+    """Return the first changes after a time, with which a new holder of the view continues its history."""
+    return await call.service.history.copy(second)
+
+
+def sources(holders: Holders, peers: Peers) -> list[Callable[[int], Awaitable[Copy]]]:
+    """Return the ways to the histories of the current and the last holders."""
+
+    async def ask(node: str, after: int) -> Copy:
+        path = ("cluster", "multipath", "history", "after", str(after))
+        return await peers.ask(node, path, Copy, deadline_seconds=30)
+
+    nodes = dict.fromkeys((*holders.predecessors, *holders.names))
+    return [partial(ask, node) for node in nodes if node != holders.node]
 
 
 async def _configured(store: Store, since: int) -> list[Entry]:
@@ -150,4 +180,4 @@ class _Meant:
         self.unknown[parameter] = f"the cluster and its history have no {what}"
 
 
-OPERATIONS = (history,)
+OPERATIONS = (history, copy)

@@ -5,13 +5,56 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from prometheus_client.metrics_core import GaugeMetricFamily, InfoMetricFamily
+from msgspec import Struct
+from prometheus_client.metrics_core import GaugeMetricFamily, InfoMetricFamily, Metric
 
 #: The maximum length of a label.
 LABEL_LIMIT: Final = 200
 
 #: The labels of a sample and its value. None has no sample.
 Sample = tuple[Sequence[str], float | None]
+
+
+class Series(Struct, frozen=True):
+    """A sample with its name and labels."""
+
+    name: str
+    labels: dict[str, str]
+    value: float
+
+
+class Family(Struct, frozen=True):
+    """A metric with its samples."""
+
+    name: str
+    meaning: str
+    kind: str
+    unit: str
+    samples: list[Series]
+
+
+class Families(Struct, frozen=True):
+    """Metrics on their way to another node, and the number of objects without series by kind."""
+
+    families: list[Family]
+    omitted: dict[str, int]
+
+    @classmethod
+    def of(cls, metrics: Iterable[Metric], omitted: dict[str, int]) -> Families:
+        """Return metrics in this form."""
+        families = []
+        for each in metrics:
+            samples = [Series(sample.name, sample.labels, float(sample.value)) for sample in each.samples]
+            families.append(Family(each.name, each.documentation, each.type, each.unit, samples))
+        return cls(families, omitted)
+
+    def metrics(self) -> Iterator[Metric]:
+        """Yield the metrics."""
+        for each in self.families:
+            metric = Metric(each.name, each.meaning, each.kind, each.unit)
+            for sample in each.samples:
+                metric.add_sample(sample.name, sample.labels, sample.value)
+            yield metric
 
 
 def gauge(

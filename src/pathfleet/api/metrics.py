@@ -10,8 +10,11 @@ import asyncio
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Final, TypeVar
+from weakref import WeakKeyDictionary
 
+import msgspec
 from msgspec import Struct
 from prometheus_client import exposition
 from prometheus_client.metrics_core import Metric
@@ -21,10 +24,13 @@ from starlette.responses import Response
 
 from pathfleet import __version__
 from pathfleet.api import traffic_metrics
-from pathfleet.api.metric_families import gauge, info, label, one_of
+from pathfleet.api.cluster import ready
+from pathfleet.api.metric_families import Families, gauge, info, label, one_of
+from pathfleet.api.openapi import PREFIX
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.traffic_metrics import PortTotals
 from pathfleet.cluster.access import Role
+from pathfleet.cluster.live import Live
 from pathfleet.core.alerts.conditions import Condition, for_rules
 from pathfleet.core.alerts.overview import RouteEntry, entries
 from pathfleet.core.fabric.components import FabricDocument
@@ -66,23 +72,47 @@ class MetricsQuery(Struct, frozen=True, rename="kebab"):
     summary="Metrics of this node's maps and of the cluster in the OpenMetrics or Prometheus text format",
     tag="metrics",
     media=("application/openmetrics-text", "text/plain"),
+    local=True,
 )
 async def metrics(call: Call, query: MetricsQuery) -> Response:
     """Return the metrics, as OpenMetrics if the client accepts it.
 
     If you scrape many nodes, set `cluster=0` on all but one or two.
     """
-    live = call.service.live
+    live, relay = call.service.live, call.service.relay
+    rests = relay is not None and not relay.holders.answers
+    relayed = None
+    if relay and rests and query.cluster:
+        # without a holder there are none: if every scraped node read all reports, the store would fail
+        with suppress(msgspec.DecodeError, KeyError):
+            content = await relay.get(PREFIX + of_cluster.path, call.principal)
+            relayed = msgspec.json.decode(content or b"", type=dict[str, Families])["data"]
     scrape = Scrape(
         call.service.maps(),
-        _cluster(call) if query.cluster and live.ready else None,
-        store_up=live.ready and live.outage is None,
+        _cluster(call) if query.cluster and live.ready and not rests else None,
+        store_up=(live.ready or rests) and live.outage is None,
         paths=query.paths,
+        relayed=relayed,
         ports=traffic_metrics.totals(call.service.traffic) if call.service.traffic else (),
     )
     generate, media = _format(call.request.headers.get("accept", ""))
     # in a thread, because thousands of series take a second
     return Response(await asyncio.to_thread(generate, scrape), media_type=media)
+
+
+@operation("GET", "/metrics/cluster", needs=Role.AUDITOR, summary="Metrics of the cluster as JSON", tag="internal")
+async def of_cluster(call: Call) -> Families:
+    """Return the series that a node without the view adds to its own. They can be a few seconds old."""
+    live = call.service.live
+    ready(live)
+    if live not in _shared or time.monotonic() - _shared[live][0] > _SHARED_SECONDS:
+        scrape = Scrape(call.service.maps(), _cluster(call), store_up=True)
+        _shared[live] = time.monotonic(), asyncio.create_task(asyncio.to_thread(scrape.for_others))
+    return await asyncio.shield(_shared[live][1])
+
+
+_SHARED_SECONDS: Final = 5.0
+_shared: WeakKeyDictionary[Live, tuple[float, asyncio.Task[Families]]] = WeakKeyDictionary()
 
 
 class Cluster(Struct, frozen=True):
@@ -118,7 +148,9 @@ class Scrape(Collector):
         store_up: bool,
         paths: bool = False,
         ports: Sequence[PortTotals] = (),
+        relayed: Families | None = None,
     ) -> None:
+        self._relayed = relayed
         self._ports = ports
         self._answer = answer
         self._cluster = cluster
@@ -129,10 +161,10 @@ class Scrape(Collector):
     def collect(self) -> Iterator[Metric]:
         """Yield all metrics that have samples."""
         families = [*self._of_this_node()]
-        if self._cluster is not None:
-            document = self._cluster.document
-            families += [*self._of_luns(document.luns), *self._of_nodes(document.nodes)]
-            families += [*self._of_fabric(self._cluster), *self._of_alerts(self._cluster)]
+        families += self._of_cluster()
+        if self._relayed:
+            families += self._relayed.metrics()
+            self._omitted |= self._relayed.omitted
         omitted = [((kind,), count) for kind, count in self._omitted.items()]
         families.append(
             gauge(
@@ -143,6 +175,18 @@ class Scrape(Collector):
             )
         )
         return (family for family in families if family.samples)
+
+    def for_others(self) -> Families:
+        """Return the metrics of the cluster, which another node passes as `relayed`."""
+        return Families.of(self._of_cluster(), self._omitted)
+
+    def _of_cluster(self) -> list[Metric]:
+        families: list[Metric] = []
+        if self._cluster is not None:
+            document = self._cluster.document
+            families += [*self._of_luns(document.luns), *self._of_nodes(document.nodes)]
+            families += [*self._of_fabric(self._cluster), *self._of_alerts(self._cluster)]
+        return families
 
     def _of_this_node(self) -> Iterator[Metric]:
         yield info("pathfleet_build", "The version of pathfleet.", (), [((), {"version": __version__})])
@@ -319,4 +363,4 @@ def _paths_of(row: MapRow) -> Iterator[PathRow]:
         yield from group.paths
 
 
-OPERATIONS = (metrics,)
+OPERATIONS = (metrics, of_cluster)

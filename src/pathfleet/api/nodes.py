@@ -42,7 +42,7 @@ class NoMapsKnown(PathfleetError, code="no-maps-known", status=503):
 async def nodes(call: Call) -> list[NodeEntry]:
     """Return all nodes by name."""
     ready(call.service.live)
-    return [_entry(row, local=row.node == call.service.node) for row in call.service.live.document().nodes]
+    return [_entry(row, local=row.node == call.asked_node) for row in call.service.live.document().nodes]
 
 
 @operation(
@@ -94,8 +94,8 @@ def own_maps(call: Call) -> list[MapRow]:
 
 def _readable(call: Call, rows: list[MapRow]) -> list[MapRow]:
     """Return the rows, for a node of release 0.2 without the flags for which it rejects the whole response."""
-    column = call.service.live.columns.get(call.principal.name.removeprefix(NODE)) if call.principal.is_node else None
-    if column is None or column.published.info is None or column.published.info.nvme:
+    info = call.service.info_of(call.principal.name.removeprefix(NODE)) if call.principal.is_node else None
+    if info is None or info.nvme:
         return rows
     return [replace(row, flags=tuple(flag for flag in row.flags if flag not in _LATER_FLAGS)) for row in rows]
 

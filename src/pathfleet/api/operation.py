@@ -53,6 +53,11 @@ class Call:
             raise Unauthorized("authentication required")
         return self.client
 
+    @property
+    def asked_node(self) -> str:
+        """The node to which the client sent the request."""
+        return (self.client and self.client.via) or self.service.node
+
     def version(self, etag: str) -> None:
         """Set the response's version (`W/"…"`). If the client already has it, end the call with 304."""
         self.headers["etag"] = etag
@@ -68,6 +73,7 @@ class Operation:
     """A function with its route and documentation. `needs` is the required role, or None for public access.
 
     `returns` is the type of the data, or Response if the function creates one itself. `media` has its content types.
+    Unless it is `local`, a node without the view of the cluster relays it to one that has it.
     """
 
     method: Method
@@ -81,6 +87,7 @@ class Operation:
     query: Any
     body: Any
     returns: Any
+    local: bool = False
 
     @property
     def name(self) -> str:
@@ -96,7 +103,7 @@ class Operation:
         """Parse the parameters, run the function and return the response. Raises PathfleetError."""
         arguments = parameters.of_path(call.request, self.path_types)
         # another node sends the exact name, which proves that it reached the right one
-        if "node" in arguments and not (call.client and call.client.is_node):
+        if arguments.get("node") not in (None, call.service.node) and not (call.client and call.client.is_node):
             arguments["node"] = typed.node(str(arguments["node"]), (call.service.node, *call.service.live.columns))
         query = parameters.of_query(call.request, self.query)
         body = await parameters.of_body(call.request, self.body)
@@ -124,6 +131,7 @@ def operation(
     summary: str,
     tag: str,
     media: str | tuple[str, ...] = parameters.JSON,
+    local: bool = False,
 ) -> Callable[[Handler], Operation]:
     """Decorate a function as an Operation. Raises TypeError for wrong parameters."""
 
@@ -138,6 +146,8 @@ def operation(
             raise TypeError(f"{handler.__qualname__}: {body.__name__} must forbid unknown fields")
         path_types = {name: hints[name] for name in in_path}
         medias = (media,) if isinstance(media, str) else media
-        return Operation(method, path, needs, summary, tag, medias, handler, path_types, query, body, hints["return"])
+        return Operation(
+            method, path, needs, summary, tag, medias, handler, path_types, query, body, hints["return"], local
+        )
 
     return decorate

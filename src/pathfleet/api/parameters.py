@@ -23,6 +23,7 @@ FORM: Final = "application/x-www-form-urlencoded"
 #: The values of a query or a form by name.
 Pairs = dict[str, str | list[str]]
 
+_BODY: Final = "pathfleet.body"
 _FIELDS_LIMIT: Final = 200
 _AT: Final = re.compile(r"^(?P<why>.*) - at `\$\.?(?P<where>[^`]*)`$", re.DOTALL)
 _FIELD: Final = re.compile(r"^Object (?P<what>missing required|contains unknown) field `(?P<name>.*)`$", re.DOTALL)
@@ -49,7 +50,7 @@ async def of_body(request: Request, type_: Any) -> Any:  # noqa: ANN401 - likewi
         if request.headers.get("content-length", "0") != "0" or "transfer-encoding" in request.headers:
             raise BadRequest({"body": "no body allowed"})
         return None
-    content = await _read(request)
+    content = await read(request)
     media = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if not content:
         return _converted({}, type_, "body")
@@ -60,7 +61,10 @@ async def of_body(request: Request, type_: Any) -> Any:  # noqa: ANN401 - likewi
     raise BadRequest({"content-type": f"must be {JSON} or {FORM}"})
 
 
-async def _read(request: Request) -> bytes:
+async def read(request: Request) -> bytes:
+    """Return the body, also a second time. Raises TooBig."""
+    if _BODY in request.scope:
+        return bytes(request.scope[_BODY])
     declared = request.headers.get("content-length", "0")
     content = bytearray()
     if len(declared) < 20 and int(declared) <= BODY_LIMIT:  # h11 has checked that these are digits
@@ -69,6 +73,7 @@ async def _read(request: Request) -> bytes:
             if len(content) > BODY_LIMIT:
                 break
         else:
+            request.scope[_BODY] = content
             return bytes(content)
     raise TooBig(f"the body is longer than {BODY_LIMIT} bytes")
 

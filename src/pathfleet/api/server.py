@@ -38,7 +38,6 @@ from pathfleet.api import (
     traffic,
 )
 from pathfleet.api.application import application
-from pathfleet.api.auth import Authenticator
 from pathfleet.api.envelope import JSONResponse
 from pathfleet.api.listener import network_socket, serving
 from pathfleet.api.operation import Call, Operation, operation
@@ -54,9 +53,11 @@ log = logging.getLogger(__name__)
 
 _CERTIFICATE: Final = "api.crt"
 _KEY: Final = "api.key"
+#: The part of the node's value that hashes can fill.
+_HASHES_BYTES: Final = 30_000
 
 
-@operation("GET", "/openapi.json", needs=Role.AUDITOR, summary="This document", tag="api")
+@operation("GET", "/openapi.json", needs=Role.AUDITOR, summary="This document", tag="api", local=True)
 async def document(_: Call) -> Response:
     """Return the OpenAPI document, without the usual `data` around it."""
     return JSONResponse(_document())
@@ -98,7 +99,8 @@ class Server:
         self._settings = settings
         self._secret = secret
         self._live = service.live
-        authenticator = Authenticator(service.node, service.access, lambda: service.live.columns, service.sessions)
+        self._relay = service.relay
+        authenticator = service.authenticator()
         self._application = application(service, operations, authenticator, Page(web.files()))
         self._fingerprint: str | None = None
         self._certificate_end: int | None = None
@@ -135,7 +137,12 @@ class Server:
 
     def introduce(self, info: NodeInfo) -> NodeInfo:
         """Return the node's published value with its API address and the hashes of its secrets for other nodes."""
-        hashes = {node: digest(secret_for(node, self._secret)) for node in self._live.columns}
+        hashes, room = {}, _HASHES_BYTES
+        for node in self._relay.holders.partners() if self._relay else self._live.columns:
+            hashes[node] = digest(secret_for(node, self._secret))
+            room -= len(f'"{node}":"{hashes[node]}",')
+            if room < 0:
+                break
         info = msgspec.structs.replace(info, api_token_hashes=hashes)
         public = self._settings.api_public
         if public is None:

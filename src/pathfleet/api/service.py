@@ -7,7 +7,9 @@ from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from pathfleet.api.auth import Authenticator
 from pathfleet.api.forward import Peers
+from pathfleet.api.relay import Relay
 from pathfleet.api.session import Sessions
 from pathfleet.cluster.access import Access
 from pathfleet.cluster.alerts import Alerts
@@ -15,8 +17,9 @@ from pathfleet.cluster.live import Live
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.fabric.report import Pair
 from pathfleet.core.facts import Disk, NodeFacts
-from pathfleet.core.history import History, Query
+from pathfleet.core.history import Copy, History, Query
 from pathfleet.core.paths.listing import Answer
+from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.traffic.document import LunIo, NodeIo
 from pathfleet.core.traffic.link_errors import Errors
@@ -44,6 +47,9 @@ class Records(Protocol):
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
 
+    async def copy(self, after: int) -> Copy:
+        """Return the first changes after a time, for another node. Raises StoreError."""
+
 
 class Sampled(Protocol):
     """The I/O of this node: `totals` by connection, and `errors` by port."""
@@ -64,7 +70,7 @@ class Service:
 
     `maps` returns its last maps, `examine` the facts for the doctor, `effective` the configuration of its multipathd,
     `disks` its disks with a WWID. `peers` sends requests to other nodes. `under_way` has the running tasks by WWID,
-    which continue if the client disconnects.
+    which continue if the client disconnects. `relay` is None with a store on which every node holds the view.
     """
 
     node: str
@@ -83,3 +89,16 @@ class Service:
     sessions: Sessions = field(default_factory=Sessions)
     under_way: dict[str, asyncio.Task[object]] = field(default_factory=dict)
     traffic: Sampled | None = None
+    relay: Relay | None = None
+
+    def authenticator(self) -> Authenticator:
+        """Return a new authenticator for the clients of this node."""
+        proofs = self.relay.proofs if self.relay else None
+        return Authenticator(self.node, self.access, lambda: self.live.columns, self.sessions, proofs=proofs)
+
+    def info_of(self, node: str) -> PublishedNodeInfo | None:
+        """Return what the node that sent a request published about itself."""
+        if self.relay:
+            return self.relay.holders.known(node)
+        column = self.live.columns.get(node)
+        return column.published.info if column else None

@@ -27,14 +27,14 @@ class SessionDocument(Struct, frozen=True, rename="kebab"):
     csrf: str | None = None
 
 
-@operation("GET", _PATH, needs=Role.AUDITOR, summary="The client and its role", tag="access")
+@operation("GET", _PATH, needs=Role.AUDITOR, summary="The client and its role", tag="access", local=True)
 async def session(call: Call) -> SessionDocument:
     """Return the name and role of the client."""
     found = call.service.sessions.of(call.request)
     return _document(call, found.csrf if found else None)
 
 
-@operation("POST", _PATH, needs=Role.AUDITOR, summary="Sign in with a token", tag="access")
+@operation("POST", _PATH, needs=Role.AUDITOR, summary="Sign in with a token", tag="access", local=True)
 async def sign_in(call: Call) -> Response:
     """Begin a session for the token in `Authorization`. The response sets a cookie that replaces the token.
 
@@ -48,11 +48,19 @@ async def sign_in(call: Call) -> Response:
     return with_cookie(call, response, id_)
 
 
-@operation("DELETE", _PATH, needs=Role.AUDITOR, summary="Sign out", tag="access")
+@operation("DELETE", _PATH, needs=Role.AUDITOR, summary="Sign out", tag="access", local=True)
 async def sign_out(call: Call) -> Response:
     """End the session. Its cookie becomes invalid."""
     call.service.sessions.end(call.request)
     return with_cookie(call, JSONResponse(envelope(None)), None)
+
+
+@operation(
+    "GET", "/access/hash/{peer}", needs=None, summary="The hash of this node's secret for a node", tag="internal"
+)
+async def node_hash(call: Call, peer: str) -> str:
+    """Return the SHA-256 by which another node recognizes requests of this one. This needs no token."""
+    return call.service.peers.hash_for(peer)
 
 
 def _document(call: Call, csrf: str | None) -> SessionDocument:
@@ -77,4 +85,4 @@ def with_cookie(call: Call, response: JSONResponse, value: str | None) -> JSONRe
 # These functions return a complete response, so the documentation needs the type of its data.
 sign_in, sign_out = replace(sign_in, returns=SessionDocument), replace(sign_out, returns=None)
 
-OPERATIONS = (session, sign_in, sign_out)
+OPERATIONS = (session, sign_in, sign_out, node_hash)

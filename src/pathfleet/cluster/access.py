@@ -53,10 +53,11 @@ class Role(StrEnum):
 
 
 class Principal(Struct, frozen=True):
-    """The sender of a request, with a name for the log and a role."""
+    """The sender of a request, with a name for the log and a role. `via`: the node that relayed it."""
 
     name: str
     role: Role
+    via: str | None = None
 
     @property
     def is_node(self) -> bool:

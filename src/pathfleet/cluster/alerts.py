@@ -46,6 +46,7 @@ class Alerts:
     """The alerts of the cluster. `routes` and `record` are as last read from the store.
 
     `ask` returns the answers of other nodes about a failure of the store, and `outage_file` has what this node sent.
+    `senders` returns the nodes that send alerts, or None if all do.
     """
 
     def __init__(
@@ -58,7 +59,9 @@ class Alerts:
         outage_file: StateFile[Record] | None = None,
         clock: Callable[[], float] = time.monotonic,
         wall_clock: Callable[[], float] = time.time,
+        senders: Callable[[], list[str] | None] = lambda: None,
     ) -> None:
+        self._senders = senders
         self.routes: Mapping[str, Route] = {}
         self.record = Record()
         self.conditions = Conditions(store, live, wall_clock=wall_clock)
@@ -80,6 +83,7 @@ class Alerts:
 
     async def run(self) -> None:
         """Send alerts until cancelled."""
+        self._began, self._due_since = {}, None  # other nodes may have sent for a long time
         while True:
             await asyncio.sleep(STEP_SECONDS)
             await self.step()
@@ -91,7 +95,7 @@ class Alerts:
             if why := self._live.outage:
                 if self._read_at < 0 and not self._live.trouble:  # it has rejected writes from the start
                     await self._read()
-                nodes = sorted({*self._live.columns, self._store.node or ""})
+                nodes = sorted({*(self._senders() or self._live.columns), self._store.node or ""})
                 await self.outage.step(why, self._now(()), nodes, self.record)
             elif self._live.ready:
                 await self._follow()
@@ -193,7 +197,8 @@ class Alerts:
 
     def _place(self) -> int:
         """Return the number of nodes that send before this one. After a failure, another node is first."""
-        online = sorted(name for name, column in self._live.columns.items() if column.online)
+        columns = self._live.columns
+        online = sorted(name for name in self._senders() or columns if name in columns and columns[name].online)
         waiting = {route for message in self.record.messages for route in message.to}
         tries = max((state.tries for name, state in self.record.routes.items() if name in waiting), default=0)
         return (online.index(self._store.node) - tries) % len(online) if self._store.node in online else len(online)

@@ -17,6 +17,7 @@ from pathfleet.core.report import node
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 from pathfleet.store.etcd import EtcdStore
+from pathfleet.store.large import LargeStore
 from pathfleet.store.sqlite import SQLiteStore
 
 #: The temporary file and lock of the test.
@@ -96,6 +97,8 @@ async def _members(store: Store) -> str:
             " `pathfleet store check --write` to find out why the store rejects heartbeats"
         )
     others = [f"; {word}: {', '.join(by_state[state])}" for state, word in _NOT_ONLINE.items() if by_state[state]]
+    if isinstance(store, LargeStore) and (seats := await store.seats()):
+        others.append(f"; holders of the view: {', '.join(seat.node for seat in seats if seat.is_held) or 'none'}")
     return f"{len(by_state[True])} of {len(members.nodes)} nodes are online{''.join(others)}"
 
 

@@ -191,7 +191,10 @@ def _check(new: Mute, now: int) -> None:
 
 def _nothing_to_mute(code: str) -> str:
     if code in mutes.OF_CAUSES:
-        return f"enter a cause that `pathfleet doctor` lists under {code} now"
+        return (
+            f"enter a cause that `pathfleet doctor` lists under {code} now;"
+            " for planned work, use `pathfleet maintenance start`"
+        )
     return f"no LUN has the finding {code} there now, so there is nothing to mute"
 
 

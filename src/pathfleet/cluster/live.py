@@ -12,8 +12,9 @@ from msgspec.structs import replace
 from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.journal import Journal
 from pathfleet.cluster.presence import Presence
-from pathfleet.core.cluster_files import FILES
+from pathfleet.core.cluster_files import FILES, ClusterFiles
 from pathfleet.core.fabric.notes import CLUSTER
+from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Lun
@@ -51,7 +52,6 @@ class Live:
     ) -> None:
         self.journal = Journal()
         self.view = View(node or store.node)
-        self.fabric = self.view.fabric
         self.name: str | None = None
         self.ready = False
         self.trouble: str | None = None
@@ -66,6 +66,16 @@ class Live:
         self._unheard: str | None = None
         # keeps the order of readings
         self._reading = asyncio.Lock()
+
+    @property
+    def fabric(self) -> Fabric:
+        """The SAN."""
+        return self.view.fabric
+
+    @property
+    def files(self) -> ClusterFiles:
+        """The files of the cluster."""
+        return self.view.files
 
     @property
     def columns(self) -> Mapping[str, Column]:
@@ -201,7 +211,11 @@ class Live:
     def _judge(self, nodes: Iterable[str] | None = None) -> None:
         """Update the view for the current time: all nodes, or only these if none came or went."""
         before, self.view.online = self.view.online, self._presence.now()
-        self.view.source = Source(
+        self.view.source = self._source()
+        self._tell(self.view.update(self._wall_clock(), nodes if self.view.online == before else None))
+
+    def _source(self) -> Source:
+        return Source(
             tuple(filter(None, (self.trouble, self._unheard))),
             self._quorate,
             self._store.node if self._presence.is_old else None,
@@ -209,7 +223,6 @@ class Live:
             self._store.is_proxmox,
             self._by_proxmox,
         )
-        self._tell(self.view.update(self._wall_clock(), nodes if self.view.online == before else None))
 
     def _tell(self, changes: list[ViewChange]) -> None:
         """Add changes to the journal, but not those of the first reading."""

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.paths.health import Flag
+from pathfleet.core.wire import Time
 
 K = TypeVar("K")
 
@@ -69,6 +70,31 @@ class History(Struct, frozen=True, kw_only=True):
     trouble: str | None = None
     names: dict[str, str] = {}
     unknown: dict[str, str] = {}
+
+
+class CopiedEntry(Struct, frozen=True):
+    """A change with its nodes, its LUNs and other names."""
+
+    time: Time
+    change: Change
+    about: list[list[str]]
+
+
+class Present(Struct, frozen=True):
+    """The last recorded facts about some LUNs on some nodes."""
+
+    facts: bytes
+    luns: list[str]
+    nodes: list[str]
+
+
+class Copy(Struct, frozen=True, rename="kebab"):
+    """A page of a history, `until` a time. Only the last one has `present`. `is_current`: the node is recording."""
+
+    until: Time
+    entries: list[CopiedEntry]
+    present: list[Present] | None = None
+    is_current: bool = False
 
 
 class Query(Struct, frozen=True):
@@ -223,6 +249,7 @@ def steps(before: bytes | None, seen: Sequence[Point]) -> list[Point]:
     return found
 
 
+@lru_cache(maxsize=256)
 def _level(facts: bytes | None) -> int | None:
     """Return the number of usable paths, -1 without a map, None if it is unknown."""
     lun = _luns.decode(facts) if facts else None

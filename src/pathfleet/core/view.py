@@ -6,6 +6,7 @@ It needs no store and no clock. `cluster/live.py` feeds it from a store, and `vi
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from copy import copy
 from statistics import mode
 from typing import ClassVar, Final
 
@@ -94,6 +95,20 @@ class View:
         self._problems: tuple[Problem, ...] = ()
         self._problems_for: object = None
         self._told: list[Problem] = []
+        self._pinned: Examined | None = None
+
+    def copy(self) -> View:
+        """Return a view that can be updated while this one is read."""
+        other, noticed = copy(self), self.noticed
+        cells = {node: dict(of_node) for node, of_node in noticed.cells.items()}
+        other.noticed = Noticed(cells, {*noticed.disputed}, dict(noticed.aliases))
+        other.matrix, other.fabric, other.files = self.matrix.copy(), copy(self.fabric), copy(self.files)
+        other._published, other._changes, other._pinned = dict(self._published), [*self._changes], None  # noqa: SLF001
+        return other
+
+    def pin(self, now: float) -> None:
+        """Keep causes and problems as they are at `now`, so that readers compute nothing. Only a `copy` goes on."""
+        self._pinned = self.examined(now)
 
     def take(self, values: Values, *, whole: bool = True) -> list[str]:
         """Take all values of these nodes. Unless `whole`, skip and return the nodes that are writing their reports."""
@@ -165,6 +180,8 @@ class View:
 
     def examined(self, now: float) -> Examined:
         """Return everything that rules can examine without the facts that only nodes have."""
+        if self._pinned:
+            return self._pinned
         columns, files, source = dict(self.matrix.columns), self.files, self.source
         values = {node: each.published.values for node, each in columns.items()}
         by_proxmox = source.by_proxmox or bool(proxmox.active_on(values))

@@ -78,6 +78,7 @@ class EtcdStore(LargeStore):
     call takes long.
     """
 
+    node: str | None = None
     clears_return = False
     is_proxmox = False
     has_proxmox_multipath = False

@@ -18,7 +18,7 @@ class Seat(Struct, frozen=True):
     is_held: bool
 
 
-class LargeStore(ABC):
+class LargeStore(Store, ABC):
     """Reads and changes that the engine filters, and seats. Methods raise StoreError."""
 
     @abstractmethod

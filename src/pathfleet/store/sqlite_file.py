@@ -68,7 +68,7 @@ class SQLiteFile:
         self._schema = schema
         self._version = version
         self._read_only = read_only
-        self._patience_seconds = patience_seconds
+        self.patience_seconds = patience_seconds
         self._connection: sqlite3.Connection | None = None
         self._opened_file: tuple[int, int] | None = None
         self._opened_wal: tuple[int, int] | None = None
@@ -110,12 +110,12 @@ class SQLiteFile:
     def _run(self, begin: str, work: Callable[[sqlite3.Connection], T], synchronous: str = "FULL") -> T:
         try:
             for _ in range(3):
-                self._end, self._left_bytes = time.monotonic() + self._patience_seconds, _READ_BYTES
+                self._end, self._left_bytes = time.monotonic() + self.patience_seconds, _READ_BYTES
                 connection = self._current()
                 connection.execute(f"PRAGMA synchronous = {synchronous}")
                 with connection:
                     connection.execute(begin)
-                    self._end = time.monotonic() + self._patience_seconds
+                    self._end = time.monotonic() + self.patience_seconds
                     result = work(connection)
                 if self._in_place():  # otherwise the change went into a file that was replaced
                     return result
@@ -175,7 +175,7 @@ class SQLiteFile:
 
     def _connected(self, real: Path) -> sqlite3.Connection:
         connection = sqlite3.connect(
-            f"{real.as_uri()}?mode=rw", uri=True, isolation_level=None, timeout=self._patience_seconds
+            f"{real.as_uri()}?mode=rw", uri=True, isolation_level=None, timeout=self.patience_seconds
         )
         try:
             # Another user may have replaced a table by a view that never ends, or fills the memory.
@@ -266,7 +266,7 @@ class SQLiteFile:
             os.close(descriptor)
 
     def _lock(self, descriptor: int) -> None:
-        give_up = time.monotonic() + self._patience_seconds
+        give_up = time.monotonic() + self.patience_seconds
         while True:
             try:
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

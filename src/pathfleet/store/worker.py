@@ -22,7 +22,7 @@ class Worker:
 
     def __init__(self, store: str, *, deadline_seconds: float, remedy: str) -> None:
         self._store = store
-        self._deadline_seconds = deadline_seconds
+        self.deadline_seconds = deadline_seconds
         self._remedy = remedy
         self._thread: ThreadPoolExecutor | None = None
         self._owner = 0
@@ -44,12 +44,12 @@ class Worker:
         if self._owner != os.getpid():
             raise StoreError(f"store {self._store}: opened by the parent process; open it in this process")
         try:
-            async with asyncio.timeout(self._deadline_seconds + _GRACE_SECONDS):
+            async with asyncio.timeout(self.deadline_seconds + _GRACE_SECONDS):
                 return await asyncio.get_running_loop().run_in_executor(self._thread, call)
         except TimeoutError as error:
             late = " (a write may still complete)" if writes else ""
             raise StoreUnavailable(
-                f"store {self._store}: no response within {self._deadline_seconds:g} s{late};"
+                f"store {self._store}: no response within {self.deadline_seconds:g} s{late};"
                 f" {self._remedy}; an overloaded machine can also cause this"
             ) from error
 
@@ -72,5 +72,5 @@ class Worker:
     async def _wait(self, thread: ThreadPoolExecutor, call: Callable[[], object]) -> None:
         queued = thread.submit(call)
         with suppress(StoreError, OSError):  # TimeoutError is an OSError
-            async with asyncio.timeout(self._deadline_seconds):
+            async with asyncio.timeout(self.deadline_seconds):
                 await asyncio.shield(asyncio.wrap_future(queued))

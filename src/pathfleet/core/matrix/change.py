@@ -112,6 +112,14 @@ class Matrix:
         """Which LUNs are expected on which nodes."""
         return self._expectations
 
+    def copy(self) -> Matrix:
+        """Return a matrix whose changes do not affect this one."""
+        other = Matrix()
+        other._columns, other._cells, other._expectations = dict(self._columns), dict(self._cells), self._expectations
+        other._rows = {wwid: replace(row, cells=dict(row.cells)) for wwid, row in self._rows.items()}
+        other._aliases = {alias: {*luns} for alias, luns in self._aliases.items()}
+        return other
+
     def place(self, *columns: Column) -> list[Change]:
         """Add or replace these columns."""
         touched = _Touched({}, set(), [])

@@ -1,0 +1,50 @@
+"""Continue a history with what another node recorded after it ended."""
+
+from __future__ import annotations
+
+from sqlite3 import Connection
+from typing import Final
+
+import msgspec
+
+from pathfleet.agent import history_tables as tables
+from pathfleet.core.history import Change, CopiedEntry, Copy, Present
+
+#: A page ends with the second in which its entries reach this number of names.
+_NAMES: Final = 50_000
+
+
+def end(db: Connection) -> int:
+    """Return the time until which the file is complete, 0 for an empty one."""
+    return int(db.execute("SELECT coalesce(max(time), 0) FROM alive").fetchone()[0])
+
+
+def page(db: Connection, after: int, now: int | None) -> Copy:
+    """Return the first entries after a time. `now` is None unless this node is recording."""
+    texts = {0: "", **dict(db.execute("SELECT id, text FROM name"))}
+    entries, count = list[CopiedEntry](), 0
+    for time, change, concerned in tables.after(db, after):
+        if count >= _NAMES and time > entries[-1].time:
+            return Copy(entries[-1].time, entries)
+        about = [[texts[name] for name in names] for names in msgspec.json.decode(concerned, type=list[list[int]])]
+        entries.append(CopiedEntry(time, msgspec.json.decode(change, type=Change), about))
+        count += 1 + sum(map(len, about))
+    nodes: dict[tuple[bytes, str], list[str]] = {}
+    for node, facts, luns in db.execute("SELECT node, facts, group_concat(lun) FROM present GROUP BY node, facts"):
+        nodes.setdefault((facts, luns), []).append(texts[node])
+    present = [Present(facts, [texts[int(lun)] for lun in luns.split(",")], of) for (facts, luns), of in nodes.items()]
+    return Copy(now or end(db), entries, present, is_current=now is not None)
+
+
+def append(db: Connection, copy: Copy) -> None:
+    """Add a page that begins at the `end` of the file."""
+    ids = tables.Ids(db)
+    for entry in copy.entries:
+        tables.add(ids, entry.time, entry.change, *entry.about)
+    if copy.present is not None:
+        db.execute("DELETE FROM present")
+        for each in copy.present:
+            luns, nodes = ([ids[name] for name in names] for names in (each.luns, each.nodes))
+            rows = ((lun, node, each.facts) for lun in luns for node in nodes)
+            db.executemany("INSERT OR REPLACE INTO present VALUES (?, ?, ?)", rows)
+    tables.alive(db, copy.until)

@@ -1,0 +1,185 @@
+"""The view of a cluster of any size: updated with each change, once a second in a thread, or not held at all."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterable, Mapping
+from enum import Enum, auto
+from typing import Final
+
+from pathfleet.cluster.expected_luns import read_files
+from pathfleet.cluster.live import Live
+from pathfleet.core.cluster_files import FILES, ClusterFiles
+from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.view import Change as ViewChange
+from pathfleet.core.view import Values, View
+from pathfleet.errors import PathfleetError, StoreError
+from pathfleet.store import Change
+from pathfleet.store.large import LargeStore
+
+#: The pause between two readings of changed nodes, and between two updates.
+READ_SECONDS: Final = 0.5
+UPDATE_SECONDS: Final = 1.0
+#: Values of a node that still do not fit together after this time are damaged, and not being written.
+_WRITTEN_SECONDS: Final = 10.0
+
+
+class NoView(PathfleetError, code="no-view", status=503):
+    """This node does not hold the view of the cluster."""
+
+
+class Pace(Enum):
+    """How a node follows the reports of all nodes."""
+
+    EACH_CHANGE = auto()
+    BATCHES = auto()
+    NEVER = auto()
+
+
+class ScaledLive(Live):
+    """A `Live` with a `pace`. Without a view, everything that needs one raises NoView, so none can seem healthy."""
+
+    _store: LargeStore
+
+    def __init__(self, store: LargeStore, *, on_own: Callable[[Mapping[str, bytes]], None] = lambda _: None) -> None:
+        self.pace = Pace.EACH_CHANGE
+        super().__init__(store, on_own=on_own)
+        #: What was read since the last update, and since when the values of a node have been incomplete.
+        self._values: dict[str, Mapping[str, bytes]] = {}
+        self._files: Mapping[str, bytes] | None = None
+        self._torn: dict[str, float] = {}
+        self._has_all = False
+        self._updating = asyncio.Lock()
+
+    @property
+    def view(self) -> View:
+        """The current view. Raises NoView."""
+        if self.pace is Pace.NEVER:
+            raise NoView(f"node {self._store.node} does not hold the view of the cluster; try again")
+        return self._view
+
+    @view.setter
+    def view(self, view: View) -> None:
+        self._view = view
+
+    @property
+    def files(self) -> ClusterFiles:
+        """The files of the cluster, which every node follows."""
+        return self._view.files
+
+    @property
+    def expectations(self) -> Expectations:
+        """Which LUNs are expected on which nodes."""
+        return self._view.matrix.expectations
+
+    async def run_at(self, pace: Pace | None) -> None:
+        """Follow the store at this pace until cancelled. Raises StoreError."""
+        if pace is None:
+            return
+        async with self._reading, self._updating:
+            if pace is not self.pace:
+                self._values, self._files, self._torn, self._has_all = {}, None, {}, False
+                self.pace, self._view = pace, self._view.copy()
+            if pace is Pace.NEVER and self._view.matrix.columns:
+                self._view = View(self._store.node)
+                self.journal.forget()
+        if pace is not Pace.NEVER:
+            await self.run()
+            return
+        self.ready, self._quorate = False, True
+        try:
+            await self._follow_files()
+        except StoreError as error:
+            self._troubled(ExceptionGroup("store", [error]))
+
+    async def _follow_files(self) -> None:
+        async for change in self._store.file_changes():
+            self.file_changes += 1
+            if change == Change() or not change.files.isdisjoint(FILES):
+                self._view.take_files(await read_files(self._store), self._wall_clock())
+                self._view.update(self._wall_clock())
+                self.trouble = None
+
+    def review(self) -> None:
+        """Judge all nodes now, unless that happens in batches."""
+        if self.pace is Pace.EACH_CHANGE:
+            super().review()
+
+    async def read(self) -> None:
+        """Read everything now. Raises StoreError, NoView."""
+        await super().read()
+        await self._update()
+
+    async def refresh(self) -> None:
+        """Read files and members now. Raises StoreError, NoView."""
+        await super().refresh()
+        await self._update()
+
+    async def keep_judging(self) -> None:
+        """Keep the view up to date, even while `run` waits for the store."""
+        while True:
+            await asyncio.sleep(UPDATE_SECONDS)
+            self.review()
+            await self._update()
+
+    def _judge(self, nodes: Iterable[str] | None = None) -> None:
+        if self.pace is Pace.EACH_CHANGE:
+            super()._judge(nodes)
+
+    async def _read_files(self) -> None:
+        if self.pace is Pace.BATCHES:
+            self._files = await read_files(self._store)
+        else:
+            await super()._read_files()
+
+    async def _read(self, change: Change) -> list[str]:
+        if self.pace is not Pace.BATCHES:
+            return await super()._read(change)
+        is_all = change == Change()
+        async with self._reading:
+            self.file_changes += bool(change.files) or is_all
+            if is_all or not change.files.isdisjoint(FILES):
+                await self._read_files()
+            values = await (self._store.all_values() if is_all else self._store.values_of(change.nodes))
+            if is_all or not all(map(self._view.online.get, change.nodes)):
+                self._join(await self._store.members())
+            if is_all:
+                self._values = {node: {} for node in self._view.matrix.columns}
+                self._has_all, self.trouble = True, None
+                self._take_note()
+            self._values |= values
+        await asyncio.sleep(READ_SECONDS)
+        return []
+
+    async def _update(self) -> None:
+        """Apply what was read to a copy of the view in a thread. Until that is complete, the last one answers."""
+        async with self._updating:
+            if self.pace is not Pace.BATCHES:
+                return
+            view, values, files, has_all = self._view.copy(), dict(self._values), self._files, self._has_all
+            view.online, view.source = self._presence.now(), self._source()
+            try:
+                self._torn, changes = await asyncio.to_thread(self._applied, view, values, files)
+            except Exception:
+                self.ready = False  # a view that stands still must not answer
+                raise
+            self._values = {
+                node: each for node, each in self._values.items() if node in self._torn or each is not values.get(node)
+            }
+            self._view, self._files = view, None if self._files is files else self._files
+            self._tell(changes)
+            self.ready = self.ready or has_all
+
+    def _applied(
+        self, view: View, values: Values, files: Mapping[str, bytes] | None
+    ) -> tuple[dict[str, float], list[ViewChange]]:
+        now, moment = self._wall_clock(), time.monotonic()
+        if files is not None:
+            view.take_files(files, now)
+        torn = {node: self._torn.get(node, moment) for node in view.take(values, whole=not self.ready)}
+        waiting = {node: since for node, since in torn.items() if moment - since < _WRITTEN_SECONDS}
+        view.take({node: values[node] for node in torn.keys() - waiting.keys()})
+        changes = view.update(now)
+        view.pin(now)
+        return waiting, changes + view.news(now)

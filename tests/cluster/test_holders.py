@@ -1,0 +1,254 @@
+"""A cluster of more than 32 nodes: real agents with TLS among generated peers, on a real etcd."""
+
+import asyncio
+import base64
+import time
+from contextlib import AsyncExitStack, closing
+from functools import partial
+from pathlib import Path
+
+import httpx2
+import pytest
+
+from pathfleet import member
+from pathfleet.agent import history, loop
+from pathfleet.api import relay
+from pathfleet.cli import local
+from pathfleet.cluster import alerts, holders, rollout_state, scaled_live
+from pathfleet.cluster.access import Access, Role
+from pathfleet.cluster.scaled_live import Pace
+from pathfleet.core.config import applied
+from pathfleet.core.report import node
+from pathfleet.lab import san_file
+from pathfleet.lab.clock import Clock
+from pathfleet.lab.san import San
+from pathfleet.lab.sysfs_tree import Tree
+from pathfleet.settings import Settings
+from pathfleet.store import open_store
+from pathfleet.system.notify import Notifier
+from tests.api.site import running, until
+from tests.core.fabric.san import Fault
+from tests.store.conftest import eventually, require_etcd
+from tests.store.etcd_peers import GeneratedPeers, topology
+from tests.store.etcd_servers import EtcdServers, free_ports
+from tests.upgrade import previous
+
+MULTIPATH = "/cluster/multipath"
+
+
+class Cluster:
+    """31 generated nodes, so that the second real node makes the cluster large."""
+
+    def __init__(self, stack, directory):
+        self.stack, self.directory, self.sent = stack, directory, []
+        self.etcd = stack.enter_context(closing(EtcdServers(directory / "etcd", 1)))
+        self.url, shape = f"etcd://{self.etcd.endpoints[0]}/test", san_file.load(topology(3, 2))
+        self.san = San(shape, sockets=lambda host: f"{directory}/{host}.s", files=directory / "files", clock=Clock())
+        self.peers = GeneratedPeers(self.url, shape, 31)
+        self.store = open_store(self.url, node="operator")
+
+    async def start(self, name, *, is_reachable=True):
+        host, own, (port, closed) = self.san.nodes[name], self.directory / name, free_ports(2)
+        own.mkdir()
+        Tree(host.kernel, own / "sys").write()
+        settings = Settings(
+            node=name,
+            store=self.url,
+            state_directory=str(own),
+            multipathd_socket=host.multipathd_socket,
+            sysfs=f"{own}/sys",
+            api_listen=f"127.0.0.1:{port}",
+            api_address=f"localhost:{port if is_reachable else closed}",
+            api_socket=f"{own}.api",
+            executor_socket=f"{own}.executor",
+        )
+        made = member.Member(
+            settings, local.collector(settings, remembers=True), uevents=host.uevents, notifier=Notifier(None)
+        )
+        await made.prepare()
+        life = await self.stack.enter_async_context(AsyncExitStack())
+        await life.enter_async_context(running(made.agent.serve))
+        transport = httpx2.AsyncHTTPTransport(uds=settings.api_socket)
+        api = httpx2.AsyncClient(transport=transport, base_url="http://a/api2/json", timeout=60)
+        await self.stack.enter_async_context(api)
+        await until(lambda: Path(settings.api_socket).exists() and made.agent.snapshot)
+        return Running(made._server._relay.holders, api, life.aclose, f"https://127.0.0.1:{port}/api2/json")
+
+    async def pair(self, **holder):
+        """Return the holder, which began in a small cluster, and a node without the view."""
+        first = await self.start("real1", **holder)
+        await until(lambda: first.role.live.ready and "real1" in first.role.live.columns)
+        assert (first.role.is_large, await self.store.seats()) == (False, ())
+        async with open_store(self.url, node="real2") as store:
+            await store.alive()
+        await until(lambda: first.role.names == ["real1"])
+        second = await self.start("real2")
+        await until(lambda: second.role.live.pace is Pace.NEVER and first.role.live.columns["real2"].published.info)
+        return first, second
+
+    async def deliver(self, _, message):
+        self.sent += [message] if message else []
+
+
+class Running:
+    def __init__(self, role, api, stop, url):
+        self.role, self.api, self.stop, self.url = role, api, stop, url
+
+    async def data(self, path):
+        response = await self.api.get(path)
+        assert response.status_code == 200, (path, response.text)
+        return response.json()["data"]
+
+
+@pytest.fixture
+async def cluster(tmp_path, monkeypatch):
+    require_etcd()
+    for module, values in {
+        holders: {"HOLDERS": 1, "STEP_SECONDS": 0.2},
+        scaled_live: {"READ_SECONDS": 0.05, "UPDATE_SECONDS": 0.1},
+        alerts: {"STEP_SECONDS": 0.2},
+        loop: {"POLL_SECONDS": 0.5},
+        relay: {"AVOID_SECONDS": 0},
+        member: {"Recorder": partial(history.Recorder, gather_seconds=0, quiet_seconds=0.2)},
+    }.items():
+        for name, value in values.items():
+            monkeypatch.setattr(module, name, value)
+    async with AsyncExitStack() as stack:
+        made = Cluster(stack, tmp_path)
+        monkeypatch.setattr(member, "deliver", made.deliver)
+        for context in (made.store, made.san.running(), made.peers.running()):
+            await stack.enter_async_context(context)
+        yield made
+
+
+async def test_a_node_without_the_view_answers_every_route(cluster):
+    holder, plain = await cluster.pair()
+    for operation in member.OPERATIONS:
+        for path in {operation.path.replace("{node}", name) for name in ("real1", "real2")}:
+            if operation.method == "GET" and "{" not in path and not path.endswith("/events"):
+                here, there = await plain.api.get(path), await holder.api.get(path)
+                assert here.status_code == there.status_code in (200, 400), (path, here.text, there.text)
+    assert [each["node"] for each in await plain.data("/nodes") if each["local"]] == ["real2"]
+    scrapes = [(await each.api.get("/metrics")).text.splitlines() for each in (plain, holder)]
+    here, there = (
+        [line for line in lines if line.startswith(("#", "pathfleet_lun", "pathfleet_store"))] for lines in scrapes
+    )
+    assert here == there
+
+    status = await plain.data(f"{MULTIPATH}/status")
+    assert len(status["luns"][0]["nodes"]) == 33
+    async with plain.api.stream("GET", f"{MULTIPATH}/events", params={"after": status["event"]}) as events:
+        await cluster.peers.report(Fault("break", "switch-a"))
+        assert await anext(line async for line in events.aiter_lines() if '"degraded"' in line)
+
+    assert plain.role.live.pace is Pace.NEVER
+    assert [*node.decode((await cluster.store.values("real2"))[node.KEY]).api_token_hashes] == ["real1"]
+
+
+async def test_a_relayed_request_keeps_its_client_and_role(cluster):
+    tokens = {role: await Access(cluster.store).add(f"the-{role}", role) for role in Role}
+    holder, plain = await cluster.pair()
+    mute = {"code": "too-many-voters", "until": 2**32, "reason": "planned"}
+    async with httpx2.AsyncClient(verify=False, trust_env=False, timeout=60) as client:
+
+        async def post(to, authorization, path=f"{MULTIPATH}/doctor/mutes", body=mute):
+            headers = {"authorization": authorization, "x-pathfleet-role": "admin", "x-pathfleet-client": "uid-0"}
+            return (await client.post(to.url + path, json=body, headers=headers)).status_code
+
+        for each in (holder, plain):
+            assert await post(each, f"Bearer {tokens[Role.AUDITOR]}") == 403
+            assert await post(each, f"Bearer {tokens[Role.ADMIN]}", "/nodes/real1/work", {"document": "{}"}) == 403
+            for name in ("real1", "real2", "peer0001", "nobody"):
+                assert await post(each, f"PathfleetNode {name}:wrong") == 401
+        assert await post(plain, f"PathfleetNode real1:{await holder.data('/access/hash/real2')}") == 401
+        assert await post(plain, f"Bearer {tokens[Role.ADMIN]}") == 200
+    assert [each["author"] for each in await plain.data(f"{MULTIPATH}/doctor/mutes")] == ["the-admin"]
+
+
+async def test_the_next_holder_continues_history_and_alerts(cluster, monkeypatch):
+    ahead = 0
+    monkeypatch.setattr(member, "Alerts", partial(alerts.Alerts, wall_clock=lambda: time.time() + ahead))
+    holder, plain = await cluster.pair()
+    await plain.api.post(f"{MULTIPATH}/alerts/routes", json={"name": "ops", "url": "json://127.0.0.1/"})
+
+    async def recorded():
+        entries = (await plain.data(f"{MULTIPATH}/history?node=peer0003"))["entries"]
+        return [each["after"] for each in entries if each["kind"] == "lun"]
+
+    async def has(states, messages):
+        nonlocal ahead
+        found = await recorded()
+        ahead += 2 * (found == states)
+        return found == states and len(cluster.sent) >= messages
+
+    await eventually(lambda: _recording(holder))
+    await cluster.peers.report(Fault("break", "array"))
+    await eventually(partial(has, ["failed"], 1), 90)
+    monkeypatch.setattr(holder.role._store, "sit", _refused)
+    key = base64.b64encode(b"test/seat/0/lock").decode()
+    assert cluster.etcd.ask(0, "kv/deleterange", {"key": key}, seconds=30)
+    await until(lambda: plain.role.answers and holder.role.live.pace is Pace.NEVER)
+    await eventually(lambda: _recording(plain))
+    assert await recorded() == ["failed"]
+    await cluster.peers.report()
+    await eventually(partial(has, ["optimal", "failed"], 2), 90)
+    begin, end = cluster.sent
+    assert (begin.event, end.event) == ("begin", "end")
+
+
+async def _refused(*_):
+    return False
+
+
+async def _recording(one):
+    return (await one.data(f"{MULTIPATH}/history/after/0"))["is-current"]
+
+
+async def test_without_a_holder_a_node_reads_the_store_or_says_unknown(cluster, monkeypatch):
+    _, plain = await cluster.pair(is_reachable=False)
+    assert len(await plain.data("/nodes/real2/disks/multipath")) == 2
+    assert "pathfleet_luns" not in (await plain.api.get("/metrics")).text
+    assert plain.role.live.pace is Pace.NEVER
+    assert len((await plain.data(f"{MULTIPATH}/status"))["nodes"]) == 33
+    monkeypatch.setattr(holders, "BORROW_SECONDS", 0)
+    assert "record the history (real1)" in (await plain.api.get(f"{MULTIPATH}/history")).json()["message"]
+    await until(lambda: plain.role.live.pace is Pace.NEVER)
+    cluster.etcd.kill()
+    assert (await plain.api.get(f"{MULTIPATH}/status")).status_code == 503
+
+
+async def test_a_cluster_becomes_small_again(cluster):
+    both = await cluster.pair()
+    await cluster.peers.stop()
+    await cluster.store.forget("peer0000")
+    await until(lambda: all(each.role.live.ready and each.role.live.pace is Pace.EACH_CHANGE for each in both))
+    assert await cluster.store.seats() == ()
+    assert [len(await each.data("/nodes")) for each in both] == [32, 32]
+
+
+async def test_an_executor_reads_only_itself_and_the_canary(cluster):
+    await cluster.store.sit(0, 60)
+    await rollout_state.note_first(cluster.store, None, "peer0007")
+    few = await rollout_state.look(cluster.store, all_nodes=False)
+    assert {name: [*values] for name, values in few.values.items()} == {"operator": [], "peer0007": [applied.KEY]}
+    assert [*few.applied(time.time())] == ["peer0007"]
+    assert len((await rollout_state.look(cluster.store)).applied(time.time())) == 31
+
+
+async def test_a_node_of_the_last_release_works_beside_them(cluster):
+    _, plain = await cluster.pair()
+    package = previous.source(cluster.directory / "old", "661ef4e")
+    old = previous.Member(cluster.san.nodes["real3"], cluster.directory, package)
+    old.environment["PATHFLEET_STORE"] = cluster.url
+
+    async def both_ways():
+        await asyncio.sleep(0.5)
+        answers = (await plain.api.get("/nodes/real3/disks/multipath")).is_success
+        return answers and (await old.json("node", "real2"))["source"] == "agent"
+
+    async with old.running():
+        await eventually(both_ways, 90)
+        assert {cell["state"] for lun in (await old.json("status"))["luns"] for cell in lun["nodes"].values()} == {
+            "optimal"
+        }
+    assert plain.role.live.pace is Pace.NEVER

@@ -1,0 +1,98 @@
+"""Generated nodes in a real etcd. They write what agents write, and read nothing."""
+
+import asyncio
+import json
+import time
+from contextlib import asynccontextmanager
+
+from pathfleet import __version__
+from pathfleet.core import wire
+from pathfleet.core.config import applied
+from pathfleet.core.fabric import report as fabric
+from pathfleet.core.report import node, nvme
+from pathfleet.store.etcd_gateway import Gateway
+from pathfleet.store.etcd_locks import grant, new_lease
+from pathfleet.store.etcd_messages import Done, Nothing, putting
+from pathfleet.store.etcd_url import parse
+from tests.core.fabric.san import San
+
+_AT_ONCE = 20
+
+
+def topology(hosts, luns):
+    """Return a SAN file with two switches and four paths to each LUN."""
+    return f"""
+name = "site"
+switches = [{{ name = "switch-a", fabric = "a" }}, {{ name = "switch-b", fabric = "b" }}]
+arrays = [{{ name = "array", controllers = 2, ports = 2 }}]
+hosts = [{{ name = "real", count = {hosts} }}]
+luns = [{{ name = "lun", count = {luns}, size = "1G" }}]
+"""
+
+
+class GeneratedPeers:
+    """`count` nodes that are cabled like the first host of `san`, each with its own ports."""
+
+    def __init__(self, url, san, count):
+        self.names = [f"peer{number:04}" for number in range(count)]
+        self._address = parse(url)
+        self._gateway = Gateway(self._address, deadline_seconds=60)
+        self._san = san
+        self._lease = new_lease()
+        self._contents = {}
+        self._writing = asyncio.Lock()
+
+    @asynccontextmanager
+    async def running(self):
+        """Keep the nodes online, and rewrite the values of each once a minute."""
+        self._gateway.open()
+        try:
+            await grant(self._gateway, self._lease, 3600, asyncio.get_running_loop().time() + 60)
+            await self._write(self.names, self._membership)
+            await self.report()
+            refreshing = asyncio.create_task(self._refresh())
+            try:
+                yield self
+            finally:
+                refreshing.cancel()
+                await asyncio.gather(refreshing, return_exceptions=True)
+        finally:
+            await self._gateway.close()
+
+    async def report(self, *faults):
+        """Publish the SAN with these faults on all nodes."""
+        values = San(self._san, faults).values(self._san.hosts[0].name, 1)
+        self._contents = {key: json.loads(value) for key, value in values.items()}
+        self._contents[node.KEY] |= {"versions": {"pathfleet": __version__}, "nvme": {"version": nvme.VERSION}}
+        self._contents[applied.KEY] = applied.content(None, None, (), ())
+        await self._write(self.names, self._values)
+
+    async def stop(self):
+        """Take all nodes offline."""
+        self.names = []
+        async with self._writing:
+            await self._gateway.ask("lease/revoke", {"ID": str(self._lease)}, Nothing)
+
+    async def _refresh(self):
+        second = int(time.monotonic())
+        while True:
+            second += 1
+            await asyncio.sleep(second - time.monotonic())
+            await self._write(self.names[second % wire.REFRESH :: wire.REFRESH], self._values)
+
+    def _membership(self, name):
+        yield putting(f"{self._address.prefix}/member/{name}", b"{}")
+        yield putting(f"{self._address.prefix}/alive/{name}", b"", lease=self._lease)
+
+    def _values(self, name):
+        ports = enumerate(self._contents[fabric.KEY]["initiators"])
+        own = {"initiators": [port | {"name": f"0x21aa000000{name[-4:]}{place:02}"} for place, port in ports]}
+        for key, content in self._contents.items():
+            value = wire.stamp(content | own if key == fabric.KEY else content, int(time.time()))
+            yield putting(f"{self._address.prefix}/value/{name}/{key}", value)
+
+    async def _write(self, names, operations):
+        async with self._writing:
+            for start in range(0, len(names), _AT_ONCE):
+                batch = [each for name in names[start : start + _AT_ONCE] for each in operations(name)]
+                await self._gateway.ask("kv/txn", {"success": batch}, Done)
