@@ -18,7 +18,7 @@ import msgspec
 
 from bench import cluster_values, reader
 from bench.row import Row
-from bench.timing import Times, here, take_turns
+from bench.unit import in_units
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.change import Matrix
 from pathfleet.core.matrix.column import Column
@@ -51,21 +51,13 @@ def _in_process() -> Iterator[Row]:
     now = int(time.time())
     reported = cluster_values.maps(LUNS)
     columns = [_column(f"node{number:02}", reported, now) for number in range(NODES)]
-    times = take_turns(
-        {
-            "whole": here(lambda: _document(columns, now)),
-            "encoded": here(lambda: msgspec.json.encode(_document(columns, now))),
-        },
-        rounds=5,
-        repeats=1,
-    )
-    yield _row(f"{NODES} nodes x {LUNS} LUNs: the whole matrix", times["whole"], at_most=150)
-    yield _row("and as JSON", times["encoded"])
+    yield in_units(f"{NODES} nodes x {LUNS} LUNs: the whole matrix", lambda: _document(columns, now), at_most=3)
+    yield in_units("and as JSON", lambda: msgspec.json.encode(_document(columns, now)), rounds=5)
     live = Matrix()
     for each in columns:
         live.place(each)
     changes = itertools.cycle(
-        cluster_values.values(cluster_values.with_one_degraded(reported, place), now) for place in range(_REPEATS)
+        [cluster_values.values(cluster_values.with_one_degraded(reported, place), now) for place in range(_REPEATS)]
     )
 
     def change() -> None:
@@ -73,19 +65,13 @@ def _in_process() -> Iterator[Row]:
         for told in live.place(column.judge("node07", online=True, published=said, now=now)):
             msgspec.json.encode(told)
 
-    yield _row(
-        "one changed report to its events", take_turns({"": here(change)}, rounds=_REPEATS, repeats=1)[""], at_most=20
-    )
+    yield in_units("one changed report to its events", change, at_most=0.5)
     document = msgspec.json.encode({"data": live.document(now)})
     yield Row("the answer, compressed", len(gzip.compress(document, 6)) / _MIB, unit="MiB", at_most=1_000_000 / _MIB)
 
 
 def _column(name: str, reported: dict[str, MapReport], now: int) -> Column:
     return column.judge(name, online=True, published=column.read(cluster_values.values(reported, now)), now=now)
-
-
-def _row(what: str, times: Times, *, at_most: float | None = None) -> Row:
-    return Row(what, times.best * _MS, times.median * _MS, "ms", at_most=at_most)
 
 
 async def _on_an_agent() -> list[Row]:

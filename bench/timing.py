@@ -29,10 +29,10 @@ def here(work: Callable[[], object]) -> Contender:
 
     def run(repeats: int) -> float:
         gc.collect()
-        start = time.thread_time()
+        start = time.process_time()
         for _ in range(repeats):
             work()
-        return (time.thread_time() - start) / repeats
+        return (time.process_time() - start) / repeats
 
     return run
 

@@ -1,0 +1,19 @@
+"""The unit of CPU time: what plain Python with `json` needs for the report of 1,000 maps, in the same run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from bench import rival_json, san
+from bench.row import Row
+from bench.timing import here, take_turns
+
+
+def in_units(what: str, work: Callable[[], object], *, rounds: int = 21, at_most: float | None = None) -> Row:
+    """Run `work` and the unit in turn, and return the ratio of their CPU times."""
+    made = san.make(1_000)
+    transports = made.transports()
+    unit = here(lambda: rival_json.report(made.reply, made.sizes, transports, 0))
+    times = take_turns({"work": here(work), "unit": unit}, rounds=rounds, repeats=1)
+    ratio = times["work"] / times["unit"]
+    return Row(what, ratio.best, ratio.median, "units", at_most=at_most)
