@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column, Source
-from pathfleet.core.matrix.expectation import Expectations, Expected
+from pathfleet.core.matrix.expectation import Expectations, Expected, paths_expected
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.paths.health import Flag, Health, corrected
 from pathfleet.core.paths.nvme import is_namespace
@@ -58,7 +58,19 @@ def _reported(source: Source, expectations: Expectations, *, native: bool) -> di
     made: dict[object, Cell] = {}
     found: dict[str, Cell] = {}
     details, doubt = source.details, source.doubt
+    special = {*details, *paths_expected(expectations)}
+    # most LUNs have only a report, and the same as the last one
+    plain, last = None, MapReport("", 0, 0)
     for wwid, map_ in source.maps.items():
+        if (
+            plain is not None
+            and map_.paths_active == last.paths_active
+            and map_.paths_total == last.paths_total
+            and map_.state == last.state
+            and wwid not in special
+        ):
+            found[wwid] = plain
+            continue
         detail = details.get(wwid, _NO_DETAIL)
         paths = expectations[wwid].paths if wwid in expectations else None
         key = (map_.state, map_.paths_active, map_.paths_total, detail.flags, detail.expected, detail.brief, paths)
@@ -67,6 +79,8 @@ def _reported(source: Source, expectations: Expectations, *, native: bool) -> di
             cell = _with_map(map_, detail if paths is None else _compared(map_, detail, paths), doubt, native)
             cell = made[key] = _told_by_proxmox(cell) if source.by_proxmox and not doubt else cell
         found[wwid] = cell
+        if wwid not in special:
+            plain, last = cell, map_
     return found
 
 

@@ -28,7 +28,7 @@ from pathfleet.core.matrix.matrix import (
 )
 
 
-class CellChange(Struct, frozen=True, rename="kebab"):
+class CellChange(Struct, frozen=True, gc=False, rename="kebab"):
     """A changed cell: `cell` is None if it is gone, `before` None if it is new.
 
     `cluster_state` is the new state of the row, None if the row is gone.
@@ -85,9 +85,9 @@ class _Row(Struct):
 
 
 class _Touched(Struct):
-    """What one update touched: cells with their previous values, rows, and nodes."""
+    """What one update touched: cells with their previous values by node and WWID, rows, and nodes."""
 
-    cells: dict[tuple[str, str], Cell | None]
+    cells: dict[str, dict[str, Cell | None]]
     rows: set[str]
     nodes: list[NodeChange]
 
@@ -169,40 +169,51 @@ class Matrix:
 
     def _fill(self, node: str, new: dict[str, Cell], touched: _Touched) -> None:
         """Set the cells of a node. Equal cells stay the same objects."""
-        old = self._cells.get(node, {})
-        for wwid, cell in new.items():
+        old, rows = self._cells.get(node, {}), self._rows
+        changed: dict[str, Cell | None] = {} if old else dict.fromkeys(new)
+        for wwid, cell in new.items() if old else ():
             before = old.get(wwid)
             if before is not None and before == cell:
                 new[wwid] = before
             else:
-                self._rows.setdefault(wwid, _Row({})).cells[node] = cell
-                touched.cells.setdefault((wwid, node), before)
-        for wwid in old.keys() - new.keys():
-            del self._rows[wwid].cells[node]
-            touched.cells.setdefault((wwid, node), old[wwid])
-        self._cells[node] = new
+                changed[wwid] = before
+        for wwid in changed:
+            row = rows.get(wwid) or rows.setdefault(wwid, _Row({}))
+            row.cells[node] = new[wwid]
+        for wwid in old.keys() - new.keys() if old else ():
+            changed[wwid] = rows[wwid].cells.pop(node)
+        touched.rows.update(changed)
+        if node in touched.cells:
+            first = changed | touched.cells[node]
+            changed = {wwid: before for wwid, before in first.items() if before != new.get(wwid)}
+        touched.cells[node], self._cells[node] = changed, new
 
     def _settled(self, touched: _Touched) -> list[Change]:
         """Update the touched rows, then return all changes."""
         changes: list[Change] = [*touched.nodes, *self._settle_rows(touched)]
-        for (wwid, node), before in touched.cells.items():
-            row = self._rows.get(wwid)
-            cell = row.cells.get(node) if row else None
-            if cell != before:
-                state = row.head.cluster_state if row and row.head else None
-                changes.append(CellChange(wwid, node, cell, before.state if before else None, state))
+        states = {
+            wwid: row.head.cluster_state if (row := self._rows.get(wwid)) and row.head else None
+            for wwid in touched.rows
+        }
+        for node, changed in touched.cells.items():
+            now = self._cells.get(node, {})
+            changes += [
+                CellChange(wwid, node, now.get(wwid), before.state if before else None, states[wwid])
+                for wwid, before in changed.items()
+            ]
         return changes
 
     def _settle_rows(self, touched: _Touched) -> list[LunChange]:
         """Update the touched rows and the rows that share an alias with them."""
-        said = {wwid: self._told(wwid) for wwid in sorted(touched.rows.union(wwid for wwid, _ in touched.cells))}
+        said = {wwid: self._told(wwid) for wwid in sorted(touched.rows)}
         for wwid in self._realiased(said) - said.keys():
             said[wwid] = self._told(wwid)
         return [change for wwid, each in said.items() if (change := self._reheaded(wwid, each))]
 
     def _told(self, wwid: str) -> LunFacts:
         row = self._rows.setdefault(wwid, _Row({}))
-        row.cells = dict(sorted(row.cells.items()))
+        if (nodes := sorted(row.cells)) != [*row.cells]:
+            row.cells = {node: row.cells[node] for node in nodes}
         return lun_facts(wwid, row.cells, self._columns)
 
     def _realiased(self, said: Mapping[str, LunFacts]) -> set[str]:

@@ -187,6 +187,11 @@ class Column(Struct, frozen=True, dict=True):
         """Return the report of a LUN, None without one."""
         return self.maps.get(wwid)
 
+    @cached_property
+    def has_arrays(self) -> bool:
+        """Whether the node may report vendor and product of a LUN."""
+        return bool(self.had or (self.published.info and self.published.info.arrays))
+
     def array_of(self, wwid: str) -> str | None:
         """Return vendor and product of a LUN as the node reports them, None if it does not."""
         told = arrays.array_of(wwid, self.published.info.arrays) if self.published.info else None

@@ -35,22 +35,36 @@ def lun_facts(wwid: str, nodes: Iterable[str], columns: Mapping[str, Column]) ->
     Nodes in doubt and nodes that lost the LUN count only if no other node reports a value.
     """
     sure, doubted = LunFacts({}, {}, {}, {}), LunFacts({}, {}, {}, {})
+    alike: dict[tuple[bool, int | None, str | None, str | None], list[str]] = {}
+    last, run = None, list[str]()
     for node in nodes:
         column = columns[node]
-        now = column.map_of(wwid)
-        map_ = now or column.had.get(wwid)
-        if map_ is None:
+        if (map_ := column.maps.get(wwid)) is not None:
+            name = column.details[wwid].name if wwid in column.details else None
+            said = not column.doubt, map_.size, map_.transport, name
+        elif map_ := column.had.get(wwid):
+            said = False, map_.size, map_.transport, map_.name
+        else:
             continue
-        answers = sure if now and not column.doubt else doubted
-        if map_.size is not None:
-            answers.sizes.setdefault(map_.size, []).append(node)
-        if map_.transport:
-            answers.transports.setdefault(map_.transport, []).append(node)
-        if (wwid in column.details or not now) and (name := column.name_of(wwid)):
-            answers.names.setdefault(name, []).append(node)
+        if said != last:
+            last, run = said, alike.setdefault(said, [])
+        run.append(node)
         # the first one is enough, because a LUN has one array and there may be 64,000 cells
-        if not answers.arrays and (array := column.array_of(wwid)):
-            answers.arrays[array] = [node]
+        if (
+            not sure.arrays
+            and column.has_arrays
+            and (said[0] or not doubted.arrays)
+            and (array := column.array_of(wwid))
+        ):
+            (sure if said[0] else doubted).arrays[array] = [node]
+    for (is_sure, size, transport, name), who in alike.items():
+        answers = sure if is_sure else doubted
+        if size is not None:
+            answers.sizes.setdefault(size, []).extend(who)
+        if transport:
+            answers.transports.setdefault(transport, []).extend(who)
+        if name:
+            answers.names.setdefault(name, []).extend(who)
     return LunFacts(
         sure.names or doubted.names,
         sure.sizes or doubted.sizes,
