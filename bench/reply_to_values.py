@@ -18,6 +18,7 @@ from pathfleet.core import wire
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.health import judge_all
 from pathfleet.core.report import node as node_info
+from pathfleet.core.report.detail import Details, detail_of
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.system.connections import Connections as SysfsConnections
 from pathfleet.system.sysfs import Sysfs
@@ -62,11 +63,11 @@ def _cycles(runner: asyncio.Runner, directory: Path, multipathd: _Multipathd) ->
     collector = Collector(multipathd, sysfs=sysfs, baseline=Baseline(directory), connections=connections)
     run = runner.get_loop().run_until_complete
     run(collector.keep(run(collector.collect())))
-    before, values = None, {}
+    before, values, details_of = None, {}, Details(detail_of)
     while True:
         snapshot = run(collector.collect())
         if snapshot is not before:
-            before, values = snapshot, _values(snapshot)
+            before, values = snapshot, _values(snapshot, details_of)
         yield values
 
 
@@ -74,6 +75,6 @@ def _first_values(made: san.San) -> dict[str, bytes]:
     return _values(Snapshot(maps.Daemon.RUNNING, None, judge_all(maps.decode(made.reply), made.facts), made.facts))
 
 
-def _values(snapshot: Snapshot) -> dict[str, bytes]:
-    found = contents(snapshot) | {node_info.KEY: node_info.content(snapshot.info(0, "0"))}
+def _values(snapshot: Snapshot, details_of: Details | None = None) -> dict[str, bytes]:
+    found = contents(snapshot, details_of=details_of) | {node_info.KEY: node_info.content(snapshot.info(0, "0"))}
     return {key: wire.stamp(content, 0) for key, content in found.items() if content}

@@ -20,6 +20,7 @@ from pathfleet.core.fabric.outage_log import Log
 from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
 from pathfleet.core.paths.health import Facts, Verdict, usable
 from pathfleet.core.paths.ports import Port
+from pathfleet.core.reuse import Reused
 from pathfleet.core.wire import Content
 from pathfleet.errors import SettingsError
 from pathfleet.store import VALUE_LIMIT
@@ -84,6 +85,8 @@ class Connections:
         #: The connections and LUNs that work, None before the maps are known, and when some of them returned.
         self._working: set[Pair | str] | None = None
         self._returned: Mapping[Pair | str, float] = {}
+        self._working_of: object = None
+        self._ways_of = Reused[Verdict, observation.Ways](observation.ways)
         self._groups: dict[str, int | None] = {}
         self._devices = _Devices()
         #: The maps of the last look, their path devices, and the failed ones.
@@ -92,6 +95,7 @@ class Connections:
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
         self._known, self._written = Known(), Memory()
+        self._kept: object = None
         self._load()
 
     @property
@@ -117,8 +121,11 @@ class Connections:
             states = {session.pair: DOWN if session.initiator.link == DOWN else session.state for session in sessions}
             self._losses = observation.losses(self._losses, self._states, states, now)
         unsteady = observation.unsteady(self._losses, now)
-        working: set[Pair | str] = {pair for pair, state in states.items() if state == UP}
-        working |= {verdict.map.uuid for verdict in maps if verdict.active}
+        working = self._working
+        if working is None or (states, maps) != self._working_of:
+            working = {pair for pair, state in states.items() if state == UP}
+            working |= {verdict.map.uuid for verdict in maps if verdict.active}
+        self._working_of = states, maps
         before = working if self._working is None else self._working
         returned = observation.returned(self._returned, before, working, now)
         self._states, self._working = states, None if verdicts is None else working
@@ -135,13 +142,12 @@ class Connections:
         if reader is None:
             return self._devices
         if verdicts is not self._paths[0]:
-            paths = [path for verdict in verdicts for group in verdict.map.path_groups for path in group.paths]
-            failed = [path.dev for path in paths if not usable(path) and path.dev_st == "running"]
-            self._paths = (
-                verdicts,
-                frozenset((*(path.dev for path in paths), *(each.map.sysfs for each in verdicts))),
-                failed,
-            )
+            devices = [path.dev for each in verdicts for group in each.map.path_groups for path in group.paths]
+            groups = [group for each in verdicts if each.active < each.total for group in each.map.path_groups]
+            failed = [
+                path.dev for group in groups for path in group.paths if not usable(path) and path.dev_st == "running"
+            ]
+            self._paths = verdicts, frozenset(devices + [each.map.sysfs for each in verdicts]), failed
         _, mapped, failed = self._paths
         busy = {session.initiator.name for session in sessions}
         unmapped = reader.unmapped(mapped, self._devices.unmapped)
@@ -187,7 +193,7 @@ class Connections:
 
     def _observe(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports, complete: bool) -> Observation:
         portals, before, read = self._portals(), self._known, self._devices
-        paths = observation.paths_of(verdicts or (), facts.ports, portals, read.access)
+        paths = observation.paths_of(verdicts or (), facts.ports, portals, read.access, self._ways_of)
         unmapped = [(disk, portals.pair(disk.port.initiator, disk.port.target)) for disk in read.unmapped]
         devices = {pair: (disk.device, disk.port) for disk, pair in unmapped if pair}
         devices |= {pair: (device, facts.ports.get(device, Port())) for pair, device in paths.devices.items()}
@@ -222,10 +228,14 @@ class Connections:
 
     async def keep(self) -> None:
         """Write the lost connections if they changed. Raises SettingsError, CannotTell."""
-        memory = observation.memory(self._known, self._losses, self._log.entries, self._devices.unmapped)
+        state = self._known, self._losses, self._log.entries, self._devices.unmapped
+        if state == self._kept:
+            return
+        memory = observation.memory(*state)
         if self._file is not None and memory != self._written:
             await written(partial(self._file.replace, memory))
             self._written = memory
+        self._kept = state
 
     def _load(self) -> None:
         """Read the connections from before a restart. An unreadable file is logged and left unchanged."""

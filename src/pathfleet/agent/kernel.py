@@ -15,6 +15,7 @@ import msgspec
 from pathfleet.core.paths.dmstatus import KernelPath, unmangled
 from pathfleet.core.paths.health import Facts, KernelMap
 from pathfleet.core.paths.maps import Map
+from pathfleet.core.reuse import Reused
 from pathfleet.errors import CannotTell
 from pathfleet.system import devicemapper
 from pathfleet.system.ports import is_complete
@@ -30,7 +31,7 @@ SETTLE_SECONDS = 5.0
 
 KernelPaths = Mapping[str, tuple[KernelPath, ...]]
 #: The WWID, the device and the path devices of a map.
-Devices = tuple[str, str, list[str]]
+Devices = tuple[str, str, tuple[str, ...]]
 
 
 class Kernel:
@@ -46,7 +47,8 @@ class Kernel:
         self._sysfs = sysfs
         self._kernel_paths = kernel_paths
         self._settle_seconds = settle_seconds
-        self._devices: list[Devices] | None = None
+        self._devices_of = Reused[Map, Devices](_devices)
+        self._devices: Sequence[Devices] | None = None
         self._from_sysfs = Facts()
         self._read_again = -math.inf
         self._missed_since: dict[str, float] = {}
@@ -58,11 +60,11 @@ class Kernel:
         `known` has the WWIDs of earlier maps. The paths of unlisted maps are in `Facts.kernel`.
         """
         now = asyncio.get_running_loop().time()
-        devices = _devices(maps)
+        devices = self._devices_of(maps)
         if devices != self._devices or now > self._read_again:
             self._from_sysfs, self._devices = await asyncio.to_thread(self._read_sysfs, maps, known, now), devices
             self._read_again = now + self._keep_seconds()
-        pathless = [map_ for map_ in maps if not any(group.paths for group in map_.path_groups)]
+        pathless = [map_ for map_, (_, _, paths) in zip(maps, devices, strict=True) if not paths]
         pathless += self._forgotten
         known = await self._paths_of(pathless) if pathless else {}
         return msgspec.structs.replace(self._from_sysfs, kernel=known), self._forgotten
@@ -121,5 +123,5 @@ class Kernel:
         return kernel
 
 
-def _devices(maps: Sequence[Map]) -> list[Devices]:
-    return [(map_.uuid, map_.sysfs, [path.dev for group in map_.path_groups for path in group.paths]) for map_ in maps]
+def _devices(map_: Map) -> Devices:
+    return map_.uuid, map_.sysfs, tuple([path.dev for group in map_.path_groups for path in group.paths])

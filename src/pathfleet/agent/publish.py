@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from pathfleet.cluster.node_values import NodeValues
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import node, nvme, proxmox, report
+from pathfleet.core.report.detail import Details, detail_of
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.wire import Content
@@ -37,6 +38,7 @@ class Publisher:
         self._values = NodeValues(store, clock=clock, wall_clock=wall_clock)
         self._key = report.KEY
         self._snapshot: Snapshot | None = None
+        self._details_of = Details(detail_of)
         self._contents: dict[str, Content | None] = {}
 
     async def publish(self, snapshot: Snapshot, info: NodeInfo) -> bool:
@@ -49,7 +51,7 @@ class Publisher:
         self._values.recovered("reading")
         self._values.check(stored)
         if snapshot is not self._snapshot:
-            self._snapshot, self._contents = snapshot, contents(snapshot, self._key)
+            self._snapshot, self._contents = snapshot, contents(snapshot, self._key, self._details_of)
         wanted: dict[str, Content | None] = {**self._contents, node.KEY: node.content(info)}
         leftovers = {key for key in stored if report.is_chunk(key, report.EXPECTED_KEY) and key not in wanted}
         if snapshot.daemon is not Daemon.NOT_RESPONDING:

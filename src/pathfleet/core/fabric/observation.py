@@ -35,6 +35,7 @@ from pathfleet.core.paths import nvme
 from pathfleet.core.paths.health import Verdict, initiator_of, target_of, usable
 from pathfleet.core.paths.maps import Path
 from pathfleet.core.paths.ports import Port
+from pathfleet.core.reuse import Reused, by_object
 from pathfleet.core.wire import Content
 
 AnyPort = TypeVar("AnyPort", Initiator, Target)
@@ -188,18 +189,9 @@ class Observation(Struct, frozen=True):
         log: Log | None,
     ) -> Content:
         initiators, targets = ([*dict.fromkeys(pair[end] for pair in pairs)] for end in (0, 1))
-        profiles: dict[tuple[frozenset[tuple[Pair, str]], bool], str] = {}
-        luns = {}
-        for wwid, letters in self.luns.items():
-            key = frozenset(letters.items()), wwid in returned
-            if key not in profiles:
-                back = letters if wwid in returned else returned
-                now = {
-                    pair: RETURNING if pair in back and letter not in USABLE else letter
-                    for pair, letter in letters.items()
-                }
-                profiles[key] = "".join(now.get(pair, NO_PATH) for pair in pairs)
-            luns[wwid] = profiles[key]
+        luns = by_object(lambda letters: _profile(letters, pairs, returned), self.luns)
+        back = {wwid: letters for wwid, letters in self.luns.items() if wwid in returned}
+        luns |= by_object(lambda letters: _profile(letters, pairs, letters), back)
         return report.content(
             [self.known.initiators[name] for name in initiators],
             [self.known.targets[name] for name in targets],
@@ -209,6 +201,11 @@ class Observation(Struct, frozen=True):
             limit=limit,
             further=self._further({pair: place for place, pair in enumerate(pairs)}, log),
         )
+
+
+def _profile(letters: Mapping[Pair, str], pairs: Iterable[Pair], back: Collection[Pair | str]) -> str:
+    now = {pair: RETURNING if pair in back and letter not in USABLE else letter for pair, letter in letters.items()}
+    return "".join(now.get(pair, NO_PATH) for pair in pairs)
 
 
 def _omission(reason: str, places: Sequence[int | None]) -> Omission:
@@ -231,13 +228,13 @@ def observe(
     keeps the connections that it had: over these it is gone. `ports`: the present state of ports without a session.
     """
     sessions = [*sessions]
-    luns: dict[str, Mapping[Pair, str]] = {}
+    luns = dict(letters)
+    shared: dict[tuple[int, frozenset[Pair]], Mapping[Pair, str]] = {}
     for wwid, paths in letters.items():
-        had = before.luns.get(wwid, frozenset()) if len(paths) < expected.get(wwid, 0) else frozenset[Pair]()
-        gone = had - paths.keys()
-        luns[wwid] = {**paths, **dict.fromkeys(gone, "g")} if gone else paths
+        if len(paths) < expected.get(wwid, 0) and (gone := before.luns.get(wwid, frozenset()).difference(paths)):
+            luns[wwid] = shared.setdefault((id(paths), gone), {**paths, **dict.fromkeys(gone, "g")})
     states = {session.pair: session.state for session in sessions}
-    for paths in luns.values():
+    for paths in {id(each): each for each in luns.values()}.values():
         for pair, letter in paths.items():
             if pair not in states:
                 states[pair] = GONE if letter == "g" else UNTOLD
@@ -261,9 +258,7 @@ def _known(
         if last := initiators.get(port.name):
             initiators[port.name] = _completed(replace(port, transport=last.transport), last)
     initiators |= {name: replace(port, fabric=None, switch=None) for name, port in initiators.items() if port.direct}
-    shared: dict[frozenset[Pair], frozenset[Pair]] = {}
-    pairs = {wwid: frozenset(paths) for wwid, paths in luns.items() if paths}
-    return Known(initiators, targets, {wwid: shared.setdefault(each, each) for wwid, each in pairs.items()})
+    return Known(initiators, targets, by_object(frozenset, {wwid: paths for wwid, paths in luns.items() if paths}))
 
 
 def _without_link(port: Initiator) -> Initiator:
@@ -294,29 +289,73 @@ class Paths(Struct, frozen=True):
     unnamed: int
 
 
+#: Initiator port, target port and letter of each path of a map. A path in an unknown state has no letter.
+Ways = tuple[tuple[str | None, str | None, str | None], ...]
+
+
+def ways(verdict: Verdict, ports: Mapping[str, Port], access: Mapping[str, str | None]) -> Ways:
+    """Return the ways of a map's paths, which are equal for most maps."""
+    return tuple(
+        (initiator_of(path, ports), target_of(path, ports), None if nvme.is_unknown(path) else _letter(path, access))
+        for group in verdict.map.path_groups
+        for path in group.paths
+    )
+
+
 def paths_of(
-    verdicts: Iterable[Verdict], ports: Mapping[str, Port], portals: Portals, access: Mapping[str, str | None]
+    verdicts: Iterable[Verdict],
+    ports: Mapping[str, Port],
+    portals: Portals,
+    access: Mapping[str, str | None],
+    ways_of: Reused[Verdict, Ways] | None = None,
 ) -> Paths:
-    """Return the paths of these maps. `access`: the ALUA state of failed path devices."""
+    """Return the paths of these maps.
+
+    `access`: the ALUA state of failed path devices. `ways_of` is `ways` with the results of the last call.
+    """
+    verdicts = tuple(verdicts)
     found, unnamed = Paths({}, Counter(), {}, 0), 0
-    for verdict in verdicts:
-        of_map: dict[Pair, str] = {}
-        for path in (path for group in verdict.map.path_groups for path in group.paths):
-            pair = portals.pair(initiator_of(path, ports), target_of(path, ports))
-            letter = _letter(path, access)
-            if nvme.is_unknown(path):  # it has neither failed nor gone
-                unnamed += 1
-                found.surplus[verdict.map.uuid] += 1
-            elif pair is None:
-                unnamed += letter in USABLE
-            elif pair in of_map:
-                of_map[pair] = min(of_map[pair], letter, key=_BEST_FIRST.index)
-                found.surplus[verdict.map.uuid] += 1
-            else:
-                of_map[pair], found.devices[pair] = letter, path.dev
-        if verdict.map.uuid:
-            found.letters[verdict.map.uuid] = of_map
+    kinds: dict[int, _Kind] = {}
+    refusing = {device: state for device, state in access.items() if state in _LETTER_OF}
+    for number, its in enumerate((ways_of or Reused(ways))(verdicts, ports, refusing)):
+        kind, wwid = kinds.get(id(its)) or kinds.setdefault(id(its), _kind(its, portals)), verdicts[number].map.uuid
+        kind.last = number
+        unnamed += kind.unnamed
+        if kind.surplus:
+            found.surplus[wwid] += kind.surplus
+        if wwid:
+            found.letters[wwid] = kind.letters
+    for kind in sorted(kinds.values(), key=lambda each: each.last):
+        devices = [path.dev for group in verdicts[kind.last].map.path_groups for path in group.paths]
+        found.devices.update({pair: devices[place] for pair, place in kind.places.items()})
     return replace(found, unnamed=unnamed)
+
+
+class _Kind(Struct):
+    """Maps with the same ways. `places` has the first path over each connection, `last` the last of these maps."""
+
+    letters: dict[Pair, str] = {}
+    places: dict[Pair, int] = {}
+    surplus: int = 0
+    unnamed: int = 0
+    last: int = 0
+
+
+def _kind(its: Ways, portals: Portals) -> _Kind:
+    kind = _Kind()
+    for place, (initiator, target, letter) in enumerate(its):
+        pair = portals.pair(initiator, target)
+        if letter is None:  # it has neither failed nor gone
+            kind.unnamed += 1
+            kind.surplus += 1
+        elif pair is None:
+            kind.unnamed += letter in USABLE
+        elif pair in kind.letters:
+            kind.letters[pair] = min(kind.letters[pair], letter, key=_BEST_FIRST.index)
+            kind.surplus += 1
+        else:
+            kind.letters[pair], kind.places[pair] = letter, place
+    return kind
 
 
 def letters(verdicts: Iterable[Verdict], ports: Mapping[str, Port]) -> dict[str, Mapping[Pair, str]]:
@@ -366,7 +405,7 @@ def returned(
     before: Mapping[Pair | str, float], old: set[Pair | str], new: set[Pair | str], now: float
 ) -> dict[Pair | str, float]:
     """Return the connections and LUNs that began to work recently, each with the time. `old` and `new` work."""
-    times = {**before, **dict.fromkeys(new - old, now)}
+    times = before if new is old else {**before, **dict.fromkeys(new - old, now)}
     return {each: at for each, at in times.items() if each in new and abs(now - at) < _RETURN_SECONDS}
 
 

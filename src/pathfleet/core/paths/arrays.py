@@ -6,6 +6,7 @@ Most WWIDs start with the IEEE company id of the vendor (NAA format, SPC-4, 7.8.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import islice
 from typing import Final
 
 from pathfleet.core.paths.maps import Map
@@ -21,12 +22,18 @@ def arrays(maps: Iterable[Map]) -> dict[str, str]:
 
     If products differ, the value is the vendor. If vendors differ, the prefix is left out.
     """
-    found: dict[str, set[tuple[str, str]]] = {}
+    by_prefix: dict[str, list[Map]] = {}
     for map_ in maps:
-        if map_.uuid and map_.vendor:
-            found.setdefault(_prefix(map_.uuid), set()).add((map_.vendor, map_.product or ""))
-    named = {prefix: _name(inquiries) for prefix, inquiries in sorted(found.items())[:_LIMIT]}
+        if map_.uuid:
+            by_prefix.setdefault(_prefix(map_.uuid), []).append(map_)
+    found = ((prefix, each) for prefix in sorted(by_prefix) if (each := _inquiries(by_prefix[prefix])))
+    named = {prefix: _name(inquiries) for prefix, inquiries in islice(found, _LIMIT)}
     return {prefix: name for prefix, name in named.items() if name}
+
+
+def _inquiries(maps: Iterable[Map]) -> set[tuple[str, str]]:
+    kinds = {(map_.vend, map_.prod): map_ for map_ in maps}
+    return {(map_.vendor, map_.product or "") for map_ in kinds.values() if map_.vendor}
 
 
 def array_of_map(map_: Map) -> str | None:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
+from itertools import compress
 
 from msgspec import Struct
 
 from pathfleet.core.paths import nvme
 from pathfleet.core.paths.dmstatus import KernelPath
-from pathfleet.core.paths.maps import Map, Path, PathGroup, known
+from pathfleet.core.paths.maps import Map, Path, known
 from pathfleet.core.paths.ports import Port
 
 
@@ -210,21 +211,42 @@ def _transport(map_: Map, facts: Facts) -> str | None:
 def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
     """Return the flags of a map."""
     map_ = verdict.map
-    working = [path for group in map_.path_groups for path in group.paths if usable(path)]
-    claims = (
-        (Flag.QUEUEING, verdict.queueing is not None),
-        (Flag.SUSPENDED, map_.dm_st == "suspend"),
-        (Flag.MARGINAL, any(path.marginal_st == "marginal" for group in map_.path_groups for path in group.paths)),
-        (Flag.BELOW_EXPECTED, verdict.total < facts.baseline.get(map_.uuid, 0)),
-        (Flag.SINGLE_DOMAIN, _shared(initiator_of, working, facts) or _shared(target_of, working, facts)),
-        (Flag.NON_PREFERRED_GROUP, _non_preferred_group(map_)),
-        (Flag.UNMANAGED, verdict.unmanaged),
-        (Flag.DUPLICATE_WWID, has_two_luns(map_, facts.ports)),
-        (Flag.STANDBY_ONLY, 0 < verdict.standby == verdict.active),
-        (Flag.MIXED_PRIORITIES, any(map(_mixes_priorities, map_.path_groups))),
-        (Flag.READ_ONLY, map_.write_prot == "ro"),
+    ports = facts.ports
+    initiators: set[str | None] = set()
+    targets: set[str | None] = set()
+    is_marginal = is_mixed = False
+    # The priorities of the active group and of the best one, both with usable paths. The kernel leaves a group without
+    # any automatically, and avoids a group of marginal paths on purpose.
+    in_use = best = None
+    for group in map_.path_groups:
+        priority = 0
+        for path in group.paths:
+            is_marginal = is_marginal or path.marginal_st == "marginal"
+            if not usable(path):
+                continue
+            if len(initiators) < 2 or len(targets) < 2:
+                initiators.add(initiator_of(path, ports))
+                targets.add(target_of(path, ports))
+            if path.pri != priority and path.pri > 0:
+                is_mixed, priority = is_mixed or priority > 0, path.pri
+            if in_use is None and group.dm_st == "active":
+                in_use = group.pri
+            if (best is None or group.pri > best) and path.marginal_st != "marginal":
+                best = group.pri
+    holds = (  # in the order of Flag
+        verdict.queueing is not None,
+        map_.dm_st == "suspend",
+        is_marginal,
+        verdict.total < facts.baseline.get(map_.uuid, 0),
+        _is_one_port(initiators) or _is_one_port(targets),
+        in_use is not None and best is not None and best > in_use,
+        verdict.unmanaged,
+        has_two_luns(map_, ports),
+        0 < verdict.standby == verdict.active,
+        is_mixed,
+        map_.write_prot == "ro",
     )
-    return tuple(flag for flag, holds in claims if holds)
+    return tuple(compress(Flag, holds)) if any(holds) else ()
 
 
 def has_two_luns(map_: Map, ports: Mapping[str, Port]) -> bool:
@@ -242,23 +264,5 @@ def has_two_luns(map_: Map, ports: Mapping[str, Port]) -> bool:
     return False
 
 
-def _shared(port_of: Callable[[Path, Mapping[str, Port]], str | None], working: Sequence[Path], facts: Facts) -> bool:
-    """Return whether all usable paths share one known port."""
-    ports = {port_of(path, facts.ports) for path in working}
+def _is_one_port(ports: Collection[str | None]) -> bool:
     return len(ports) == 1 and None not in ports
-
-
-def _non_preferred_group(map_: Map) -> bool:
-    """Return whether the active group has a lower priority than another one, both with usable paths.
-
-    The kernel leaves a group without usable paths automatically. A group of marginal paths is avoided on purpose.
-    """
-    groups = [group for group in map_.path_groups if any(usable(path) for path in group.paths)]
-    in_use = [group.pri for group in groups if group.dm_st == "active"]
-    better = (group for group in groups if in_use and group.pri > in_use[0])
-    return any(usable(path) and path.marginal_st != "marginal" for group in better for path in group.paths)
-
-
-def _mixes_priorities(group: PathGroup) -> bool:
-    """Return whether the usable paths of a group have different known priorities."""
-    return len({path.pri for path in group.paths if path.pri > 0 and usable(path)}) > 1

@@ -122,25 +122,39 @@ class Replies:
 
     def decode(self, reply: bytes) -> tuple[Map, ...]:
         """Return the maps, as the same tuple if the reply is the same. Raises CannotTell."""
-        if not reply or reply != _NEXT_MAP.join(self._texts):  # `split` takes longer
-            texts = reply.split(_NEXT_MAP)
-            self._maps = self._changed(texts) or decode(reply)
-            self._texts = texts
+        changed = self._changed(reply)
+        if changed and (maps := self._with(changed)):
+            self._maps = maps
+            for number, text in changed.items():
+                self._texts[number] = text
+        elif changed != {}:
+            self._maps, self._texts = decode(reply), reply.split(_NEXT_MAP)
         return self._maps
 
-    def _changed(self, texts: list[bytes]) -> tuple[Map, ...]:
-        """Decode only the maps that changed. Return nothing if they are many, because `decode` is faster then."""
+    def _changed(self, reply: bytes) -> dict[int, bytes] | None:
+        """Return the new texts by their place. None if they are many, because `decode` is faster then."""
+        changed, start, last = dict[int, bytes](), 0, len(self._texts) - 1
+        for number, text in enumerate(self._texts):
+            end = start + len(text)
+            ends_there = reply.startswith(_NEXT_MAP, end) if number < last else end == len(reply)
+            if not (ends_there and reply.startswith(text, start)):
+                end = reply.find(_NEXT_MAP, start) if number < last else len(reply)
+                changed[number] = reply[start:end]
+                if end < 0 or len(changed) * 2 > len(self._texts):
+                    return None
+            start = end + len(_NEXT_MAP)
+        return changed if self._texts else None
+
+    def _with(self, changed: dict[int, bytes]) -> tuple[Map, ...]:
+        """Return the maps with these new texts, nothing unless each text is one map."""
         maps = list(self._maps)
-        if not len(texts) == len(self._texts) == len(maps):
+        if len(maps) != len(self._texts):
             return ()
-        changed = [number for number, text in enumerate(texts) if text != self._texts[number]]
-        if len(changed) * 2 > len(texts):
-            return ()
-        for number in changed:
+        for number, text in changed.items():
             head = b'{"maps": [{\n"name"' if number else b""
-            tail = b"}]}" if number < len(texts) - 1 else b""
+            tail = b"}]}" if number < len(maps) - 1 else b""
             try:
-                (maps[number],) = decode(head + texts[number] + tail)
+                (maps[number],) = decode(head + text + tail)
             except (CannotTell, ValueError):
                 return ()
         return tuple(maps)

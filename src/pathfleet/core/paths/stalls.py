@@ -23,7 +23,7 @@ class Stalls:
     def brief(self, maps: Sequence[Map], now: float) -> frozenset[str]:
         """Add a reading. Return the WWIDs of the maps whose stall has just begun."""
         if maps is not self._maps:
-            stalled = {map_.uuid for map_ in maps if _is_stalled(map_)}
+            stalled = {map_.uuid for map_ in maps if map_.dm_st == "suspend" or not _serves(map_)}
             self._brief_until = {wwid: end for wwid, end in self._brief_until.items() if wwid in stalled}
             if self._maps is not None:
                 self._brief_until |= dict.fromkeys(stalled - self._stalled, now + BRIEF_SECONDS)
@@ -38,6 +38,9 @@ class Stalls:
         return self._brief_until != before
 
 
-def _is_stalled(map_: Map) -> bool:
-    serves = any(usable(path) and path.chk_st != "ghost" for group in map_.path_groups for path in group.paths)
-    return map_.dm_st == "suspend" or not serves
+def _serves(map_: Map) -> bool:
+    for group in map_.path_groups:
+        for path in group.paths:
+            if usable(path) and path.chk_st != "ghost":
+                return True
+    return False

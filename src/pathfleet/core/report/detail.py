@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet.core import wire
 from pathfleet.core.paths.health import STALLING, Facts, Flag, Verdict, flags, rank
+from pathfleet.core.reuse import Reused
 from pathfleet.core.wire import Content, Count, Time
 
 KEY = "multipath-detail"
@@ -51,6 +52,8 @@ class Detail(Struct, frozen=True, omit_defaults=True):
 def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
     """Return the detail of one map."""
     wwid, found = verdict.map.uuid, flags(verdict, facts)
+    if not found:
+        return MapDetail((), verdict.map.alias)
     return MapDetail(
         tuple(_STORED_FLAGS.get(flag, flag.value) for flag in found),
         verdict.map.alias,
@@ -60,24 +63,28 @@ def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
 
 
 _NOTHING = MapDetail()
+Details = Reused[Verdict, MapDetail]
 
 
-def content(verdicts: Iterable[Verdict], facts: Facts, *, report: str, limit: int) -> Content | None:
+def content(
+    verdicts: Iterable[Verdict], facts: Facts, *, report: str, limit: int, details_of: Details | None = None
+) -> Content | None:
     """Return the content of the value below `limit` bytes, None if no map has a detail. `report` is as in Detail.
 
-    If space is short, the worst maps come first.
+    If space is short, the worst maps come first. `details_of` is `detail_of` with the results of the last call.
     """
-    worst_first = sorted(verdicts, key=lambda verdict: (rank(verdict.health), verdict.map.uuid))
+    verdicts = tuple(verdicts)
+    made = zip(verdicts, (details_of or Details(detail_of))(verdicts, facts), strict=True)
+    found = [(verdict, detail) for verdict, detail in made if detail != _NOTHING and verdict.map.uuid]
     details: dict[str, MapDetail] = {}
-    for verdict in worst_first:
-        if verdict.map.uuid and (detail := detail_of(verdict, facts)) != _NOTHING:
-            details.setdefault(verdict.map.uuid, detail)
+    for verdict, detail in sorted(found, key=lambda each: (rank(each[0].health), each[0].map.uuid)):
+        details.setdefault(verdict.map.uuid, detail)
     if not details:
         return None
     envelope = len('{"cut":99999,"maps":{},"report":"","time":123456789012}') + len(report)
     body = _fitted(details, limit - envelope)
     if "cut" in body and any(detail.flags for detail in details.values()):
-        short = _lettered(details, {verdict.map.uuid for verdict in worst_first} - {""})
+        short = _lettered(details, {verdict.map.uuid for verdict in verdicts} - {""})
         if (room := limit - envelope - len(msgspec.json.encode(short))) >= 0:
             body = _fitted(details, room) | short
     return {**body, "report": report}

@@ -9,7 +9,6 @@ from __future__ import annotations
 import base64
 import binascii
 import hashlib
-import itertools
 import re
 import zlib
 from collections.abc import Iterable, Iterator, Mapping
@@ -86,7 +85,7 @@ def summarise(verdicts: Iterable[Verdict]) -> dict[str, MapReport]:
 
 def fingerprint(maps: Mapping[str, MapReport]) -> str:
     """Return a hash of the states of all maps. It is the same in all releases."""
-    rows = (f"{wwid} {map_.state} {map_.paths_active}/{map_.paths_total}" for wwid, map_ in sorted(maps.items()))
+    rows = [f"{wwid} {(map_ := maps[wwid]).state} {map_.paths_active}/{map_.paths_total}" for wwid in sorted(maps)]
     return hashlib.sha256("\n".join(rows).encode(errors="surrogatepass")).hexdigest()[:16]
 
 
@@ -101,7 +100,7 @@ def contents(maps: Mapping[str, MapReport], *, key: str = KEY, limit: int) -> di
     Write them in this order: the first chunk comes last, because it refers to the others.
     """
     body: Content = {"maps": maps}
-    if len(msgspec.json.encode(body, order="sorted")) + _TIME_BYTES < limit:
+    if len(msgspec.json.encode(body)) + _TIME_BYTES < limit:
         return {key: body}
     packed = pack(maps)
     digest = _digest(packed)
@@ -138,19 +137,20 @@ class _Columns(Struct, omit_defaults=True):
 
 
 # Most WWIDs are a short prefix and an even number of hexadecimal digits, which need half the space as bytes.
-_HEX_TAIL = re.compile(r"(.*?)((?:[0-9a-f]{2}){4,})", re.DOTALL)
+_HEX_DIGITS = "0123456789abcdef"
 
 
 def pack(maps: Mapping[str, MapReport]) -> bytes:
     """Return the zlib stream and the bytes of the packed form."""
-    halves = sorted((prefix, len(tail), tail, wwid) for wwid in maps for prefix, tail in (_halves(wwid),))
-    kinds = [
-        (prefix, width, sum(1 for _ in alike))
-        for (prefix, width), alike in itertools.groupby(halves, lambda half: half[:2])
-    ]
-    rows = [maps[wwid] for *_, wwid in halves]
+    alike: dict[tuple[str, int], list[str]] = {}
+    for wwid in sorted(maps):
+        width = (len(wwid) - len(wwid.rstrip(_HEX_DIGITS))) // 2
+        alike.setdefault((wwid[: -2 * width], width) if width >= 4 else (wwid, 0), []).append(wwid)
+    ordered = sorted(alike.items())
+    rows = [maps[wwid] for _, wwids in ordered for wwid in wwids]
+    tails = [wwid.removeprefix(prefix) for (prefix, _), wwids in ordered for wwid in wwids]
     columns = _Columns(
-        wwid=kinds,
+        wwid=[(*kind, len(wwids)) for kind, wwids in ordered],
         state=[row.state for row in rows],
         active=[row.paths_active for row in rows],
         total=[row.paths_total for row in rows],
@@ -160,17 +160,12 @@ def pack(maps: Mapping[str, MapReport]) -> bytes:
         name=_sparse([row.name for row in rows]),
         array=_sparse([row.array for row in rows]),
     )
-    return zlib.compress(msgspec.json.encode(columns), 9) + b"".join(tail for _, _, tail, _ in halves)
+    return zlib.compress(msgspec.json.encode(columns), 9) + bytes.fromhex("".join(tails))
 
 
 def _sparse(column: list[T | None]) -> list[T | None]:
     """Return a column that only EXPECTED_KEY needs, or an empty one."""
-    return [] if all(each is None for each in column) else column
-
-
-def _halves(wwid: str) -> tuple[str, bytes]:
-    found = _HEX_TAIL.fullmatch(wwid)
-    return (found[1], bytes.fromhex(found[2])) if found else (wwid, b"")
+    return [] if column.count(None) == len(column) else column
 
 
 def unpack(packed: bytes) -> dict[str, MapReport]:
