@@ -86,7 +86,17 @@ def test_a_created_file_stays_if_it_has_other_entries(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "content", [b"", b"# nothing", b"/3600x/", b"\n\n/3600x/\r\n#/3600old/\n", b"\xff\n  /3600x/ \n"]
+    "content",
+    [
+        b"",
+        b"# nothing",
+        b"/3600x/",
+        b"\n\n/3600x/\r\n#/3600old/\n",
+        b"\xff\n  /3600x/ \n",
+        b"\n",
+        b"/3600x/\n\n",
+        b"\n/3600a/\n /3600b/\n/3600x/\n",
+    ],
 )
 def test_forget_restores_the_original_file(tmp_path: Path, content: bytes) -> None:
     bench = Bench(tmp_path, content)
@@ -152,3 +162,7 @@ def test_adding_and_removing_keep_all_other_bytes(content: bytes, wwids: frozens
     assert entries(more) >= entries(content) | set(fresh)
     assert without(more, fresh) in (content, content + b"\n")
     assert not entries(without(more, wwids)) & wwids
+
+
+def test_entries_that_multipathd_skips_are_not_listed():
+    assert entries(b"/a/\n /indented/\n\n/after-one/\n/b/ note\n\n\n/c/\r\n\r\n/d/") == {"a", "b", "c", "d"}

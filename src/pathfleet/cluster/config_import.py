@@ -34,7 +34,7 @@ def node_files(root: Path, *, is_copy: bool = True) -> NodeFiles:
     """Return the multipath files of a node without those of pathfleet, in the order in which multipathd reads them.
 
     `root` is its root directory, or a copy of /etc/multipath that includes multipath.conf. Raises NotFound if there is
-    no file, SettingsError if a file cannot be read. Only a copy can be UTF-16, which multipathd does not read.
+    no file, SettingsError if a file cannot be read. Only a copy is converted if multipathd cannot read it.
     """
     if (root / "etc").is_dir():
         main, directory = root / "etc/multipath.conf", root / "etc/multipath"
@@ -52,11 +52,18 @@ def node_files(root: Path, *, is_copy: bool = True) -> NodeFiles:
             content = saved.read_bytes(path, FILE_LIMIT)
         except saved.NoSuchFile:
             return None
-        if (encoding := saved.encoding_of(content)) == "UTF-8":
-            return Source(name, content.decode("utf-8-sig", "surrogateescape"))
-        outcome = "its settings take effect through the import" if is_copy else "save it as UTF-8 to import it"
-        warnings.append(f"{name} is {encoding}, from which multipathd reads nothing; {outcome}")
-        return Source(name, saved.decoded(content, name) if is_copy else "")
+        if (encoding := saved.encoding_of(content)) != "UTF-8":
+            fault, form = f"is {encoding}, from which multipathd reads nothing", "as UTF-8"
+            meant, read = saved.decoded(content, name) if is_copy else "", ""
+        else:
+            read = content.decode("utf-8-sig", "surrogateescape")
+            if "\n" in read.strip() or "\r" not in read.strip():
+                return Source(name, read)
+            fault, form = "ends its lines with carriage returns, so multipathd reads it as one line", "with line feeds"
+            meant, read = read.replace("\r", "\n"), read.replace("\r", " ")
+        outcome = "its settings take effect through the import" if is_copy else f"save it {form} to import it"
+        warnings.append(f"{name} {fault}; {outcome}")
+        return Source(name, meant if is_copy else read)
 
     found = tuple(filter(None, map(source, (main, *sorted(drop_ins, key=bytes)))))
     files = NodeFiles(found, source(directory / "wwids"), source(directory / "bindings"), tuple(warnings))

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
+from pathfleet.core.config.wwids import entries
 from pathfleet.errors import SettingsError
 from pathfleet.lab.dialect import Dialect
 
@@ -163,8 +164,7 @@ def _text(file: Path) -> str:
 def _wwids(file: Path) -> frozenset[str] | None:
     if not file.exists():
         return None
-    lines = (line.strip() for line in _text(file).splitlines())
-    return frozenset(line.strip("/") for line in lines if line.startswith("/"))
+    return entries(_text(file).encode(errors="surrogateescape"))
 
 
 _WORD = re.compile(r'"((?:[^"]|"")*)"?|([^\s"#!{}]+)|([{}])|[#!].*')

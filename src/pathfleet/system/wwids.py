@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import os
-import re
 import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
@@ -19,6 +18,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.config.wwids import LINE
+from pathfleet.core.config.wwids import entries as entries  # noqa: PLC0414 - a public name of this module
 from pathfleet.system.disk import Directory, Disk, DiskTrouble, content_of, read_json, told
 from pathfleet.system.dropins import ROOT, STATE
 
@@ -33,7 +34,6 @@ HEADER = b"""\
 #
 # Valid WWIDs:
 """
-_ENTRY = re.compile(rb"^[ \t]*/([^/\n]+)/", re.MULTILINE)
 _LOCK_SECONDS = 10.0
 _LOCK_PAUSE_SECONDS = 0.05
 #: A program that waited for the lock of the replaced file writes into it within this time.
@@ -134,7 +134,7 @@ class Wwids:
         record, listed = self._record(), entries(content)
         absent = sorted(wanted - listed)
         owned = record.owned & listed
-        unended = len(content) if absent and content and not content.endswith(b"\n") else record.unended_at
+        unended = len(content) if absent and _lacks_line_feed(content) else record.unended_at
         self._write_record(Record(owned | set(absent), record.created, unended))
         text = without(added(content or (HEADER if record.created else b""), absent), owned - wanted)
         # restore the original file without the line end that `added` inserted
@@ -175,27 +175,22 @@ class Wwids:
             state.replace(_RECORD, msgspec.json.format(msgspec.json.encode(record, order="sorted")), mode=0o600)
 
 
-def entries(content: bytes) -> frozenset[str]:
-    """Return the WWIDs in a file's content."""
-    return frozenset(wwid.decode(errors="surrogateescape") for wwid in _ENTRY.findall(content))
-
-
 def added(content: bytes, wwids: Collection[str]) -> bytes:
-    """Return the content with entries appended the way `multipath -a` does it."""
-    if wwids and content and not content.endswith(b"\n"):
+    """Return the content with entries appended where multipathd finds them."""
+    if wwids and _lacks_line_feed(content):
         content += b"\n"
     return content + b"".join(b"/%s/\n" % wwid.encode(errors="surrogateescape") for wwid in wwids)
 
 
+def _lacks_line_feed(content: bytes) -> bool:
+    """Check whether an appended entry would continue the last line, or be skipped because of an empty one."""
+    return not any(found.start() == len(content) for found in LINE.finditer(content + b"/x/"))
+
+
 def without(content: bytes, wwids: Collection[str]) -> bytes:
     """Return the content without some entries. All other bytes stay."""
-    if not wwids:
-        return content
     gone = {wwid.encode(errors="surrogateescape") for wwid in wwids}
-    lines = content.splitlines(keepends=True)
-    return b"".join(
-        line for line in lines if (entry := _ENTRY.match(line.rstrip(b"\n"))) is None or entry[1] not in gone
-    )
+    return LINE.sub(lambda found: b"" if found[1] in gone else found[0], content)
 
 
 @contextmanager

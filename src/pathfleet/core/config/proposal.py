@@ -19,6 +19,7 @@ from pathfleet.core.config.releases import Release
 from pathfleet.core.config.sharing import STAYS
 from pathfleet.core.config.syntax import Assignment, Section, Tree
 from pathfleet.core.config.values import NO_PATH_RETRY
+from pathfleet.core.config.wwids import entries
 from pathfleet.errors import BadValue
 
 #: Sections that become overrides, in the order of multipath.conf(5).
@@ -99,7 +100,7 @@ class _Reading:
         for source in self._files.sources:
             tree = reading.of_file(source.text)
             for problem in tree.problems[:FINDINGS_LIMIT]:
-                self._leave(source, problem.line, "the line", problem.message)
+                self._leave(source, problem.line, "text in this line", problem.message)
             if more := tree.problems[FINDINGS_LIMIT:]:
                 self._leave(source, more[0].line, "further lines", f"multipathd misreads {len(more)} more")
             for section in tree.sections:
@@ -247,9 +248,14 @@ class _Reading:
         return found
 
     def _take_wwids(self, source: Source) -> None:
+        effective = entries(source.text.encode(errors="surrogateescape"))
         for number, line in _lines(source.text):
             if found := _LISTED.match(line):
-                self._is_taken(source, number, found[1])
+                if self._is_taken(source, number, found[1]) and found[1] not in effective:
+                    self._warnings.append(
+                        f"{source.name}, line {number}: multipathd skips an entry that is indented or follows an"
+                        f" empty line; LUN {found[1]} is allowed through the import"
+                    )
             else:
                 self._leave(source, number, repr(line[:200]), "lines of this file have the form /WWID/")
 
