@@ -138,13 +138,21 @@ def test_nodes_that_fail_together_share_a_message() -> None:
     assert story.at(OVER_SECONDS) == ["Resolved: a does not report, and 2 more"]
 
 
-def test_a_muted_problem_sends_nothing_not_even_an_end() -> None:
+def test_a_muted_problem_sends_only_the_end_of_what_was_announced() -> None:
     story = Story()
     muted = replace(SWITCH, muted=True)
     assert [story.at(0, muted), story.at(500, muted)] == [[], []]
     story.at(0, SWITCH)
     assert story.at(120, SWITCH) == ["Switch 1 is down"]
-    assert [story.at(10, muted), story.at(10), story.at(900)] == [[], [], []]
+    assert [story.at(10, muted), story.at(10), story.at(900)] == [[], [], ["Resolved: Switch 1 is down"]]
+    assert len({each.key for each in story.messages}) == 1
+
+
+def test_a_mute_stops_reminders_and_its_end_announces_the_problem_again():
+    story, problem = Story({"ops": Route("x://y", remind_hours=1)}), replace(SWITCH, delay=0)
+    for _ in range(3):
+        assert story.at(10, problem)[0] == "Switch 1 is down"
+        assert story.at(10, problem) == story.at(9000, replace(problem, muted=True)) == []
 
 
 def test_routes_get_only_what_they_want() -> None:

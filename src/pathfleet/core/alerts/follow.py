@@ -50,7 +50,7 @@ def follow(record: Record, now: Now) -> Record:
     present = {each.id: each for each in now.conditions if not each.muted}
     alerts = {**_current(record.alerts, present, now.time), **_absent(record.alerts, now)}
     alerts, begun = _announced(alerts, present, now)
-    alerts, ended = _ended(alerts, now)
+    alerts, ended = _ended({**alerts, **_muted(record.alerts, now)}, now)
     reminders = dict(_reminders(alerts, record.reminded, now))
     return replace(
         record,
@@ -71,6 +71,15 @@ def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: 
             began = before.since if before else min(now, each.since or now)
             found[name] = Alert(each.title, each.kind, each.severity, began, each.nodes)
     return found
+
+
+def _muted(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
+    """Return the muted alerts that were announced. They stay, because only their end closes an incident."""
+    return {
+        each.id: replace(alert, over=None, muted=alert.muted or now.time)
+        for each in now.conditions
+        if each.muted and (alert := known.get(each.id)) and alert.message
+    }
 
 
 def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
@@ -113,7 +122,9 @@ def _announced(
     for name in due:
         sent = (each.id for each in messages if after[name].items[0] in each.alerts)
         to = tuple(dict.fromkeys((*after[name].to, *wanted[name])))
-        after[name] = replace(after[name], message=after[name].message or next(sent, message_id("begin", name)), to=to)
+        after[name] = replace(
+            after[name], message=after[name].message or next(sent, message_id("begin", name)), to=to, muted=None
+        )
     for name, heir in heirs.items():
         if heir and heir in present and heir in after and after[heir].message:
             after[heir] = _with(heir, after[heir], name, after.pop(name), now)
@@ -121,7 +132,7 @@ def _announced(
 
 
 def _is_news(condition: Condition, alert: Alert) -> bool:
-    return not alert.message or (condition.severity == "error" and alert.severity != "error")
+    return not alert.message or bool(alert.muted) or (condition.severity == "error" and alert.severity != "error")
 
 
 def _with(name: str, alert: Alert, former: str, replaced: Alert, now: Now) -> Alert:
@@ -152,7 +163,11 @@ def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], lis
 def _reminders(alerts: Mapping[str, Alert], reminded: Mapping[str, int], now: Now) -> Iterator[tuple[str, Message]]:
     """Yield the routes that get their open alerts again, each with the message."""
     for name, route in now.routes.items():
-        known = {key: each for key, each in _worst_first(alerts).items() if name in each.to and each.over is None}
+        known = {
+            key: each
+            for key, each in _worst_first(alerts).items()
+            if name in each.to and not (each.over or each.muted)
+        }
         if known and route.remind_hours:
             last = max(reminded.get(name, 0), min(each.since for each in known.values()))
             if now.time - last >= route.remind_hours * 3600:
@@ -217,6 +232,7 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
     )
     about = [f"{name} {each.since}" for name, each in sorted(alerts.items())]
     about += [f"{now.time} {to}"] if event == "reminder" else []
+    about += [f"unmuted {each.muted}" for each in alerts.values() if each.muted and event == "begin"]
     about += ["worse"] if event == "begin" and any(each.message for each in alerts.values()) else []
     return Message(
         message_id(event, *about),

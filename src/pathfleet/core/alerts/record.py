@@ -46,7 +46,8 @@ class Item(Struct, frozen=True):
 class Alert(Struct, frozen=True, omit_defaults=True):
     """A problem. `since`: epoch seconds. `message`: the id of the message that announced it, to the routes `to`.
 
-    `over`: when it was first absent. `items`: how it was announced, then the alerts that it replaced.
+    `over`: when it was first absent. `items`: how it was announced, then the alerts that it replaced. `muted`: when
+    it was muted after that.
     """
 
     title: str
@@ -58,6 +59,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     to: tuple[str, ...] = ()
     over: Time | None = None
     items: tuple[Item, ...] = ()
+    muted: Time | None = None
 
 
 class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
