@@ -88,7 +88,11 @@ async def test_two_nodes_form_a_cluster_with_a_token(shells: list[Shell]) -> Non
     assert (await a.run("settings")).code == 0
     assert a.settings.read_text() == f"{shown.out}{a.lines}"
 
+    assert (await b.run("leave", "--dry-run")).out.startswith("would remove b from")
+    assert "b is running" in (await a.run("leave", "B", "--dry-run")).err
     left = await b.run("leave")
+    history = await run_beside("--config", str(a.settings), "config", "history", "-o", "json")
+    assert "began to remove b from" in history.out
     assert (left.code, left.out) == (0, ""), left.err
     assert left.err.count("kept: ") == 2
     assert "new tokens need" not in left.err

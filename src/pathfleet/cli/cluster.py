@@ -13,8 +13,8 @@ import click
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.cli import local, render
-from pathfleet.cluster import etcd_join, etcd_leave, first_store
+from pathfleet.cli import confirm, local, render
+from pathfleet.cluster import config_record, etcd_join, etcd_leave, first_store
 from pathfleet.cluster.etcd_join import MemberStatus
 from pathfleet.cluster.etcd_node import Machine, Record, file_errors
 from pathfleet.cluster.join_token import CLIENT, Token
@@ -30,6 +30,8 @@ MACHINE = Machine()
 #: All services that use the store.
 _SERVICES = ("pathfleet-agent", "pathfleet-executor")
 _TELL_OTHERS = "run `pathfleet cluster settings` on the other nodes, which use only the members that they know"
+
+_RECORD_SECONDS = 5.0
 
 #: Release 0.1 needed it.
 _write_settings = click.option("--write-settings", is_flag=True, hidden=True, expose_value=False)
@@ -125,22 +127,40 @@ def demote_(ctx: click.Context, *, prints: bool) -> None:
 @cluster.command("leave")
 @click.argument("member", required=False)
 @click.option("--force", is_flag=True, help="Leave even if the others lose quorum or do not respond.")
+@confirm.dry_run_option
+@confirm.yes_option
 @click.pass_context
-def leave_(ctx: click.Context, member: str | None, force: bool) -> None:
+def leave_(ctx: click.Context, member: str | None, force: bool, *, dry_run: bool = False, yes: bool = False) -> None:
     """Remove this node or another member from the cluster.
 
     Stops etcd on this node and renames its data and certificates. With MEMBER (a name, ID or peer URL of `members`),
     removes a member that is gone for good.
     """
+    name = asyncio.run(etcd_leave.leaving(MACHINE, member, force=force))
+    if dry_run:
+        render.print_line(f"would remove {name} from the etcd cluster; nothing was changed")
+        return
+    confirm.ask(f"Remove {render.clean(name)} from the etcd cluster? It needs a new token to return.", yes=yes)
     if member is not None:
         asyncio.run(etcd_leave.expel(MACHINE, member, _progress, force=force))
+        _record(ctx, f"removed {name} from the etcd cluster")
         return
+    _record(ctx, f"began to remove {name} from the etcd cluster")  # afterwards, this node cannot write
     for path in asyncio.run(etcd_leave.leave(MACHINE, _progress, force=force)):
         _progress(f"kept: {path}")
         if (path / "ca.key").exists():
             _progress(f"new tokens need {path / 'ca.key'}; move it to {MACHINE.directory} on another member")
     file = ctx.find_root().params["config_file"] or DEFAULT_FILE
     _progress(f"delete `store` from {file}, or set another URL, then run: systemctl restart {' '.join(_SERVICES)}")
+
+
+def _record(ctx: click.Context, text: str) -> None:
+    """Record a change of the members if the store works, because a node must be able to leave a broken cluster."""
+    try:
+        if local.settings(ctx).store_url.startswith("etcd:"):
+            local.in_store(ctx, lambda store: asyncio.wait_for(config_record.note(store, text), _RECORD_SECONDS))
+    except (StoreError, SettingsError, TimeoutError) as error:
+        _progress(f"warning: this change is not recorded: {str(error) or 'the store does not respond'}")
 
 
 @cluster.command("settings")

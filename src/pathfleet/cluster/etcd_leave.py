@@ -29,7 +29,7 @@ async def leave(machine: Machine, progress: Progress, *, force: bool = False) ->
             progress(f"removed {record.node} from the cluster")
         except StoreUnavailable as error:
             if not force:
-                raise StoreError(f"{error}; --force leaves without a connection to the cluster") from error
+                raise _unconnected(error) from error
             progress(f"no connection ({error}); run on another member: pathfleet cluster leave {record.node}")
         await machine.service.stop()
         kept = [set_aside(Path(record.data))]
@@ -61,8 +61,34 @@ async def demote(machine: Machine, progress: Progress) -> Record:
         return machine.remember(replace(record, ident=CLIENT, data=""))
 
 
+async def leaving(machine: Machine, name: str | None, *, force: bool = False) -> str:
+    """Return the node that `expel` would remove, or `leave` without a `name`, after their checks."""
+    if name is not None:
+        return (await _expelled(machine, name, force=force)).label
+    record = machine.member()
+    if not (force or record.is_client):
+        cluster = machine.cluster(record)
+        try:
+            members = await cluster.members()
+        except StoreUnavailable as error:
+            raise _unconnected(error) from error
+        for mine in (member for member in members if member.ident == record.ident):
+            _check_rest(members, await cluster.conditions(members), mine, force=False)
+    return record.node
+
+
+def _unconnected(error: StoreUnavailable) -> StoreError:
+    return StoreError(f"{error}; --force leaves without a connection to the cluster")
+
+
 async def expel(machine: Machine, name: str, progress: Progress, *, force: bool = False) -> None:
     """Remove another node that is gone, by its name, id or peer URL. Raises StoreError."""
+    found = await _expelled(machine, name, force=force)
+    await machine.cluster(machine.member()).remove(found.ident)
+    progress(f"removed {found.label} from the cluster")
+
+
+async def _expelled(machine: Machine, name: str, *, force: bool) -> Member:
     record = machine.member()
     cluster = machine.cluster(record)
     members = await cluster.members()
@@ -79,8 +105,7 @@ async def expel(machine: Machine, name: str, progress: Progress, *, force: bool 
     if conditions[found.ident].healthy and not force:
         raise StoreError(f"{name} is running; run `pathfleet cluster leave` there, or use --force")
     _check_rest(members, conditions, found, force=force)
-    await cluster.remove(found.ident)
-    progress(f"removed {found.label} from the cluster")
+    return found
 
 
 async def _removed(machine: Machine, record: Record, *, force: bool) -> Record:
