@@ -296,3 +296,21 @@ async def test_luns_nodes_and_sizes_are_read_as_typed(cluster: Cluster, base: st
     assert (row["base"], row["nodes"]) == (f"san:{WWID}", ["a", "later"])
     assert (await cluster.json("allocate", "vms", "1.5 GiB", "--vmid", "100"))["size"] == 3 * GIB // 2
     assert "write 32G" in (await cluster.run("allocate", "vms", "32", "--vmid", "100")).err
+
+
+async def test_a_restore_names_the_active_volumes_of_a_storage_that_it_removes(cluster):
+    file = str(cluster.directory / "backup")
+    await run_beside("store", "backup", file, **cluster.settings)
+    await with_storages(cluster)
+    await cluster.run("allocate", "vms", "1G", "--vmid", "100")
+    await cluster.run("activate", "vms:vm-100-disk-0")
+    shown = await run_beside("store", "restore", file, "--dry-run", **cluster.settings)
+    assert "storage vms on a: vm-100-disk-0 is active" in shown.err
+
+
+@pytest.mark.parametrize("command", ["grow", "retire"])
+async def test_a_dry_run_fails_only_for_an_unknown_lun(cluster, command):
+    cluster.san.hosts["a"] = Host(paths={}, map=None)
+    unknown = await cluster.run(command, "dbb", "--dry-run")
+    assert (unknown.code, "no LUN dbb (did you mean db?)" in unknown.err) == (69, True)
+    assert (await cluster.run(command, WWID, "--dry-run")).code == 0

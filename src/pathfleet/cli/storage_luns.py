@@ -25,7 +25,7 @@ from pathfleet.cluster.lun_preview import Outlook
 from pathfleet.cluster.nodes import Step, Tell
 from pathfleet.cluster.retire import Retired
 from pathfleet.core import typed
-from pathfleet.errors import PathfleetError, Refused
+from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
 _EXIT_NOT_DONE = 69
@@ -125,14 +125,17 @@ def grow(ctx: click.Context, lun: str, without: tuple[str, ...], *, dry_run: boo
 
     Stops at the first problem and names the node. To continue, run the same command again.
 
-    Exit code: 0; 69 if it stopped.
+    Exit code: 0; 69 if it stopped or the LUN is unknown. A dry run lists other obstacles as failed steps, with 0.
     """
     current = local.settings(ctx)
     nodes, here = Peers(current), current.node
 
     async def plan(store: Store) -> list[Step]:
         wwid = await storage.lun_named(store, nodes, lun, here)
-        return _steps(await lun_preview.of_growing(store, nodes, wwid, first=here, without=without), dry_run=dry_run)
+        seen = await lun_preview.of_growing(store, nodes, wwid, first=here, without=without)
+        if dry_run:
+            await _refuse_unknown(store, wwid, seen)
+        return _steps(seen, dry_run=dry_run)
 
     async def work(store: Store, tell: Tell) -> Grown:
         wwid = await storage.lun_named(store, nodes, lun, here)
@@ -166,9 +169,10 @@ def retire(
     nodes = Peers(local.settings(ctx))
 
     async def plan(store: Store) -> list[Step]:
-        seen = await lun_preview.of_retiring(
-            store, nodes, await luns.spelled(store, wwid), without=without, force=force
-        )
+        known = await luns.spelled(store, wwid)
+        seen = await lun_preview.of_retiring(store, nodes, known, without=without, force=force)
+        if dry_run:
+            await _refuse_unknown(store, known, seen)
         return _steps(seen, dry_run=dry_run)
 
     async def work(store: Store, tell: Tell) -> Retired:
@@ -189,6 +193,12 @@ def _retired(done: Retired) -> Iterator[str]:
     yield f"removed LUN {done.wwid} from {', '.join(done.nodes)}; unmap it on the array now"
     for remark in done.remarks:
         yield f"remark: {remark}"
+
+
+async def _refuse_unknown(store: Store, wwid: str, seen: Outlook) -> None:
+    may_exist = seen.cannot_tell or seen.storages or any(use.device or use.paths for use in seen.nodes.values())
+    if not may_exist and wwid not in dict(await luns.known_names(store)):
+        raise NotFound(f"the cluster has no LUN {wwid}{await luns.hint(store, wwid)}")
 
 
 def _steps(seen: Outlook, *, dry_run: bool) -> list[Step]:

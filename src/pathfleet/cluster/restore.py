@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from time import gmtime, strftime
 from typing import Final
 
@@ -16,11 +17,12 @@ from pathfleet.cluster.backup import Backup
 from pathfleet.cluster.config_effects import Changed, preview
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, Tell
+from pathfleet.cluster.storage import removal
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, proxmox, record
 from pathfleet.core.doctor import mutes
 from pathfleet.core.storage import storagecfg
-from pathfleet.errors import Conflict
+from pathfleet.errors import Conflict, Refused
 from pathfleet.store import File, Store, aside_name, checked_content, keep_aside
 
 _CONFIGURATION: Final = (configuration.FILE, configuration.OVERRIDES_FILE)
@@ -99,6 +101,8 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = Fals
             warnings += _left_to_proxmox(each)
         else:
             others.append(each)
+            if name == storagecfg.FILE:
+                warnings += await _removals(store, nodes, each)
             if each.damaged is not None:
                 warnings.append(f"{name} in the store is damaged; it is kept as {aside_name(name, each.damaged)}")
     shown = await preview(store, nodes, planned)
@@ -114,9 +118,25 @@ def _is_needed(each: Replacement) -> bool:
     return each.name not in _CONFIGURATION and each.after != (each.before and each.before.content)
 
 
-def _left_to_proxmox(each: Replacement) -> Iterator[str]:
+def _storages(each: Replacement) -> list[Mapping[str, storagecfg.Storage]]:
+    """Return the storages of the store, and those of the backup."""
     contents = (each.before.content if each.before else b"", each.after or b"")
-    now, saved = (storagecfg.parse(content.decode(errors="replace")).storages for content in contents)
+    return [storagecfg.parse(content.decode(errors="replace")).storages for content in contents]
+
+
+async def _removals(store: Store, nodes: Nodes, each: Replacement) -> list[str]:
+    """Return the effects on the lvm storages that the backup lacks, with their active volumes."""
+    now, saved = _storages(each)
+    found = []
+    for name in (name for name, storage in now.items() if name not in saved and storage.kind == "lvm"):
+        with suppress(storagecfg.Unfit, Refused):  # an invalid entry must not prevent the restore that removes it
+            steps = await removal(store, nodes, name)
+            found += [f"storage {name} on {step}" if step.node else step.what for step in steps]
+    return found
+
+
+def _left_to_proxmox(each: Replacement) -> Iterator[str]:
+    now, saved = _storages(each)
     for name, storage in saved.items():
         if name not in now or (now[name].kind, now[name].properties) != (storage.kind, storage.properties):
             properties = "".join(f", {key} {value}" for key, value in storage.properties.items())
