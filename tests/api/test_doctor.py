@@ -215,3 +215,10 @@ async def test_an_invalid_file_of_mutes_is_an_error_and_not_overwritten() -> Non
         assert (await a.get(MUTES)).status_code >= 500
         assert (await operator.post(MUTES, json=new_mute())).status_code >= 500
         assert a.memory.files[mutes.FILE].content == b"garbage"
+
+
+async def test_a_mute_of_an_unknown_subject_has_a_warning():
+    async with site({"a": Speech(HEALTHY)}, name="a") as a, a.connected(Role.OPERATOR) as operator:
+        assert (await operator.post(MUTES, json=new_mute(subject="a"))).json() == {"data": None}
+        (warning,) = (await operator.post(MUTES, json=new_mute(subject="nosuch"))).json()["warnings"]
+        assert "no node, LUN, storage or cause 'nosuch'" in warning

@@ -26,7 +26,9 @@ async def test_expected_luns_are_shown_and_accepted_from_any_node() -> None:
             async with a.connected(Role.OPERATOR) as operator:
                 accepted = await operator.post(path, json={"wwids": [LUN1]})
                 assert (accepted.status_code, accepted.json()["data"]) == (200, [SAID])
-                assert (await operator.post(path, json={"wwids": [LUN1]})).json()["data"] == []
+                assert "warnings" not in accepted.json()
+                again = (await operator.post(path, json={"wwids": [LUN1]})).json()
+                assert again == {"data": [], "warnings": [f"not accepted, because node b has no such LUN: {LUN1}"]}
             (change,) = (await config_record.read(a.store)).changes
             assert (change.author, change.comment) == ("operator-a", "accepted the paths of vm-prod on b")
     assert had.luns == [FEWER]

@@ -9,6 +9,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
+from pathfleet.api.config_change import DryRun
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import alert_routes
@@ -16,6 +17,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.alert_outage import Elsewhere
 from pathfleet.cluster.alert_routes import Sent
 from pathfleet.cluster.live import Live
+from pathfleet.cluster.nodes import Step
 from pathfleet.core.alerts import routes
 from pathfleet.core.alerts.overview import Overview
 from pathfleet.core.alerts.routes import Route
@@ -43,6 +45,12 @@ class NewRoute(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
     url: Url
     only_errors: bool = False
     remind_hours: Annotated[int, Meta(ge=0, le=routes.REMIND_LIMIT)] = 0
+
+
+class RouteRemoval(Struct, frozen=True, rename="kebab"):
+    """How to remove a route."""
+
+    dry_run: DryRun = False
 
 
 @operation(
@@ -76,9 +84,13 @@ async def add(call: Call, body: NewRoute) -> None:
 @operation(
     "DELETE", "/cluster/multipath/alerts/routes/{name}", needs=Role.ADMIN, summary="Remove a route", tag="alerts"
 )
-async def remove(call: Call, name: str) -> None:
-    """Send nothing more to this route, not even messages that wait for it."""
+async def remove(call: Call, name: str, query: RouteRemoval) -> list[Step] | None:
+    """Send nothing more to this route, not even messages that wait for it. Only a dry run returns steps."""
+    if query.dry_run:
+        route = await alert_routes.named(call.service.store, name)
+        return [Step(None, f"stop sending alerts to {route.target}")]
     await alert_routes.remove(call.service.store, name)
+    return None
 
 
 @operation(

@@ -103,9 +103,9 @@ async def mutes(call: Call) -> tuple[Mute, ...]:
 
 @operation("POST", "/cluster/multipath/doctor/mutes", needs=Role.OPERATOR, summary="Mute findings", tag="cluster")
 async def mute(call: Call, body: NewMute) -> None:
-    """Mute findings on all nodes. Replaces the mute with the same code and subject."""
+    """Mute findings on all nodes. Replaces the mute with the same code and subject. Warns of an unknown subject."""
     new = Mute(body.code, body.until, body.reason, body.subject)
-    await doctor.mute(call.service.store, new, int(time.time()))
+    await doctor.mute(call.service.store, new, int(time.time()), call.warnings.append)
 
 
 @operation(

@@ -6,6 +6,7 @@ import asyncio
 import gzip
 import logging
 import re
+from collections.abc import Sequence
 from typing import Final
 
 import msgspec
@@ -52,14 +53,16 @@ def with_numbers(document: bytes) -> bytes:
     return _FALSE.sub(b"0", _TRUE.sub(b"1", document))
 
 
-def envelope(data: object) -> bytes:
-    """Return the JSON of a response with `data`."""
-    return with_numbers(msgspec.json.encode({"data": data}))
+def envelope(data: object, warnings: Sequence[str] = ()) -> bytes:
+    """Return the JSON of a response with `data`, and with `warnings` if there are any."""
+    return with_numbers(msgspec.json.encode({"data": data, "warnings": warnings} if warnings else {"data": data}))
 
 
-async def answer(data: object, headers: dict[str, str], accept_encoding: str) -> Response:
+async def answer(
+    data: object, headers: dict[str, str], accept_encoding: str, warnings: Sequence[str] = ()
+) -> Response:
     """Return a response with `data`, compressed if it is long and the client accepts that."""
-    content = envelope(data)
+    content = envelope(data, warnings)
     if len(content) < _COMPRESS_BYTES:
         return JSONResponse(content, headers=headers)
     headers = {**headers, "vary": "accept-encoding"}

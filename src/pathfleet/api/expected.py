@@ -54,6 +54,9 @@ async def of_node(call: Call, node: str) -> tuple[ExpectedLun, ...]:
 async def accept(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ...]:
     """Return the accepted LUNs as they were expected before. A missing LUN is no longer expected on the node."""
     accepted = await accept_on(call, node, body)
+    names_of = {lun.wwid: lun.name for lun in accepted}
+    if unknown := [each for each in typed.luns(body.wwids or (), names_of.items()) if each not in names_of]:
+        call.warnings.append(f"not accepted, because node {node} has no such LUN: {listed(unknown)}")
     lost = [lun.name or lun.wwid for lun in accepted if lun.differs]
     if lost and not call.principal.is_node:  # else the first node records it
         names = listed(lost)

@@ -168,7 +168,10 @@ def _readable(schema: Json) -> Json:
 def _answer(operation: Operation, media: str, of_type: dict[int, Json]) -> Json:
     if _is_response(operation.returns):
         return {} if media == JSON else {"type": "string"}
-    return {"type": "object", "properties": {"data": of_type[id(operation.returns)]}, "required": ["data"]}
+    properties = {"data": of_type[id(operation.returns)]}
+    if operation.method == "POST":
+        properties["warnings"] = {"type": "array", "items": {"type": "string"}}
+    return {"type": "object", "properties": properties, "required": ["data"]}
 
 
 def _responses(operation: Operation, of_type: dict[int, Json]) -> Json:

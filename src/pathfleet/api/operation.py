@@ -38,13 +38,14 @@ class Unchanged(Exception):
 class Call:
     """A request for an operation. `client` is None if the operation requires no role.
 
-    `headers` are those of the response.
+    `headers` and `warnings` are those of the response.
     """
 
     service: Service
     client: Principal | None
     request: Request
     headers: dict[str, str] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
 
     @property
     def principal(self) -> Principal:
@@ -120,7 +121,9 @@ class Operation:
             # The body of a stream never ends.
             head = call.request.method == "HEAD" and isinstance(found, StreamingResponse)
             return Response(headers=dict(found.headers)) if head else found
-        return await envelope.answer(found, call.headers, call.request.headers.get("accept-encoding", ""))
+        return await envelope.answer(
+            found, call.headers, call.request.headers.get("accept-encoding", ""), call.warnings
+        )
 
 
 def operation(
