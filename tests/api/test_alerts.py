@@ -43,6 +43,8 @@ async def test_an_admin_adds_tests_and_removes_a_route_whose_secret_is_never_sho
         tested = await admin.post(f"{ROUTES}/ops/test")
         assert tested.json()["data"]["message"].startswith("<")
         assert "s3cret" not in again.text + tested.text + str(route)
+        (step,) = (await admin.delete(f"{ROUTES}/ops?dry-run=1")).json()["data"]
+        assert step["what"] == f"stop sending alerts to {route['target']}"
         assert (await admin.delete(f"{ROUTES}/ops")).status_code == 200
         assert (await shown(here))["routes"] == []
         assert (await admin.post(f"{ROUTES}/ops/test")).status_code == 404
@@ -116,3 +118,18 @@ async def test_a_node_that_does_not_know_a_problem_neither_delays_nor_ends_its_a
             await change_file(here.store, record.FILE, by_the_other)
             here.live.file_changes += 1
         assert sent == ["begin"]
+
+
+async def test_damaged_routes_are_an_alert_for_the_last_known_routes(monkeypatch):
+    monkeypatch.setattr("pathfleet.cluster.live._DAMAGE_SECONDS", 0.01)
+    async with site() as here, here.connected(Role.ADMIN) as admin:
+        alerts, name = here.service.alerts, "priv/pathfleet-alert-routes.json"
+        await admin.post(ROUTES, json=NEW)
+        await alerts.step()
+        whole = await here.store.read(name)
+        revision = await here.store.swap(name, whole.content[:-5], whole.revision)
+        await until(lambda: "store-file-damaged" in {each.kind for each in alerts.conditions.current()})
+        await alerts.step()
+        assert ([*alerts.routes], "store-file-damaged:cluster" in alerts.record.alerts) == (["ops"], True)
+        await here.store.swap(name, whole.content, revision)
+        await until(lambda: "store-file-damaged" not in {each.kind for each in alerts.conditions.current()})

@@ -47,7 +47,7 @@ def told(view, now=NOW):
 
 
 def test_every_current_failure_is_a_problem():
-    assert {*CURRENT} - {*HANDLING} <= {"store-file-damaged"}  # only the doctor reads all files
+    assert {*CURRENT} <= {*HANDLING}
 
 
 @pytest.mark.parametrize(
@@ -171,3 +171,11 @@ def test_a_part_that_comes_and_goes_explains_no_absent_path():
     flags = {"maps": {cause.luns[0]: {"flags": ["below-expected", "single-domain"]}}}
     view.take({"pve2": published["pve2"] | {detail.KEY: stamp(flags, NOW)}})
     assert told(view)[0] == ["part-unsteady", "luns-below-expected", "single-domain"]
+
+
+def test_a_lun_that_a_node_never_had_stays_an_error_when_the_node_goes_offline():
+    view = view_of({"a": values(), "b": values()}, NOW, {configuration.FILE: b"wwid: 3600a\n\tnodes b\n"})
+    assert told(view)[1] == "CRITICAL"
+    view.online = {"a": False, "b": False}
+    _, word, alerts = told(view)
+    assert (word, [name for name in alerts if name.startswith("last")]) == ("CRITICAL", ["last-report-failed:b"])

@@ -203,3 +203,5 @@ async def test_the_last_release_shares_matrix_causes_and_configuration(cluster):
             lambda found: {node for each in found["causes"] for node in each["nodes"]} == {"pve2"},
         )
         assert (await member.json("node", other.name))["source"] == "agent"
+    limits = (await cluster.new.json("impact", "fabric:A"))["limits"]
+    assert "The release of pathfleet on pve1 does not report disks that are used without a map." in limits

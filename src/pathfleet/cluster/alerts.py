@@ -157,7 +157,11 @@ class Alerts:
     async def _read(self) -> None:
         """Read the routes and the record. Raises StoreError, Malformed."""
         chosen, kept = await self._store.read(routes.FILE), await self._store.read(record.FILE)
-        self.routes = routes.decode(chosen.content if chosen else None)
+        try:
+            self.routes = routes.decode(chosen.content if chosen else None)
+        except Malformed:
+            if not self.routes:  # else the last known ones report the damage
+                raise
         if kept and is_broken_json(record.FILE, kept.content):  # the next message replaces it
             copy = await keep_aside(self._store, record.FILE, kept.content)
             log.warning("damaged-file name=%s copy=%s", record.FILE, copy)

@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from typing import NoReturn
 
 from msgspec.structs import replace
 
+from pathfleet.cluster import store_files
 from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.journal import Journal
 from pathfleet.cluster.presence import Presence
@@ -26,6 +28,8 @@ from pathfleet.store import Change, Members, Store
 #: The delay until a node counts as offline grows by up to this time. A query costs 3 ms with etcd.
 _MEMBERS_SECONDS = 5.0
 _JUDGE_SECONDS = 1.0
+#: The shortest time between two searches for damaged files.
+_DAMAGE_SECONDS = 5.0
 _UNREAD = "the store has not been read yet, so the state of all nodes is unknown"
 #: A report that was read while its node wrote it is complete after this time.
 _WRITTEN_SECONDS = 0.2
@@ -64,6 +68,7 @@ class Live:
         self._on_own = on_own
         self._presence = Presence(store.node, clock)
         self._unheard: str | None = None
+        self._damaged: tuple[str, ...] = ()
         # keeps the order of readings
         self._reading = asyncio.Lock()
 
@@ -124,6 +129,8 @@ class Live:
         """Read everything once. Raises StoreError."""
         if torn := await self._read(Change()):
             await self._read_again(torn)
+        with suppress(StoreError):  # on Proxmox VE, only root reads private files
+            await self._find_damage()
 
     async def refresh(self) -> None:
         """Read files and members now, because news of a change may still be on its way. Raises StoreError."""
@@ -139,6 +146,7 @@ class Live:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._follow_changes(tasks))
                 tasks.create_task(self._follow_members())
+                tasks.create_task(self._follow_damage())
         except* StoreError as errors:
             trouble = errors
         self._troubled(trouble)
@@ -189,6 +197,20 @@ class Live:
                 self._join(await self._store.members())
                 self.review()
 
+    async def _follow_damage(self) -> None:
+        """Decode all files after a change. On Proxmox VE this needs the executor, so the matrix must not wait."""
+        checked = None
+        while True:
+            await asyncio.sleep(_DAMAGE_SECONDS)
+            if (changes := self.file_changes) != checked or self._damaged:
+                with suppress(StoreError):
+                    await self._find_damage()
+                    checked = changes
+
+    async def _find_damage(self) -> None:
+        self._damaged = tuple(await store_files.damaged(self._store))
+        self._judge(())
+
     async def keep_judging(self) -> None:
         """Record what becomes unknown over time, even while `run` waits for the store."""
         while True:
@@ -222,6 +244,7 @@ class Live:
             self.ready,
             self._store.is_proxmox,
             self._by_proxmox,
+            damaged=self._damaged,
         )
 
     def _tell(self, changes: list[ViewChange]) -> None:

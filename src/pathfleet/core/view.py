@@ -58,6 +58,7 @@ class Source(Struct, frozen=True):
 
     `unaccepted`: a node whose values it is known to reject. `is_complete`: everything has been read once, so what
     changes from now on has a start time. `by_proxmox`: Proxmox VE configures multipath, whatever nodes report.
+    `damaged`: its files that cannot be decoded.
     """
 
     troubles: tuple[str, ...] = ()
@@ -66,6 +67,7 @@ class Source(Struct, frozen=True):
     is_complete: bool = True
     on_proxmox: bool = False
     by_proxmox: bool = False
+    damaged: tuple[str, ...] = ()
 
 
 class View:
@@ -202,6 +204,7 @@ class View:
             mutes=tuple(sorted((each for each in files.mutes if now < each.until), key=lambda each: -each.until)),
             is_rolling=now < self._rolls_until or "rollout" in told,
             captured=self.captured,
+            damaged=source.damaged,
             defects=(files.defect,) if files.defect else (),
             warnings=tuple(filter(None, (self.fabric.trouble, self.fabric.windows_trouble))),
             planned=self.fabric.planned,

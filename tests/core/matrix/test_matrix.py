@@ -338,7 +338,7 @@ def test_the_document_has_the_documented_names() -> None:
     }  # fmt: skip
     assert {*found["nodes"][0]} == {
         "node", "online", "daemon", "reason", "age", "apply", "versions", "warnings", "maps-known",
-            "by-proxmox",
+        "by-proxmox", "state",
     }  # fmt: skip
 
 

@@ -83,6 +83,7 @@ HANDLING: Final[Mapping[str, Handling]] = {
     "config-not-applied": Handling("{nodes} has not applied the cluster configuration", plugin="WARNING"),
     "executor-not-running": Handling("The executor of {nodes} has stopped"),
     "configuration-problem": Handling("{subject} has invalid lines", plugin="WARNING"),
+    "store-file-damaged": Handling("A file of the cluster store is damaged", plugin="WARNING"),
     "storage-lun-not-configured": Handling("{luns} of a storage {are} not on the allowlist", plugin="WARNING"),
     "storage-type-unknown": Handling("Proxmox VE does not support the storage {subject}", plugin="WARNING"),
     "storage-names-unknown-node": Handling("Storage {subject} names an unknown node"),

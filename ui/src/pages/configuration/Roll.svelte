@@ -20,10 +20,12 @@
   const done = $derived(nodes.filter(({ state }) => state === "applied").length);
   let all = $state(false);
   const about = (node: string, ...codes: string[]) => status.problems.find((each) => each.subject === node && codes.includes(each.code));
-  /** The digest is compared here, because this page knows a new one before the problems do. */
+  const behind = $derived(new Set(status.problems.flatMap((each) => (["rollout", "config-not-applied"].includes(each.code) ? each.nodes : []))));
   function standing({ node, head }: Column): Standing {
     if (head.online !== 1 || !head.apply || about(node, "report-stale", "executor-not-running")) return "unknown";
-    return head.apply.error !== null ? "failed" : head.apply.digest === current.wanted ? "applied" : "pending";
+    if (head.apply.error !== null) return "failed";
+    // right after a save, the problems still describe the previous digest
+    return behind.has(node) || head.apply.digest !== current.wanted ? "pending" : "applied";
   }
   function why({ node, head }: Column, state: Standing): string {
     const trouble = head.apply?.error ?? (state === "applied" ? "" : (head.reason ?? about(node, "executor-not-running", "config-not-applied")?.detail ?? t.meanings[state]));

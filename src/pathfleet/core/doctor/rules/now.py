@@ -14,7 +14,9 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.broken import Broken
 from pathfleet.core.doctor.findings import Examined, Match, Rule, Severity, listed, on_node, rule, subject_of
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.matrix.column import NO_MAPS, Column
+from pathfleet.core.matrix.cells import cells
+from pathfleet.core.matrix.column import NO_MAPS, Column, judge
+from pathfleet.core.matrix.matrix import State
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
@@ -201,8 +203,23 @@ luns_missing = _luns(
 )
 def last_report_failed(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        if column.doubt and (luns := sorted(_unusable(column).intersection(column.unknown_luns))):
+        if not column.doubt:
+            continue
+        if luns := sorted(_unusable(column).intersection(column.unknown_luns) | _never_had(column, examined)):
             yield on_node(node, f"LUNs: {listed(column.name_of(wwid) or wwid for wwid in luns)}")
+
+
+def _never_had(column: Column, examined: Examined) -> set[str]:
+    """Return the LUNs that the cluster expects on a node, and that were missing by its last report."""
+    absent = {
+        wwid: each
+        for wwid, each in examined.expectations.items()
+        if wwid not in column.maps and wwid not in column.had and each.on(column.node)
+    }
+    if not absent or column.spoke_at is None:
+        return set()
+    then, now = cells(judge(column.node, True, column.published, column.spoke_at), absent), cells(column, absent)
+    return {wwid for wwid in absent if (then[wwid].state, now[wwid].state) == (State.MISSING, State.UNKNOWN)}
 
 
 def _unusable(column: Column) -> set[str]:
