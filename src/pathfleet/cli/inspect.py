@@ -1,30 +1,21 @@
-"""`pathfleet inspect`: the health of the maps in a saved reply of multipathd."""
+"""`pathfleet inspect`: the health of the maps in saved output of one host."""
 
 from __future__ import annotations
 
-import re
 import time as clock
 
 import click
 
 from pathfleet import saved
 from pathfleet.agent.collect import Snapshot
+from pathfleet.capture import replay, texts
+from pathfleet.capture.model import MAPS_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT
 from pathfleet.cli import render
 from pathfleet.cli.maps import exit_code, print_maps
-from pathfleet.core.paths import maps
-from pathfleet.core.paths.health import Facts, judge
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import report
-from pathfleet.errors import CannotTell
 
-#: The limit of multipathd's own clients.
-SIZE_LIMIT = 32 * 1024 * 1024
-#: Maps, path groups and paths together. A reply of multipathd exceeds the size first.
-OBJECTS_LIMIT = 100_000
-MAPS_LIMIT = 20_000
-#: multipathd prints the outer braces on lines of their own, which a mail or a wiki may indent.
-_START = re.compile(rb"(?:^|multipathd>) *+(?=\{\s*+\")", re.MULTILINE)
-_END = re.compile(rb"(?s:.*)[\]}]\s*+\}")
+__all__ = ["MAPS_LIMIT", "OBJECTS_LIMIT", "SIZE_LIMIT", "inspect"]
 
 
 @click.command()
@@ -39,13 +30,12 @@ _END = re.compile(rb"(?s:.*)[\]}]\s*+\}")
 @render.output_option("wire")
 @click.pass_context
 def inspect(ctx: click.Context, file: str, at: int | None, output: str) -> None:
-    """Show the health of maps in a saved multipathd reply.
+    """Show the health of maps in saved output of one host.
 
-    Save the reply with `multipathd show maps json`. `-` reads standard input. Prompts before and after the reply are
-    ignored.
+    FILE has the output of `multipath -ll`, `multipathd show maps json` or `nvme list-subsys`, with or without prompts.
+    `-` reads standard input.
 
-    Sizes and transports are missing, because the reply does not contain them. `--output wire` prints the report as
-    the agent would publish it.
+    Sizes are rounded or missing, as in that output. `--output wire` prints the report as the agent would publish it.
 
     Exit code by the worst map: 0 optimal or no maps, 1 degraded, 2 failed, 3 unknown or an invalid reply.
     """
@@ -63,23 +53,8 @@ def inspect(ctx: click.Context, file: str, at: int | None, output: str) -> None:
 
 def _snapshot(file: str) -> Snapshot:
     try:
-        found = maps.decode(_reply(saved.read_bytes(file, SIZE_LIMIT, dash=True)))
-    except (CannotTell, saved.Unreadable) as error:
+        capture, *others = texts.read(saved.read_bytes(file, SIZE_LIMIT, dash=True), "the file")
+    except saved.Unreadable as error:
         return Snapshot(Daemon.NOT_RESPONDING, str(error))
-    if len(found) > MAPS_LIMIT:
-        return Snapshot(Daemon.NOT_RESPONDING, f"the file has more than {MAPS_LIMIT} maps, which is the limit")
-    return Snapshot(Daemon.RUNNING, None, tuple(judge(map_, Facts()) for map_ in found))
-
-
-def _reply(content: bytes) -> bytes:
-    """Return a saved reply as multipathd sent it. Raises CannotTell."""
-    if content.count(b"{") > OBJECTS_LIMIT:
-        raise CannotTell(f"the file has more than {OBJECTS_LIMIT} maps, path groups and paths, which is the limit")
-    text = saved.decoded(content, "", errors="replace").encode().replace("\xa0".encode(), b" ")
-    if text.count(b'"major_version"') > 1:
-        raise CannotTell("the file has several replies of multipathd; save each in a file of its own")
-    start, end = _START.search(text), _END.match(text)
-    # fields outside these braces belong to a reply that is cut short
-    if start and end and not re.search(rb'" ?:', text[: start.end()] + text[end.end() :]):
-        return text[start.end() : end.end()]
-    return text
+    trouble = "the file has the output of several hosts; use `pathfleet audit`" if others else capture.trouble
+    return Snapshot(Daemon.NOT_RESPONDING, trouble) if trouble else replay.snapshot(capture, replay.Peers())

@@ -37,7 +37,10 @@ class _Writes(Struct, frozen=True):
 class UnmappedDisks:
     """Reads them again and again. Not for several threads at once."""
 
-    def __init__(self, sysfs: Sysfs, clock: Callable[[], float]) -> None:
+    def __init__(
+        self, sysfs: Sysfs, clock: Callable[[], float], mounts: Callable[[], tuple[Mounts, str | None]] | None = None
+    ) -> None:
+        self._mounts = mounts or (lambda: mounts_below(sysfs.root.parent))
         self._sysfs = sysfs
         self._clock = clock
         self._found: tuple[Unmapped, ...] = ()
@@ -63,7 +66,7 @@ class UnmappedDisks:
         self._writes = {name: writes for name, writes in self._writes.items() if name in ports}
         if not ports and not removed:
             return
-        mounts, trouble = mounts_below(self._sysfs.root.parent)
+        mounts, trouble = self._mounts()
         for name, port in ports.items():
             if name.startswith("nvme") and "c" in name:
                 yield Unmapped(name, port, omitted=NAMESPACES)

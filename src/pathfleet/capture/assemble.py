@@ -1,0 +1,178 @@
+"""Make a capture of the output of commands, whichever source had it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from email.utils import parsedate_to_datetime
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.capture import listings, map_settings, reply, subsystems, topology
+from pathfleet.capture.kernel import with_kernel
+from pathfleet.capture.model import LINES_LIMIT, Capture, Kind, Output, paths
+from pathfleet.capture.topology import Topology
+from pathfleet.capture.tree import Tree
+from pathfleet.core.paths import dmstatus, nvme
+from pathfleet.core.paths.health import initiator_of, target_of
+from pathfleet.core.paths.maps import Daemon, refusal, version_in
+from pathfleet.core.paths.ports import Port
+from pathfleet.errors import CannotTell
+from pathfleet.system.examine_disks import Mounts
+from pathfleet.system.ports import ip_address
+
+#: By subject.
+Outputs = Mapping[str, Sequence[Output]]
+
+_CONFIG_LIMIT: Final = 2 * 1024 * 1024
+#: The subject of each command. sos names a file after its command, with dots for slashes.
+_COMMANDS: Final = re.compile(
+    r"(?:sudo )?(?:/\S*/)?(?:"
+    r"(?P<maps>multipath (?:-v ?[0-9] )?-ll?\b.*|multipathd .*(?:topology|json|(?:show|list) (?:paths|maps)).*)"
+    r"|(?P<config>multipathd .*show config.*)|(?P<files>multipath -[tT])|(?P<dmsetup>dmsetup status(?: --target.*)?)"
+    r"|(?P<nvme>nvme list-subsys(?! -v$).*)|(?P<sessions>iscsiadm -m session -P ?[123])"
+    r"|(?P<addresses>ip (?:-\w+ )*a(?:ddr(?:ess)?)?(?: show)?)"
+    r"|(?P<disks>ls (?:-\S+ )+.sys.block.?)|(?P<links>ls (?:-\S+ )+.dev(?:.disk.?(?:by-[*p]\S*)?)?)"
+    r"|(?P<classes>(?:udevadm info -a .sys.class.|systool (?:-v )?-v?c )fc.(?:host|remote.ports).*)"
+    r"|(?P<hostname>hostname|uname -[an])|(?P<date>date(?: -R| -u| --utc)?))"
+)
+
+
+def subject_of(command: str) -> str | None:
+    """Return what the output of a command is about, None if nothing reads it."""
+    found = _COMMANDS.fullmatch(" ".join(command[:200].split()))
+    return found.lastgroup if found else None
+
+
+def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -> Capture:
+    """Return the capture of a node. `name` and `time` count if the outputs have none."""
+
+    def text(subject: str) -> str:
+        return outputs[subject][0].text.strip() if outputs.get(subject) else ""
+
+    told = re.match(r"(?:Linux )?([\w.-]{1,253})(?:\s|$)", text("hostname"))
+    capture = Capture(told[1] if told else name, kind, next(_times(outputs), time))
+    if sum(each.text.count("\n") for of in outputs.values() for each in of) > LINES_LIMIT:
+        return replace(capture, trouble=f"it has more than {LINES_LIMIT} lines, which is the limit")
+    tree, found = Tree(), _maps(outputs.get("maps", ()))
+    _fill(tree, outputs, found)
+    ports = {device: Port(hctl=address) for device, address in found.addresses.items()}
+    for output in outputs.get("links", ()):
+        ports |= {
+            disk: replace(port, hctl=ports[disk].hctl)
+            for disk, port in listings.by_path(output, tree)
+            if disk in ports
+        }
+    status = dmstatus.parse("\n".join(line for line in text("dmsetup").split("\n") if len(line) < 1 << 14))
+    whole = (each for each in map(text, ("config", "files")) if each.endswith("}") and len(each) < _CONFIG_LIMIT)
+    config, daemon = next(whole, ""), text("daemon")
+    capture = replace(
+        capture,
+        trouble=found.trouble or _missing(outputs, found, tree, len(status), daemon),
+        daemon=Daemon(daemon) if daemon in (Daemon.NOT_RUNNING, Daemon.NOT_INSTALLED) else Daemon.RUNNING,
+        release=version_in(text("release").encode()),
+        maps=tuple(found.maps),
+        rounded=found.sizes,
+        ports=ports,
+        settings=map_settings.of_maps(found.maps, config, found.settings),
+    )
+    capture = with_kernel(capture, tree, status, _mounts(text("mounts") if "mounts" in outputs else "unreadable"))
+    if not (daemon or "maps" in outputs or capture.namespaces or capture.trouble):
+        return replace(capture, trouble="it has no output of `multipath -ll`, and no NVMe over fabrics")
+    lacks = _lacks(capture, outputs, has_disks=any(tree.real_path(f"block/{n}") for n in tree.names("block") or ()))
+    return replace(capture, lacks=(*lacks, *(["settings"] if capture.maps and not config else [])))
+
+
+def _fill(tree: Tree, outputs: Outputs, found: Topology) -> None:
+    for subject, read in listings.READERS.items():
+        for output in outputs.get(subject, ()):
+            read(output, tree)
+    for namespace in found.native:
+        subsystems.add_namespace(namespace, found.sizes.pop(namespace.uuid), tree)
+    try:
+        for output in outputs.get("nvme", ()):
+            subsystems.add_list(output, tree, [path.dev for path in paths(*found.maps)])
+    except CannotTell as error:
+        found.trouble = found.trouble or str(error)
+
+
+def _maps(outputs: Sequence[Output]) -> Topology:
+    """Return the maps of the one output that has any."""
+    read = [(_parsed(output), output) for output in outputs]
+    useful = [each for each in read if each[0].maps or each[0].native] or read[-1:]
+    if useful[1:]:
+        second = useful[1][1]
+        return Topology(trouble=second.at(second.line, "several replies with maps; save each in a file of its own"))
+    return useful[0][0] if useful else Topology()
+
+
+def _parsed(output: Output) -> Topology:
+    text = output.text
+    if re.search(r'"(?:major_version|maps?|uuid)" ?:', text) or text.lstrip().startswith("{"):
+        try:
+            return Topology([*reply.parse(text)])
+        except CannotTell as error:
+            return Topology(trouble=output.at(output.line + text.rstrip().count("\n"), str(error)))
+    if "size=" not in text:
+        if re.search(r"\bhcil +dev |\bname +sysfs +uuid", text):
+            what = "`show paths` names no maps" if "hcil" in text else "`show maps` names no paths"
+            return Topology(trouble=f"{what}; use `multipath -ll` or `multipathd show maps json`")
+        if "need to be root" in text:
+            return Topology(trouble="only root can list the maps on this host; use sudo, or --sudo with ssh")
+        if re.match(r"\s*(timeout|fail|permission deny|ok\s*$|multipath-tools v)", text):
+            return Topology(trouble=str(refusal(text.strip().encode())))
+    return topology.parse(output)
+
+
+def _missing(outputs: Outputs, found: Topology, tree: Tree, in_kernel: int, daemon: str) -> str | None:
+    """Return why there may be further maps."""
+    if daemon == "hidden":
+        return "only root can see whether multipathd runs on this host; use --sudo"
+    if daemon:
+        return None if tree.names("block") else "the disks in /sys/block cannot be listed"
+    if in_kernel > len(found.maps):
+        return f"`dmsetup status` has {in_kernel} maps, but `multipath -ll` only {len(found.maps)}"
+    messages = [each for each in outputs.get("maps", ()) if each.text.strip() and "{" not in each.text]
+    if messages and not (found.maps or found.native or "nvme" in outputs or "dmsetup" in outputs):
+        return messages[0].at(messages[0].line, "multipath printed only messages, and no map")
+    return None
+
+
+def _times(outputs: Outputs) -> Iterator[int]:
+    """Yield the times that are certain. Names of zones other than UTC are ambiguous."""
+    for output in outputs.get("date", ()):
+        if re.search(r" UTC\b| [+-][0-9]{4}$", text := output.text.strip()[:80]):
+            with suppress(ValueError, OverflowError):
+                moment = parsedate_to_datetime(text)
+                if moment.tzinfo and 1970 < moment.year < 3000:
+                    yield int(moment.timestamp())
+
+
+def _mounts(text: str) -> tuple[Mounts, str | None]:
+    found: dict[str | None, list[str]] = {}
+    for device, _, place in (line.partition(" ") for line in text.split("\n")):
+        found.setdefault(device, []).append(place)
+    return found, "the mounts are unknown" if "unreadable" in found else None
+
+
+def _lacks(capture: Capture, outputs: Outputs, *, has_disks: bool) -> list[str]:
+    is_script = "daemon" in outputs
+    ends = {(initiator_of(path, capture.ports), target_of(path, capture.ports)) for path in paths(*capture.luns)}
+    named = {pair for pair in ends if all(pair)}
+    lacks = {
+        "maps": not is_script and "maps" not in outputs,
+        "daemon": capture.rounded,
+        "sizes": any(lun.sysfs not in capture.sizes for lun in capture.luns),
+        "ports": ends - named,
+        "links": not is_script and named - {session.pair for session in capture.sessions},
+        "cables": any(each.initiator.link is None and ip_address(each.initiator.name) for each in capture.sessions),
+        "controllers": not is_script and named and capture.maps,
+        "disks": not has_disks or any(disk.omitted for disk in capture.unmapped),
+        "nvme": not (is_script or "nvme" in outputs or capture.namespaces),
+        "namespaces": any(each.uuid.startswith(subsystems.WHOLE) for each in capture.namespaces),
+        "ana": any(map(nvme.is_unknown, paths(*capture.namespaces))),
+        "time": capture.time is None,
+    }
+    return [key for key, applies in lacks.items() if applies]

@@ -1,0 +1,158 @@
+"""Judge captures together, with the view of a live cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.capture import problems, replay
+from pathfleet.capture.changes import Difference, differences
+from pathfleet.capture.model import LACKS, Capture, Kind
+from pathfleet.core.fabric.components import FabricDocument
+from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.impact import Doubt, Impact
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.matrix import column
+from pathfleet.core.matrix.matrix import NodeRow
+from pathfleet.core.report.node import Versions
+from pathfleet.core.typed import in_order
+from pathfleet.core.view import Source, Status, Values, View
+from pathfleet.errors import NotFound
+
+Result = Literal["healthy", "warning", "error", "unknown"]
+
+#: A known problem comes before an unknown state.
+_RESULTS: Final[dict[str, Result]] = {"CRITICAL": "error", "WARNING": "warning", "UNKNOWN": "unknown"}
+#: Each capture is judged as of its own time, so all values get the same one. No result has it.
+_NOW: Final = 1_000_000_000
+
+
+class Origin(Struct, frozen=True):
+    """The source of a node. `time` is in epoch seconds, null if unknown."""
+
+    node: str
+    kind: Kind
+    time: int | None
+
+
+class NotExamined(Struct, frozen=True):
+    """What the captures of these nodes lack, and the command that supplies it."""
+
+    what: str
+    nodes: tuple[str, ...]
+    command: str
+
+
+class Audit(Status, frozen=True, kw_only=True, rename="kebab"):
+    """The status of the captured nodes. `changes` and `impact` are null unless they were asked for."""
+
+    result: Result
+    captures: tuple[Origin, ...]
+    not_examined: tuple[NotExamined, ...]
+    fabric: FabricDocument
+    changes: tuple[Difference, ...] | None = None
+    impact: Impact | None = None
+
+
+class _Captured(View):
+    """A view in which the nodes in `unread` are unknown, each for its reason."""
+
+    def __init__(self, values: Values, unread: Mapping[str, str]) -> None:
+        super().__init__()
+        self._reasons, self.online, self.source = unread, dict.fromkeys(values, True), Source(is_complete=False)
+        self.take_files({}, _NOW)
+        self.take(values)
+        self.update(_NOW)
+
+    def _column(self, node: str, now: int) -> column.Column:
+        found, why = super()._column(node, now), self._reasons.get(node)
+        if why is None:
+            return found
+        nvme = found.published.nvme and replace(found.published.nvme, trouble=why)
+        return column.judge(node, found.online, replace(found.published, trouble=why, nvme=nvme), now)
+
+
+class Audited:
+    """Captures in one view. The `earlier` ones of the same nodes are what an agent would remember."""
+
+    def __init__(self, captures: Sequence[Capture], earlier: Sequence[Capture] = ()) -> None:
+        self._new, self._old = ({each.node: each for each in of} for of in (captures, earlier))
+        self._peers = replay.Peers((*captures, *earlier))
+        self._all = {
+            node: Capture(node, "unreadable", trouble="only the earlier captures have it")
+            for node, old in self._old.items()
+            if not old.trouble
+        } | self._new
+        values = {
+            node: replay.values(each, self._peers, self._old.get(node), _NOW) for node, each in self._all.items()
+        }
+        self._unread = {node: each.trouble for node, each in self._all.items() if each.trouble}
+        self.view = _Captured(values, self._unread)
+
+    def document(self, parts: Sequence[str] = ()) -> Audit:
+        """Return the result, with the impact of taking out these parts. Raises NotFound."""
+        status = self.view.status(_NOW)
+        silent = {f"{kind}:{node}" for node in self._unread for kind in ("report", "daemon")}
+        status = replace(status, causes=tuple(self._cause(each) for each in status.causes if each.id not in silent))
+        found = problems.problems(status, self._all, self._old.values())
+        words = {each.plugin for each in found} | {"UNKNOWN" for row in status.nodes if not row.maps_known}
+        return Audit(
+            status.luns,
+            [self._row(row) for row in status.nodes],
+            status.warnings,
+            status.causes,
+            problems=found,
+            result=next((result for word, result in _RESULTS.items() if word in words), "healthy"),
+            captures=tuple(Origin(node, self._all[node].kind, self._all[node].time) for node in in_order(self._all)),
+            not_examined=tuple(
+                NotExamined(what, nodes, command)
+                for key, (what, command) in LACKS.items()
+                if (nodes := self._lacking(key))
+            ),
+            fabric=self.view.fabric.document(),
+            changes=differences(self._old, self._new, self._peers) if self._old else None,
+            impact=self._impact(parts) if parts else None,
+        )
+
+    def _lacking(self, *keys: str) -> tuple[str, ...]:
+        lacks = {node: {*each.lacks} for node, each in self._all.items() if not each.trouble}
+        for node in lacks.keys() - self._old.keys():
+            lacks[node].add("earlier")
+        return tuple(in_order(node for node, of in lacks.items() if of.intersection(keys)))
+
+    def _times(self) -> list[str]:
+        """Return the doubts about whether the captures show one moment."""
+        untimed = self._lacking("time") if len(self._new) > 1 else ()
+        unknown = f"It is not known when {listed(untimed)} had this state." if untimed else None
+        return [*filter(None, (problems.apart(self._new.values()), unknown))]
+
+    def _cause(self, cause: CauseEntry) -> CauseEntry:
+        effect = " ".join((cause.effect, *self._times()))
+        return replace(cause, effect=effect, remedy=problems.without_agents(cause.remedy), since=None, settled=True)
+
+    def _row(self, row: NodeRow) -> NodeRow:
+        capture = self._all[row.node]
+        is_told = not capture.trouble and (
+            capture.kind in ("ssh", "script", "node") or (capture.maps and not capture.rounded)
+        )
+        return replace(row, daemon=row.daemon if is_told else "unknown", versions=Versions(None, capture.release))
+
+    def _impact(self, parts: Iterable[str]) -> Impact:
+        try:
+            found = self.view.fabric.impact(parts)
+        except NotFound as error:
+            nodes = (*self._lacking("ports", "links", "controllers"), *self._unread)
+            if not nodes:
+                raise NotFound(str(error).replace("`pathfleet impact`", "`pathfleet audit --parts`")) from error
+            doubt = Doubt(nodes, "the capture does not name all parts")
+            return Impact(tuple(parts), "cannot-tell", reason="no capture has this part", doubts=(doubt,))
+        if found.is_safe and (nodes := self._lacking("cables")):
+            doubt = Doubt(nodes, "the capture does not show which addresses share a cable")
+            found = replace(found, answer="cannot-tell", reason="other paths may depend on it", doubts=(doubt,))
+        if found.is_safe and problems.apart(self._new.values()):
+            found = replace(found, answer="cannot-tell", reason="the captures show different times")
+        scope = "This covers only the captured hosts at the time of their capture, and no paths that come and go."
+        return replace(found, limits=(*found.limits, *self._times(), scope))

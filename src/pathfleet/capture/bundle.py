@@ -1,0 +1,87 @@
+"""The file of `pathfleet bundle` and `audit --save`: a line of JSON with the version, and one for each capture."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import astuple, replace
+
+from pathfleet import __version__
+from pathfleet.capture.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, paths
+from pathfleet.core.paths.maps import PathGroup
+from pathfleet.core.paths.nvme import NvmePath
+from pathfleet.errors import CannotTell, PathfleetError
+
+START: Final = b'{"pathfleet-bundle":'
+VERSION: Final = 1
+#: In bytes, without compression.
+BUNDLE_LIMIT: Final = 1 << 30
+
+
+class _Head(Struct, rename="kebab"):
+    pathfleet_bundle: int
+    captures: int = 0
+    release: str = ""
+
+
+def write(captures: Sequence[Capture], file: Path) -> None:
+    """Write a new file that only its owner can read. Raises PathfleetError."""
+    packed, size = io.BytesIO(), 0
+    with gzip.GzipFile(fileobj=packed, mode="wb", compresslevel=6, mtime=0) as stream:
+        for each in (_Head(VERSION, len(captures), __version__), *captures):
+            line = msgspec.json.encode(each) + b"\n"
+            size += stream.write(line)
+            if why := _excess(line, size):
+                raise PathfleetError(f"cannot write {file}: {why}")
+    is_created = False
+    try:
+        with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as output:
+            is_created = True
+            output.write(packed.getvalue())
+    except OSError as error:
+        if is_created:
+            file.unlink(missing_ok=True)
+        raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
+
+
+def _excess(line: bytes, size: int) -> str | None:
+    if len(line) > SIZE_LIMIT or line.count(b"{") > 3 * OBJECTS_LIMIT:
+        return f"a capture has more than {SIZE_LIMIT} bytes or {3 * OBJECTS_LIMIT} objects, which are the limits"
+    return f"the bundle has more than {BUNDLE_LIMIT} bytes, which is the limit" if size > BUNDLE_LIMIT else None
+
+
+def read(first: bytes, stream: io.BufferedIOBase) -> Iterator[Capture]:
+    """Yield the captures after the `first` line. Raises CannotTell and errors of the stream."""
+    number, size = 1, 0
+    try:
+        head = msgspec.json.decode(first, type=_Head)
+        if head.pathfleet_bundle != VERSION:
+            raise CannotTell(f"the bundle has version {head.pathfleet_bundle}; upgrade pathfleet to read it")
+        if not 0 < head.captures <= CAPTURES_LIMIT:
+            raise CannotTell(f"a bundle must have 1 to {CAPTURES_LIMIT} captures")
+        while number <= head.captures:
+            line = stream.readline(SIZE_LIMIT + 1)
+            number, size = number + 1, size + len(line)
+            if why := _excess(line, size):
+                raise CannotTell(why)
+            yield _typed(msgspec.json.decode(line, type=Capture))
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise CannotTell(f"line {number}: the bundle is cut off or damaged: {error}") from error
+    if stream.read(1024).strip():
+        raise CannotTell(f"line {number + 1}: text follows the bundle; keep each bundle in a file of its own")
+
+
+def _typed(capture: Capture) -> Capture:
+    """Return a capture whose namespaces have NVMe paths, which JSON does not tell from others."""
+    namespaces = (
+        replace(each, path_groups=(PathGroup(0, "active", tuple(NvmePath(*astuple(path)) for path in paths(each))),))
+        for each in capture.namespaces
+    )
+    return replace(capture, namespaces=tuple(namespaces))

@@ -1,0 +1,70 @@
+"""What changed between two sets of captures."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+
+from msgspec import Struct
+
+from pathfleet.capture.model import Capture, paths
+from pathfleet.capture.replay import Peers, comparable, snapshot
+from pathfleet.core.paths.health import flags, target_of, usable
+from pathfleet.core.typed import in_order
+
+
+class Difference(Struct, frozen=True):
+    """One change of these LUNs on these nodes. Without `luns`, it is a change of the nodes."""
+
+    what: str
+    before: str
+    after: str
+    nodes: tuple[str, ...]
+    luns: tuple[str, ...]
+
+
+def differences(old: Mapping[str, Capture], new: Mapping[str, Capture], peers: Peers) -> tuple[Difference, ...]:
+    """Return the changes by node name. Only what both captures of a node have is compared."""
+    nodes = defaultdict[tuple[str, str, str, str], list[str]](list)
+    for node in in_order({*old, *new}):
+        for change in _of_node(old.get(node), new.get(node), peers):
+            if change[2] != change[3]:
+                nodes[change].append(node)
+    luns = defaultdict[tuple[str, str, str, tuple[str, ...]], list[str]](list)
+    for (wwid, what, before, after), of in sorted(nodes.items()):
+        luns[what, before, after, tuple(of)] += [wwid] if wwid else []
+    return tuple(Difference(*key, tuple(wwids)) for key, wwids in luns.items())
+
+
+def _of_node(old: Capture | None, new: Capture | None, peers: Peers) -> Iterator[tuple[str, str, str, str]]:
+    was, now = ("none" if each is None else "read" if each.is_known else "unknown" for each in (old, new))
+    yield "", "capture", was, now
+    if not (old and new and was == now == "read"):
+        return
+    if old.release and new.release:
+        yield "", "multipath-tools", old.release, new.release
+    is_alike = {*old.lacks, "time"} == {*new.lacks, "time"}
+    before, after = (_described(comparable(*pair), peers, is_alike) for pair in ((old, new), (new, old)))
+    for wwid in {*before, *after}:
+        first, second = (each.get(wwid, {"usable paths": "no LUN"}) for each in (before, after))
+        yield from ((wwid, what, first[what], second[what]) for what in first if what in second)
+
+
+def _described(capture: Capture, peers: Peers, in_detail: bool) -> dict[str, dict[str, str]]:
+    luns, found = snapshot(capture, Peers()).luns, dict[str, dict[str, str]]()
+    settings = {wwid: values for values, wwids in capture.settings for wwid in wwids}
+    for verdict in luns.verdicts:
+        lun = verdict.map
+        of = {"usable paths": f"{verdict.active}/{verdict.total}", "name": lun.name, **settings.get(lun.uuid, {})}
+        if size := peers.size(capture, lun):
+            of["size"] = f"{size} bytes"
+        if in_detail:
+            of["flags"] = ", ".join(flags(verdict, luns.facts)) or "none"
+        if in_detail and "ports" not in capture.lacks:
+            best = max(lun.path_groups, key=lambda group: group.pri).paths if paths(lun) else ()
+            ports = {
+                target_of(path, capture.ports) for path in best if usable(path) and path.chk_st != "non-optimized"
+            }
+            of["preferred ports"] = ", ".join(sorted(filter(None, ports))) or "none"
+        found[lun.uuid] = of
+    return found

@@ -1,0 +1,72 @@
+"""Add to a capture what the agent's readers find in a sysfs, a real one or a tree."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec.structs import replace
+
+from pathfleet.agent.kernel import KernelPaths
+from pathfleet.capture.model import Capture, paths
+from pathfleet.capture.tree import Unwatched
+from pathfleet.core.paths.dmstatus import unmangled
+from pathfleet.core.paths.health import KernelMap, usable
+from pathfleet.core.paths.maps import Daemon, Map
+from pathfleet.core.paths.ports import Port
+from pathfleet.system.connections import Connections
+from pathfleet.system.examine_disks import Mounts
+from pathfleet.system.nvme import Namespaces
+from pathfleet.system.ports import completed, pci_function
+from pathfleet.system.unmapped import UnmappedDisks
+
+
+def with_kernel(capture: Capture, sysfs: Unwatched, status: KernelPaths, mounts: tuple[Mounts, str | None]) -> Capture:
+    """Return a capture with namespaces, sizes, ports and connections. Its own ports count where sysfs has none."""
+    listed = {map_.uuid for map_ in capture.maps}
+    unlisted = [
+        Map(each.name or wwid, wwid, each.dm)
+        for wwid, each in (sysfs.multipath_maps() or {}).items()
+        if wwid not in listed
+    ]
+    is_listed = capture.daemon is Daemon.RUNNING and not capture.trouble
+    maps, nvme = (*capture.maps, *(unlisted if is_listed else ())), Namespaces(sysfs).read()
+    ports = {**capture.ports, **nvme.facts.ports}
+    if sysfs.names("block"):
+        for device, port in sysfs.ports(path.dev for path in paths(*maps)).items():
+            ports[device] = completed(port, ports.get(device, port))
+    reader = Connections(sysfs, clock=float, interfaces=lambda: sysfs.interfaces)
+    luns = (*maps, *nvme.namespaces)
+    mapped = frozenset((*(path.dev for path in paths(*luns)), *(lun.sysfs for lun in luns)))
+    unmapped = UnmappedDisks(sysfs, float, lambda: mounts).read(mapped)
+    failed = (path.dev for path in paths(*maps) if not usable(path))
+    found = replace(
+        capture,
+        trouble=capture.trouble or nvme.error,
+        unchecked_maps=0 if is_listed else len(unlisted),
+        maps=maps,
+        namespaces=nvme.namespaces,
+        sizes={**nvme.facts.sizes, **{each.sysfs: size for each in maps if (size := sysfs.size_bytes(each.sysfs))}},
+        kernel={each.uuid: _in_kernel(each, sysfs, status) for each in maps if not paths(each)},
+        ports=ports,
+        sessions=reader.read(),
+        access={device: state for device in failed if (state := reader.access_state(device))},
+        unmapped=unmapped,
+        mounts=tuple(place for device, of in mounts[0].items() if (device or "0")[0] in "123456789" for place in of),
+    )
+    return _with_ends(found, {**ports, **{disk.device: disk.port for disk in unmapped}}, reader)
+
+
+def _in_kernel(map_: Map, sysfs: Unwatched, status: KernelPaths) -> KernelMap:
+    found = status.get(unmangled(map_.name))
+    return KernelMap(len(sysfs.map_slaves(map_.sysfs) or ()) if found is None else len(found), found)
+
+
+def _with_ends(capture: Capture, ports: Mapping[str, Port], reader: Connections) -> Capture:
+    groups, attachments = dict[str, int](), dict[str, tuple[str | None, bool | None]]()
+    for device, port in ports.items():
+        if port.target and port.target not in groups and (group := reader.port_group(device)) is not None:
+            groups[port.target] = group
+        if port.initiator and port.initiator not in attachments:
+            slot = (pci_function(port.initiator) or "").rpartition(".")[0]
+            attachments[port.initiator] = reader.attachment(device) or (slot or None, None)
+    return replace(capture, groups=groups, attachments=attachments)

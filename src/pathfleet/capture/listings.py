@@ -1,0 +1,136 @@
+"""Put back into a tree what other programs printed of sysfs."""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from typing import Final
+
+from pathfleet.capture.model import Output
+from pathfleet.capture.tree import Tree
+from pathfleet.core.paths.ports import Port
+from pathfleet.system.addresses import Interface
+from pathfleet.system.ports import endpoint, ip_address
+
+_LINE_LIMIT: Final = 1024
+_MEMBER: Final = re.compile(r"(?:looking at device '|Class Device path = \")(\S+/(\w+)/([^/'\"]+))['\"]")
+_ATTRIBUTE: Final = re.compile(r'(?:ATTR\{(\w+)\}==|(\w+) += )"(.*)"')
+_BY_PATH: Final = re.compile(
+    r" (?:pci-(?P<pci>[0-9a-f:.]+)-)?(?:(?:fc|sas)-(?P<wwn>0x[0-9a-f]+)|ip-(?P<host>[^ ]+?):(?P<port>[0-9]+)-iscsi-"
+    r"(?P<iqn>\S+))-lun-\w+ -> \.\./\.\./(?P<disk>sd[a-z]+)$"
+)
+
+
+def _lines(output: Output) -> Iterator[str]:
+    return (line[:_LINE_LIMIT] for _, line in output.lines())
+
+
+def _script(output: Output, tree: Tree) -> None:
+    for _, line in output.lines():
+        kind, path, value, *_ = (*line.split(" ", 2), "", "")
+        if kind == "link":
+            tree.link(path, value)
+        else:
+            with suppress(ValueError):
+                tree.add(path, bytes.fromhex(value) if kind == "page" else value.encode())
+
+
+def _disks(output: Output, tree: Tree) -> None:
+    """Read `ls -l /sys/block`."""
+    for line in _lines(output):
+        if found := re.search(r" (\S+) -> (\.\./devices/\S+)$", line):
+            tree.link(f"block/{found[1]}", found[2])
+            if session := re.match(r".*/(session[0-9]+)/", found[2]):
+                tree.link(f"session/{session[1]}", session[0])
+
+
+def _classes(output: Output, tree: Tree) -> None:
+    """Read `udevadm info -a` or `systool -vc`, without the parents of a device."""
+    member = None
+    for line in _lines(output):
+        if found := _MEMBER.match(line):
+            member = f"class/{found[2]}/{found[3]}"
+            tree.link(member, found[1])
+        elif line.startswith(("looking at parent", "Device = ")):
+            member = None
+        elif member and (found := _ATTRIBUTE.fullmatch(line)):
+            tree.add(f"{member}/{found[1] or found[2]}", found[3].encode())
+
+
+def _sessions(output: Output, tree: Tree) -> None:
+    """Read `iscsiadm -m session -P 1` or `-P 3`. Target and portal are printed once for all their sessions."""
+    told: dict[str, str] = {}
+    for line in _lines(output):
+        key, _, value = line.partition(": ")
+        told[key] = value = next(iter(value.split()), "")
+        if key in ("iSCSI Session State", "Host Number"):
+            link = (
+                f"devices/host{value}/"
+                if key == "Host Number"
+                else tree.real_path(f"session/session{told.get('SID')}")
+            )
+            _session(told, link or "", tree)
+
+
+def _session(told: Mapping[str, str], link: str, tree: Tree) -> None:
+    host, state, number = re.search(r"/(host[0-9]+)/", link), told.get("iSCSI Session State"), told.get("SID")
+    if host is None or state not in ("LOGGED_IN", "FAILED", "FREE"):
+        return
+    tree.link(f"class/iscsi_session/session{number}", link)
+    tree.write(f"class/iscsi_session/session{number}", state=state, targetname=told.get("Target", ""))
+    tree.write(f"class/iscsi_host/{host[1]}", ipaddress=ip_address(told.get("Iface IPaddress", "").strip("[]")) or "")
+    for key, prefix in (("Current Portal", ""), ("Persistent Portal", "persistent_")):
+        address, _, port = told.get(key, "").partition(",")[0].rpartition(":")
+        files = {f"{prefix}address": address.strip("[]"), f"{prefix}port": port}
+        tree.write(f"class/iscsi_connection/connection{number}:0", **files)
+
+
+def _addresses(output: Output, tree: Tree) -> None:
+    """Read `ip address`, also with `-o` or `-details`."""
+    name = ""
+    for line in _lines(output):
+        if head := re.match(r"[0-9]+: ([^\s:@]+)(?:(?:@([^\s:]+))?: <([^>]*)>)?", line):
+            name = head[1]
+            if head[3]:
+                _interface(head, tree)
+        if card := re.search(r"\bparentbus pci parentdev (\S+)", line):
+            tree.link(f"class/net/{name}", f"devices/{card[1]}/net/{name}")
+            tree.add(f"class/net/{name}/device")
+        if found := re.search(r"\binet6? (\S+)", line):
+            with suppress(ValueError):
+                own = ipaddress.ip_interface(found[1])
+                if not own.is_link_local or own.version == 4:
+                    tree.interfaces[str(own.ip)] = Interface(name, str(own.network))
+
+
+def _interface(head: re.Match[str], tree: Tree) -> None:
+    name, below, flags = head.groups()
+    tree.write(f"class/net/{name}", carrier=str(int("LOWER_UP" in flags)))
+    if master := re.search(r" master (\S+)", head.string):
+        tree.add(f"class/net/{master[1]}/lower_{name}")
+    if below and not re.match(r"veth|fw(ln|pr)", name):  # a veth names its peer
+        tree.add(f"class/net/{name}/lower_{below}")
+    elif re.match(r"e[nm]|eth|ib|nic|p[0-9]", name):
+        tree.add(f"class/net/{name}/device")
+
+
+#: By subject, in the order in which they must run.
+READERS: Final[Mapping[str, Callable[[Output, Tree], None]]] = {
+    "addresses": _addresses,
+    "disks": _disks,
+    "sessions": _sessions,
+    "classes": _classes,
+    "sysfs": _script,
+}
+
+
+def by_path(output: Output, tree: Tree) -> Iterator[tuple[str, Port]]:
+    """Yield the disks in `ls -l /dev/disk/by-path` with their ports. An HBA port has the name of its PCI function."""
+    for found in filter(None, map(_BY_PATH.search, _lines(output))):
+        if found["iqn"]:
+            target = f"{found['iqn']}@{endpoint(found['host'].strip('[]'), found['port'])}"
+            yield found["disk"], Port("iscsi", found["pci"] or tree.facing(target), target)
+        elif found["pci"]:
+            yield found["disk"], Port("fc" if "-fc-" in found[0] else "sas", found["pci"], found["wwn"])

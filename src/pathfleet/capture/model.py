@@ -1,0 +1,105 @@
+"""A capture: what is known of one node at one time. A bundle stores it, so a new field needs a default."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, Literal
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.observation import Session, Unmapped
+from pathfleet.core.paths.health import KernelMap
+from pathfleet.core.paths.maps import Daemon, Map, Path
+from pathfleet.core.paths.nvme import Namespace
+from pathfleet.core.paths.ports import Port
+from pathfleet.core.wire import Bytes, Time
+
+#: Of one text, in bytes. It is the limit of multipathd's own clients.
+SIZE_LIMIT: Final = 32 * 1024 * 1024
+LINES_LIMIT: Final = 1_000_000
+MAPS_LIMIT: Final = 20_000
+#: Maps, path groups and paths together. A reply of multipathd exceeds the size first.
+OBJECTS_LIMIT: Final = 100_000
+CAPTURES_LIMIT: Final = 2000
+
+Kind = Literal["text", "script", "ssh", "node", "sos", "supportconfig", "pvereport", "unreadable"]
+
+_ALL: Final = "pathfleet audit --sudo ssh://HOST"
+#: What a capture can lack, with the command that supplies it.
+LACKS: Final = {
+    "maps": ("multipath maps", "multipath -ll"),
+    "daemon": ("whether multipathd runs, marginal paths, suspended maps", "multipathd show maps json"),
+    "sizes": ("exact sizes", _ALL),
+    "ports": ("ports, without which no part of the SAN is named as a cause", _ALL),
+    "links": ("states of links and sessions", _ALL),
+    "cables": ("which IP addresses share a cable", "ip -d address"),
+    "controllers": ("the controllers of array ports", _ALL),
+    "disks": ("disks that are used without a map", _ALL),
+    "settings": ("the settings of multipathd", "multipathd show config"),
+    "nvme": ("native NVMe multipath", "nvme list-subsys"),
+    "namespaces": ("single NVMe namespaces: each row is a subsystem", _ALL),
+    "ana": ("ANA states, without which a live NVMe path is unknown", "nvme list-subsys /dev/DEVICE"),
+    "earlier": ("paths and LUNs that have disappeared from all nodes", "--compare OLD"),
+    "time": ("the time of the capture", "date -R"),
+}
+
+
+class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
+    """`trouble`: why its LUNs are unknown or incomplete. `lacks` has keys of LACKS.
+
+    `sizes`, `ports` and `access` (ALUA states) are by device. `rounded` sizes such as `1.5T` and `kernel` are by WWID.
+    `groups` is by target port, and `attachments` by initiator port. `settings` has values with their WWIDs.
+    """
+
+    node: str
+    kind: Kind
+    time: Time | None = None
+    trouble: str | None = None
+    lacks: tuple[str, ...] = ()
+    daemon: Daemon = Daemon.RUNNING
+    release: str | None = None
+    unchecked_maps: int = 0
+    maps: tuple[Map, ...] = ()
+    namespaces: tuple[Namespace, ...] = ()
+    sizes: dict[str, Bytes] = {}
+    rounded: dict[str, str] = {}
+    kernel: dict[str, KernelMap] = {}
+    ports: dict[str, Port] = {}
+    sessions: tuple[Session, ...] = ()
+    groups: dict[str, int] = {}
+    attachments: dict[str, tuple[str | None, bool | None]] = {}
+    access: dict[str, str] = {}
+    unmapped: tuple[Unmapped, ...] = ()
+    mounts: tuple[str, ...] = ()
+    settings: tuple[tuple[dict[str, str], tuple[str, ...]], ...] = ()
+
+    @property
+    def luns(self) -> tuple[Map, ...]:
+        """The maps and namespaces."""
+        return (*self.maps, *self.namespaces)
+
+    @property
+    def is_known(self) -> bool:
+        """Whether the source was read completely, and no map is left out."""
+        return self.trouble is None and not self.unchecked_maps
+
+
+class Output(Struct, frozen=True):
+    """What a command printed. It begins in this `line` of a `file` of a report, or of the source itself."""
+
+    text: str
+    file: str = ""
+    line: int = 1
+
+    def lines(self) -> Iterator[tuple[int, str]]:
+        """Yield the lines that are not blank, stripped and with their numbers."""
+        return (each for each in enumerate(map(str.strip, self.text.split("\n")), self.line) if each[1])
+
+    def at(self, line: int, what: str) -> str:
+        """Return a complaint with its place."""
+        return f"{self.file}{', ' if self.file else ''}line {line}: {what}"
+
+
+def paths(*maps: Map) -> list[Path]:
+    """Return the paths of maps."""
+    return [path for map_ in maps for group in map_.path_groups for path in group.paths]

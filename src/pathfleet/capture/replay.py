@@ -1,0 +1,149 @@
+"""Turn a capture into what an agent on its node would have published."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet import __version__
+from pathfleet.agent.connections import Connections
+from pathfleet.capture import topology
+from pathfleet.capture.model import SIZE_LIMIT, Capture, paths
+from pathfleet.core import wire
+from pathfleet.core.fabric.observation import Session, Unmapped
+from pathfleet.core.fabric.report import UNREADABLE, Initiator
+from pathfleet.core.paths import arrays
+from pathfleet.core.paths.health import Facts, judge_all
+from pathfleet.core.paths.maps import Daemon, Map
+from pathfleet.core.paths.ports import Port
+from pathfleet.core.report import detail, node, report
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.snapshot import Snapshot, contents
+
+_NO_PORT: Final = Port()
+_REASONS: Final = {
+    Daemon.NOT_RUNNING: "multipathd is not running",
+    Daemon.NOT_INSTALLED: "multipathd is not installed",
+}
+
+
+class Peers:
+    """What captures expect of each other: the most paths that one has to a LUN, and the sizes behind rounded ones."""
+
+    def __init__(self, captures: Iterable[Capture] = ()) -> None:
+        self.paths: dict[str, int] = {}
+        self._exact: dict[tuple[str, str], int] = {}
+        for capture in captures:
+            for lun in capture.luns:
+                self.paths[lun.uuid] = max(self.paths.get(lun.uuid, 0), len(paths(lun)))
+                if size := capture.sizes.get(lun.sysfs):
+                    self._exact.setdefault((lun.uuid, topology.rounded(size)), size)
+
+    def size(self, capture: Capture, lun: Map) -> int | None:
+        """Return the bytes of a LUN. A rounded size is that of a peer that it fits."""
+        shown = capture.rounded.get(lun.uuid, "")
+        return capture.sizes.get(lun.sysfs) or self._exact.get((lun.uuid, shown)) or topology.about(shown)
+
+
+def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> Snapshot:
+    """Return the LUNs of a capture. Those that the node had `before` are expected, if the capture could show them."""
+    sizes = {lun.sysfs: size for lun in capture.luns if (size := peers.size(capture, lun))}
+    facts = Facts(sizes, capture.ports, capture.kernel, peers.paths)
+    had = comparable(before, capture) if before else replace(capture, maps=(), namespaces=())
+
+    def source(now: tuple[Map, ...], then: tuple[Map, ...]) -> Snapshot:
+        gone = _gone(then, {lun.uuid for lun in capture.luns})
+        return Snapshot(Daemon.RUNNING, None, judge_all(now, facts), facts, gone=gone, arrays=arrays.arrays(now))
+
+    nqns = {each.association.hostnqn for lun in capture.namespaces for each in lun.subsystem.controllers} - {""}
+    nvme = replace(source(capture.namespaces, had.namespaces), host_nqns=tuple(sorted(nqns)))
+    return replace(
+        source(capture.maps, had.maps),
+        daemon=Daemon.NOT_RUNNING if capture.unchecked_maps and not capture.trouble else capture.daemon,
+        reason=_REASONS.get(capture.daemon),
+        version=capture.release,
+        unchecked_maps=capture.unchecked_maps,
+        nvme=nvme if nvme.verdicts or nvme.gone else None,
+    )
+
+
+def comparable(capture: Capture, other: Capture) -> Capture:
+    """Return a capture without the LUNs that the other one cannot show."""
+    is_alike = not other.namespaces or ("namespaces" in capture.lacks) == ("namespaces" in other.lacks)
+    return replace(
+        capture,
+        maps=capture.maps if other.is_known and "maps" not in other.lacks else (),
+        namespaces=capture.namespaces if other.is_known and is_alike and "nvme" not in other.lacks else (),
+    )
+
+
+def _gone(had: Iterable[Map], there: set[str]) -> Mapping[str, MapReport]:
+    lost = {lun.uuid: lun for lun in had if lun.uuid not in there}
+    reports = report.summarise(judge_all(lost.values(), Facts()))
+    return {wwid: replace(each, name=lost[wwid].alias) for wwid, each in reports.items()}
+
+
+def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> dict[str, bytes]:
+    """Return the node values of a capture, with `now` as their time."""
+    found, reader = snapshot(capture, peers, before), _Reader(capture, now - 2 * wire.STALE)
+    connections = Connections(reader, clock=lambda: reader.now)
+    # another kind of source can have other names for the same ports, which would look lost
+    if before and "ports" not in capture.lacks and ("links" in before.lacks) == ("links" in capture.lacks):
+        reader.show(before, snapshot(before, peers), connections)
+    found = replace(found, connections=reader.show(capture, found, connections))
+    told = {**contents(found), node.KEY: node.content(found.info(now, __version__))}
+    if (details := told.get(detail.KEY)) and "cut" in details:  # no store limits the names here
+        told[detail.KEY] = detail.content(found.verdicts, found.facts, report=str(details["report"]), limit=SIZE_LIMIT)
+    return {key: wire.stamp(content, now) for key, content in told.items() if content is not None}
+
+
+class _Reader:
+    """A capture as the agent's source of connections."""
+
+    def __init__(self, capture: Capture, now: int) -> None:
+        self._capture, self.now = capture, now
+
+    def show(self, capture: Capture, of: Snapshot, connections: Connections) -> wire.Content:
+        """Return the connections after the agent has watched a capture for a while."""
+        self._capture, luns = capture, of.luns
+        verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
+        connections.look(verdicts)
+        self.now += wire.STALE
+        connections.look(verdicts)
+        return connections.content(verdicts, luns.facts, luns.gone, complete=not of.failing)
+
+    def read(self) -> tuple[Session, ...]:
+        return self._capture.sessions
+
+    def forget(self) -> None:
+        """Do nothing, because a capture does not change."""
+
+    def port_group(self, device: str) -> int | None:
+        return self._capture.groups.get(self._port(device).target or "")
+
+    def current(self, port: Initiator) -> Initiator:
+        return Initiator(port.name, port.transport)
+
+    def attachment(self, device: str) -> tuple[str | None, bool | None] | None:
+        return self._capture.attachments.get(self._port(device).initiator or "")
+
+    def access_state(self, device: str) -> str | None:
+        return self._capture.access.get(device)
+
+    def unmapped(self, _mapped: frozenset[str], before: Iterable[Unmapped] = ()) -> tuple[Unmapped, ...]:
+        unseen = [Unmapped("", _NO_PORT, omitted=UNREADABLE)] if "disks" in self._capture.lacks else []
+        there = {(port.initiator, port.target) for port in self._capture.ports.values()}
+        places = {*self._capture.mounts}.difference(*(disk.users for disk in self._capture.unmapped))
+        # a mount point stays after the kernel removed its disk
+        removed = (
+            disk
+            for disk in before
+            if (disk.port.initiator, disk.port.target) not in there and places.intersection(disk.users)
+        )
+        return (*self._capture.unmapped, *removed, *unseen)
+
+    def _port(self, device: str) -> Port:
+        unmapped = (disk.port for disk in self._capture.unmapped if disk.device == device)
+        return self._capture.ports.get(device) or next(unmapped, _NO_PORT)

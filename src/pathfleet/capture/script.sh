@@ -1,0 +1,137 @@
+#!/bin/sh
+# Print the state of multipathing for `pathfleet audit`. This script only reads: it starts no daemon, writes no file,
+# and sends no command to a disk. It names each file that it reads, and none has a secret.
+# Usage: sh SCRIPT [ROOT] > FILE, where ROOT has sys and proc.
+
+section() { printf '\n#pathfleet %s\n' "$1"; }
+
+# values DIRECTORY FILE...
+values() {
+    directory=$1
+    shift
+    for file; do
+        [ -e "$directory/$file" ] || continue
+        value=
+        read -r value <"$directory/$file"
+        printf 'file %s %s\n' "$directory/$file" "$value"
+    done
+}
+
+names() {
+    for name; do
+        [ -e "$name" ] && printf 'file %s\n' "$name"
+    done
+}
+
+resolve() {
+    cd -P "$1" || return
+    real=${PWD#"$sys"/}
+    cd "$sys" && printf 'link %s %s\n' "$1" "$real"
+}
+
+# class NAME FILE...
+class() {
+    kind=$1
+    shift
+    for member in class/"$kind"/*; do
+        resolve "$member" && values "$member" "$@"
+    done
+}
+
+# Once for each SCSI target: its port group, from the kernel's copy of the page, and the phys of its SAS port.
+target() {
+    case $targets in *" ${1##*/} "*) return ;; esac
+    page=$(od -An -v -tx1 "$disk/device/vpd_pg83") && targets="$targets${1##*/} " && echo page "$1" $page
+    port=${1#*/port-}
+    for phy in "${1%%/port-*}/port-${port%%/*}"/phy-*; do
+        [ -e "$phy" ] && echo "file port/port-${port%%/*}/${phy##*/}"
+    done
+}
+
+sysfs() {
+    targets=' '
+    for disk in block/*; do
+        resolve "$disk" || continue
+        case $disk in
+        block/dm-*) values "$disk" size dm/name dm/uuid; names "$disk"/slaves/*; continue ;;
+        block/sd*) values "$disk/device" state access_state wwid sas_address; target "${real%/*/block/*}" ;;
+        block/nvme*) values "$disk" size wwid nsid ro device/transport device/address ;;
+        *) continue ;;
+        esac
+        for part in "$disk" "$disk/${disk#block/}"*; do
+            values "$part" dev stat
+            names "$part"/holders/*
+        done
+    done
+    class fc_host port_name port_state port_type port_id fabric_name
+    class fc_remote_ports port_name node_name port_state port_id roles
+    class iscsi_host ipaddress netdev hwaddress port_state
+    class iscsi_session state targetname
+    class iscsi_connection address port persistent_address persistent_port
+    class sas_device sas_address
+    class sas_phy sas_address
+    class scsi_host sgid dgid
+    class net carrier operstate
+    class nvme state transport address cntrltype subsysnqn hostnqn hostid model ctrl_loss_tmo fast_io_fail_tmo
+    class nvme-subsystem iopolicy
+    names class/net/*/lower_* class/net/*/device class/srp_host/*/* class/iscsi_host/*/../../../net/*
+    for path in class/nvme/*/nvme*c*n*; do
+        values "$path" ana_state ana_grpid wwid size nsid ro
+    done
+}
+
+# A query would start multipathd through its socket, so look for the process first.
+daemon() {
+    for process in "$root"/proc/[0-9]*/comm; do
+        read -r name <"$process" && [ "$name" = multipathd ] && echo running && return
+    done
+    if ! command -v multipathd >/dev/null; then echo not-installed
+    elif [ -r "$root/proc/1/comm" ]; then echo not-running
+    else echo hidden
+    fi
+}
+
+ask_multipathd() {
+    maps=$(multipathd -k'show maps json' 2>&1)
+    case $maps in
+    '{'*) ;;
+    *'multipath-tools v'*) maps=$(multipathd -k'show topology' 2>&1) ;;
+    esac
+    section maps
+    printf '%s\n' "${maps:-multipathd sent no reply}"
+    section release
+    multipathd -khelp | while read -r line; do
+        case $line in *'multipath-tools v'*) printf '%s\n' "$line" ;; esac
+    done
+    section config
+    multipathd -k'show config' | while read -r line; do
+        case $line in reservation_key*) ;; *) printf '%s\n' "$line" ;; esac
+    done
+    section dmsetup
+    dmsetup status --target multipath
+}
+
+main() {
+    root=${1-}
+    export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin:/usr/local/sbin" CDPATH=
+    section 'script 1'
+    section hostname
+    read -r name <"$root/proc/sys/kernel/hostname" && printf '%s\n' "$name"
+    section date
+    date -u
+    state=$(daemon)
+    section daemon
+    echo "$state"
+    [ "$state" = running ] && ask_multipathd
+    section addresses
+    ip -o address
+    section mounts
+    while read -r _ _ device _ place _; do
+        case $device in 0:*) ;; *) printf '%s %s\n' "$device" "$place" ;; esac
+    done <"$root/proc/self/mountinfo" || echo unreadable
+    section sysfs
+    cd -P "$root/sys" && sys=$PWD && sysfs
+    section end
+}
+
+main "$@" </dev/null 2>/dev/null

@@ -1,0 +1,133 @@
+"""Recognize a text, and split it into the outputs of commands: a terminal session, a report, or our script's."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from pathfleet import saved
+from pathfleet.capture.assemble import assemble, subject_of
+from pathfleet.capture.model import CAPTURES_LIMIT, LINES_LIMIT, SIZE_LIMIT, Capture, Output
+from pathfleet.errors import CannotTell
+
+SCRIPT_START: Final = "#pathfleet script "
+_SECTION: Final = re.compile(r"^#pathfleet (?P<command>.*)\n?", re.MULTILINE)
+_OF_PVEREPORT: Final = re.compile(r"^(?:==== .*|# (?P<command>.*))\n?", re.MULTILINE)
+#: `root@host:~# `, `[root@host ~]# `, SUSE's `host:~ # `, and prompts without a host.
+_PROMPT: Final = re.compile(
+    r"^ *+(?:\[?(?:[\w.-]++@|(?=[\w.-]++:[~/]))(?P<host>[\w.-]++)[^\n#$>%]{0,200}+[#$>%]|[#$](?= |$)"
+    r"|(?P<own>multipathd)>)"
+    r" *+(?P<command>[^\n{]*+)",
+    re.MULTILINE,
+)
+#: What terminals, mail and forums add: colors, window titles, quotation marks before a line, and code fences.
+_DECORATION: Final = re.compile(
+    r"\x1b\[[0-9;?]*+[A-Za-z]|\x1b\][^\x07\x1b\n]*+\x07|^(?:> ?)++|^ *+```\w*+"
+    r"|\[/?(?:code|CODE)\]|[\r\u200b\ufeff\x1a]",
+    re.MULTILINE,
+)
+_TYPOGRAPHY: Final = {0xA0: " ", 0x2018: "'", 0x2019: "'"}
+_NVME: Final = re.compile(r"^ *+nvme-subsys[0-9]+ - ", re.MULTILINE)
+
+
+def read(content: bytes, name: str) -> list[Capture]:
+    """Return a capture for each host in a text. `name` is for one that it does not name."""
+    text = saved.decoded(content, name, errors="replace")
+    try:
+        return _captures(text, name)
+    except CannotTell as error:
+        return [Capture(name, "unreadable", trouble=str(error))]
+
+
+def _captures(text: str, name: str) -> list[Capture]:
+    if text.count("\n") > LINES_LIMIT:
+        raise CannotTell(f"it has more than {LINES_LIMIT} lines, which is the limit")
+    if not text.strip():
+        raise CannotTell("it is empty; `multipath -ll` prints nothing without maps")
+    if SCRIPT_START in text:
+        return [_of_script(text, name)]
+    if "#==[ Command ]==" in text:
+        return [assemble(name, "supportconfig", grouped(of_supportconfig(text.splitlines(keepends=True), "")))]
+    if '"major_version"' not in text or text.lstrip()[0] != "{":
+        text = _DECORATION.sub("", text)
+    text = text.translate(_TYPOGRAPHY)
+    if re.search(r"^==== (general system info|info about \w+) ====", text, re.MULTILINE):
+        parts = ((subject_of(head["command"] or ""), output) for head, output in _split(text, _OF_PVEREPORT) if head)
+        return [assemble(name, "pvereport", grouped(parts))]
+    return _of_session(text, name)
+
+
+def grouped(parts: Iterable[tuple[str | None, Output]]) -> dict[str, list[Output]]:
+    """Return outputs by subject, without those that have none."""
+    found: dict[str, list[Output]] = {}
+    for subject, output in parts:
+        if subject:
+            found.setdefault(subject, []).append(output)
+    return found
+
+
+def _split(text: str, heads: re.Pattern[str]) -> Iterator[tuple[re.Match[str] | None, Output]]:
+    """Yield the text before the first head, and each head with what follows it."""
+    last, start, line = None, 0, 1
+    for head in heads.finditer(text):
+        yield last, Output(text[start : head.start()], line=line)
+        last, start, line = head, head.end(), line + text.count("\n", start, head.end())
+    yield last, Output(text[start:], line=line)
+
+
+def _of_script(text: str, name: str) -> Capture:
+    outputs = grouped((head["command"].strip(), output) for head, output in _split(text, _SECTION) if head)
+    if "end" not in outputs:
+        raise CannotTell(Output(text).at(text.count("\n") + 1, "the output of the script is cut off"))
+    if len(outputs.get("script 1", ())) != 1:
+        raise CannotTell("it is from the script of a later release, or has the output of several runs")
+    return assemble(name, "script", outputs)
+
+
+def _of_session(text: str, name: str) -> list[Capture]:
+    hosts = defaultdict[str, list[tuple[str | None, Output]]](list)
+    host = name
+    for count, (prompt, output) in enumerate(_split(text, _PROMPT)):
+        if count > 10 * CAPTURES_LIMIT:
+            raise CannotTell(f"it has more than {10 * CAPTURES_LIMIT} commands, which is the limit")
+        command = f"{prompt['own'] or ''} {prompt['command']}" if prompt else ""
+        if prompt and (subject := subject_of(command)):
+            host = prompt["host"] or host
+            hosts[host].append((subject, output))
+        else:  # the command is unknown, and may have run on another host
+            remote = re.match(r" ssh (?:\w+@)?(\w[\w.-]*) ", command)
+            hosts[remote[1] if remote else name] += _by_content(output)
+    found = [(host, grouped(parts)) for host, parts in hosts.items()]
+    useful = [(host, outputs) for host, outputs in found if "maps" in outputs or "nvme" in outputs]
+    return [assemble(host, "text", outputs) for host, outputs in useful or [(name, {"maps": [Output(text)]})]]
+
+
+def _by_content(output: Output) -> Iterator[tuple[str, Output]]:
+    text = output.text
+    start = 0 if '"Subsystems"' in text else found.start() if (found := _NVME.search(text)) else len(text)
+    if re.search(r'hwhandler=|-\+- policy=|[|`]- [0-9#]+:|"(?:major_version|maps?|dm_st)"', text[:start]):
+        yield "maps", Output(text[:start], line=output.line)
+    if text[start:]:
+        yield "nvme", Output(text[start:], line=output.line + text.count("\n", 0, start))
+
+
+def of_supportconfig(lines: Iterable[str], file: str) -> Iterator[tuple[str, Output]]:
+    """Yield the useful outputs in a file of supportconfig, and keep no others in memory. Raises CannotTell."""
+    subject, kept, start, size = None, list[str](), 0, 0
+    for number, line in enumerate(lines, 1):
+        if line.startswith("#==["):
+            if subject:
+                yield subject, Output("".join(kept), file, start)
+            subject, kept, start = None, [], number + 2
+        elif number + 1 == start:
+            subject = subject_of(line.removeprefix("# "))
+        elif subject:
+            kept.append(line)
+            if (size := size + len(line)) > SIZE_LIMIT or len(kept) > LINES_LIMIT:
+                raise CannotTell(
+                    f"{file} has more than {SIZE_LIMIT} bytes or {LINES_LIMIT} lines, which are the limits"
+                )
+    if subject:
+        yield subject, Output("".join(kept), file, start)

@@ -1,0 +1,95 @@
+"""The part of sysfs that a source reveals, for the readers that the agent uses."""
+
+from __future__ import annotations
+
+import ipaddress
+import os
+from collections import defaultdict
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.paths.ports import Port
+from pathfleet.system.addresses import Interface
+from pathfleet.system.ports import ip_address
+from pathfleet.system.sysfs import Sysfs
+
+_PATH_LIMIT: Final = 512
+
+
+class Unwatched(Sysfs):
+    """A sysfs that is read once. A failed session hides its local address, which then follows from `interfaces`."""
+
+    def __init__(self, root: Path) -> None:
+        super().__init__(root)
+        self.interfaces: dict[str, Interface] = {}
+
+    def iscsi_initiator(self, host: str, session: str) -> str | None:
+        """Return the initiator port of an iSCSI session."""
+        return super().iscsi_initiator(host, session) or self.facing(self.iscsi_portal(session))
+
+    def nvme_ports(self, controller: str) -> Port:
+        """Return the ports of the NVMe controller in this directory."""
+        port = super().nvme_ports(controller)
+        return replace(port, initiator=port.initiator or self.facing(port.target))
+
+    def facing(self, target: str | None) -> str | None:
+        """Return the node's address in the network of a target port, if it has exactly one."""
+        far = ip_address((target or "").rpartition("@")[2].rpartition(":")[0].strip("[]"))
+        near = [
+            address
+            for address, interface in self.interfaces.items()
+            if far and ipaddress.ip_address(far) in ipaddress.ip_network(interface.network)
+        ]
+        return near[0] if len(near) == 1 else None
+
+
+class Tree(Unwatched):
+    """Files and links in memory, by the paths under which readers ask for them."""
+
+    def __init__(self) -> None:
+        super().__init__(Path(os.devnull))
+        self._files: dict[str, bytes] = {}
+        self._links: dict[str, str] = {}
+        self._names = defaultdict[str, set[str]](set)
+
+    def add(self, path: str, content: bytes = b"") -> None:
+        """Add a file or a directory."""
+        if content:
+            self._files[path] = content
+        while 0 < len(path) <= _PATH_LIMIT:
+            path, _, name = path.rpartition("/")
+            if name in self._names[path]:
+                return
+            self._names[path].add(name)
+
+    def write(self, directory: str, **files: str) -> None:
+        """Add files with text. An empty one counts as unreadable."""
+        for name, text in files.items():
+            self.add(f"{directory}/{name}", text.encode())
+
+    def link(self, path: str, target: str) -> None:
+        """Add a link to a directory below `devices`."""
+        self.add(path)
+        self._links[path] = "../devices/" + target[:_PATH_LIMIT].partition("devices/")[2]
+
+    def content(self, path: str) -> bytes | None:
+        """Return the bytes of a file. The page with the port group is saved once for each SCSI target."""
+        if path.endswith("/device/vpd_pg83"):
+            disk = self._links.get(path.removesuffix("/device/vpd_pg83"), "")
+            path = disk.removeprefix("../").rsplit("/", 3)[0]
+        return self._files.get(path)
+
+    def names(self, path: str) -> tuple[str, ...] | None:
+        """Return the names in a directory."""
+        if (last := path.rpartition("/")[2]).startswith("port-"):
+            path = f"port/{last}"
+        return tuple(sorted(self._names[path])) if path in self._names else None
+
+    def real_path(self, path: str) -> str | None:
+        """Return where a link leads."""
+        return self._links.get(path)
+
+    def _link(self, path: str) -> str | None:
+        return self._links.get(path)
