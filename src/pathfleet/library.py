@@ -1,0 +1,120 @@
+"""The Python API, which `pathfleet` exports, and the setup that the commands share with it."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from pathfleet.agent.baseline import Baseline
+from pathfleet.agent.collect import Collector
+from pathfleet.agent.connections import Connections
+from pathfleet.agent.known_maps import KnownMaps
+from pathfleet.agent.traffic import Traffic
+from pathfleet.api.client import Client
+from pathfleet.cluster import live
+from pathfleet.cluster.live import Live
+from pathfleet.core.paths.listing import Answer
+from pathfleet.core.view import Status
+from pathfleet.errors import BadRequest, PathfleetError
+from pathfleet.settings import Settings, load
+from pathfleet.store import Store, open_store
+from pathfleet.system.connections import Connections as SysfsConnections
+from pathfleet.system.multipathd import Multipathd
+from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.traffic import Counters
+
+if TYPE_CHECKING:
+    from pathfleet.capture.audit import Audit
+
+File = str | os.PathLike[str]
+T = TypeVar("T")
+
+#: A command that can do without the agent waits for it this long.
+_AGENT_SECONDS: Final = 3.0
+
+
+def read_node(settings: File | None = None) -> Answer:
+    """Return the maps and NVMe namespaces of this node, as `pathfleet maps` does. Raises PathfleetError."""
+    return asyncio.run(collector(_loaded(settings)).collect()).answer()
+
+
+def read_cluster(settings: File | None = None) -> Status:
+    """Return the matrix, causes and problems of the cluster, as `pathfleet status` does. Raises PathfleetError."""
+    return asyncio.run(seen(_loaded(settings), "status", Status, Live.document))
+
+
+def read_captures(
+    sources: File | Iterable[File],
+    *,
+    compare: File | Iterable[File] = (),
+    impact: str | Iterable[str] = (),
+    sudo: bool = False,
+    timeout: float = 60,
+    ssh_config: File | None = None,
+) -> Audit:
+    """Judge files and `ssh://` hosts, as `pathfleet audit` does. Raises PathfleetError.
+
+    A source that cannot be read raises nothing: it is an unknown node.
+    """
+    from pathfleet.capture import audit, ssh  # noqa: PLC0415 - other commands start faster without them
+    from pathfleet.capture.sources import read  # noqa: PLC0415
+
+    names = _names(sources)
+    if not names:
+        raise BadRequest({"sources": "name at least one"})
+    if not timeout > 0:
+        raise BadRequest({"timeout": "must be above 0"})
+    how = ssh.Ssh(sudo, timeout, config=Path(ssh_config) if ssh_config else None)
+    return audit.Audited(read(names, how), read(_names(compare), how)).document(_names(impact))
+
+
+def _names(given: File | Iterable[File]) -> list[str]:
+    return [os.fspath(each) for each in ([given] if isinstance(given, str | os.PathLike) else given)]
+
+
+def _loaded(settings: File | None) -> Settings:
+    file = settings or os.environ.get("PATHFLEET_CONFIG")
+    return load(Path(file) if file else None)
+
+
+async def seen(current: Settings, name: str, kind: type[T], of_store: Callable[[Live], T]) -> T:
+    """Return a document about the cluster from the agent on this node, else from the store. Raises StoreError.
+
+    Only an agent knows since when there is a cause, and whether the store accepts reports.
+    """
+    async with open_store(current.store_url) as store:
+        members = await store.members()  # the agent may not have noticed yet that the store fails
+        told = await _of_agent(current, name, kind) if members.quorate else None
+        return told or of_store(await live.look(store, node=current.node))
+
+
+async def look(store: Store, current: Settings) -> Live:
+    """Return all reports from the store, with what only the agent on this node knows. Raises StoreError."""
+    found = await live.look(store, node=current.node)
+    found.view.followed = await _of_agent(current, "status", Status)
+    return found
+
+
+async def _of_agent(current: Settings, name: str, kind: type[T]) -> T | None:
+    with suppress(PathfleetError):
+        if os.access(current.api_socket_file, os.W_OK):
+            client = Client(current.api_socket_file, deadline_seconds=_AGENT_SECONDS)
+            return await client.get(("cluster", "multipath", name), kind)
+    return None
+
+
+def collector(current: Settings, *, remembers: bool = False) -> Collector:
+    """Return the collector of this node's maps. For the agent, it `remembers` lost maps and connections."""
+    state, sysfs = Path(current.state_directory), Sysfs(Path(current.sysfs))
+    return Collector(
+        Multipathd(current.multipathd_socket),
+        sysfs=sysfs,
+        baseline=Baseline(state),
+        known=KnownMaps(state) if remembers else None,
+        connections=Connections(SysfsConnections(sysfs), state) if remembers else None,
+        traffic=Traffic(Counters(sysfs)) if remembers and current.io_sampling else None,
+    )
