@@ -17,7 +17,7 @@ from pathfleet.capture.topology import Topology
 from pathfleet.capture.tree import Tree
 from pathfleet.core.paths import dmstatus, nvme
 from pathfleet.core.paths.health import initiator_of, target_of
-from pathfleet.core.paths.maps import Daemon, refusal, version_in
+from pathfleet.core.paths.maps import Daemon, Map, refusal, version_in
 from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
 from pathfleet.system.examine_disks import Mounts
@@ -99,13 +99,20 @@ def _fill(tree: Tree, outputs: Outputs, found: Topology) -> None:
 
 
 def _maps(outputs: Sequence[Output]) -> Topology:
-    """Return the maps of the one output that has any."""
+    """Return the maps of the outputs that have any, which must agree."""
     read = [(_parsed(output), output) for output in outputs]
-    useful = [each for each in read if each[0].maps or each[0].native] or read[-1:]
+    useful = [each for each in read if each[0].maps or each[0].native or "cut " in (each[0].trouble or "")]
+    useful = useful or read[-1:]
+    if len({(found.trouble, *map(_states, found.maps), *found.native) for found, _ in useful}) == 1:
+        return min((found for found, _ in useful), key=lambda found: len(found.sizes))  # JSON tells more
     if useful[1:]:
         second = useful[1][1]
-        return Topology(trouble=second.at(second.line, "several replies with maps; save each in a file of its own"))
-    return useful[0][0] if useful else Topology()
+        return Topology(trouble=second.at(second.line, "several replies that differ; save each in a file of its own"))
+    return Topology()
+
+
+def _states(map_: Map) -> object:
+    return map_.uuid, *((path.dev, path.dm_st, path.chk_st) for path in paths(map_))
 
 
 def _parsed(output: Output) -> Topology:
@@ -134,9 +141,9 @@ def _missing(outputs: Outputs, found: Topology, tree: Tree, in_kernel: int, daem
         return None if tree.names("block") else "the disks in /sys/block cannot be listed"
     if in_kernel > len(found.maps):
         return f"`dmsetup status` has {in_kernel} maps, but `multipath -ll` only {len(found.maps)}"
-    messages = [each for each in outputs.get("maps", ()) if each.text.strip() and "{" not in each.text]
+    messages = [each for each in outputs.get("maps", ()) if "{" not in each.text]
     if messages and not (found.maps or found.native or "nvme" in outputs or "dmsetup" in outputs):
-        return messages[0].at(messages[0].line, "multipath printed only messages, and no map")
+        return messages[0].at(messages[0].line, "no map is listed: the host has none, or the text is cut off")
     return None
 
 

@@ -94,7 +94,7 @@ def parse(output: Output) -> Topology:
             block.line = number
         elif _MESSAGE.match(line):
             continue
-        elif head := _HEAD.fullmatch(line):
+        elif "," in line and (head := _HEAD.fullmatch(line)):
             _finish(block, found, output)
             block = _Block(head, number)
         else:

@@ -35,7 +35,9 @@ COMMANDS = {
         "maps": "Show the multipath maps and NVMe namespaces of this node.",
         "events": "Follow changes of LUNs and nodes.",
         "history": "Show what changed in the cluster, and how often.",
-        "inspect": "Show the health of maps in a saved multipathd reply.",
+        "inspect": "Show the health of maps in saved output of one host.",
+        "audit": "Check hosts without installing anything on them.",
+        "bundle": "Save what this node reads of its SAN, for a bug report.",
     },
     "Configure": {
         "config": "Show, check and change the multipath configuration.",
@@ -106,7 +108,7 @@ def pathfleet(ctx: click.Context, config_file: Path | None) -> None:
     """Show multipath health and manage its configuration on all nodes of a cluster."""
     # a service manager follows the process that it started
     is_service = ctx.invoked_subcommand in COMMANDS["Services"] or "NOTIFY_SOCKET" in os.environ
-    if not is_service and _is_on_pmxcfs(config_file):
+    if not is_service and ctx.invoked_subcommand != "audit" and _is_on_pmxcfs(config_file):
         apart.begin()
 
 

@@ -60,8 +60,7 @@ def impact(
     current = local.settings(ctx)
     found = asyncio.run(fabric(current))
     if not components:
-        heads = ("KIND", "COMPONENT", "STATE", "FABRIC", "KNOWN AS")
-        render.show(found.document(), output, lambda: render.print_table(None, heads, found.listing()))
+        print_parts(found, output)
         return
     answer, deadline, told = found.impact(components), time.monotonic() + timeout, ""
     while wait and not answer.is_safe and time.monotonic() < deadline:
@@ -74,11 +73,17 @@ def impact(
     ctx.exit(EXIT[answer.answer])
 
 
-def lines(found: Impact, san: Fabric, current: Settings) -> Iterator[Line]:
-    """Yield an answer with all that it is based on."""
+def print_parts(found: Fabric, output: str) -> None:
+    """Print all parts."""
+    heads = ("KIND", "COMPONENT", "STATE", "FABRIC", "KNOWN AS")
+    render.show(found.document(), output, lambda: render.print_table(None, heads, found.listing()))
+
+
+def lines(found: Impact, san: Fabric, current: Settings | None) -> Iterator[Line]:
+    """Yield an answer with all that it is based on. Without settings, no node is asked what uses its LUNs."""
     yield [_ANSWERS[found.answer], (f": {found.reason}", "")]
     yield from _losses(found, san.names)
-    if found.leaving:
+    if found.leaving and current:
         yield from ([(f"    {text}", "")] for text in asyncio.run(_users(found.leaving, san.names, current)))
     for text in found.affected:
         yield from ([(f"  {line}", "")] for line in render.wrapped(text, render.terminal_width(), 2))

@@ -1,0 +1,175 @@
+"""`pathfleet audit`: judge hosts on which pathfleet is not installed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import click
+
+from pathfleet.capture import bundle, html, sources, ssh
+from pathfleet.capture.anonymize import Anonymizer
+from pathfleet.capture.audit import Audit, Audited
+from pathfleet.cli import impact, render
+from pathfleet.cli.bundle import FILE, captures_of, refuse_unwritable, source_options
+from pathfleet.cli.causes import STYLES
+from pathfleet.cli.grid import grid
+from pathfleet.cli.remarks import name_of, number, tally
+from pathfleet.cli.render import Line
+from pathfleet.core.fabric.naming import listed
+from pathfleet.errors import PathfleetError
+
+_RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
+#: Without --all, each list ends after so many entries.
+_ROWS = 30
+_INDENT = 8
+
+
+@click.command()
+@source_options
+@click.option("--impact", "parts", metavar="PART", multiple=True, help="Check whether PART can be taken out.")
+@click.option("--parts", "lists_parts", is_flag=True, help="List the parts of the SAN.")
+@click.option("--save", type=FILE, help="Keep the captures in this new file.")
+@click.option(
+    "--compare", metavar="OLD", type=click.Path(exists=True), multiple=True, help="Show the changes since OLD."
+)
+@click.option("--html", "report", type=FILE, help="Also write a report that opens offline.")
+@click.option("--all", "everything", is_flag=True, help="Show all problems, LUNs and nodes.")
+@click.option("--print-script", is_flag=True, help="Print the script that ssh runs, and exit.")
+@render.output_option()
+@click.pass_context
+def audit(
+    ctx: click.Context,
+    /,
+    *,
+    parts: tuple[str, ...],
+    lists_parts: bool,
+    save: Path | None,
+    compare: tuple[str, ...],
+    report: Path | None,
+    everything: bool,
+    print_script: bool,
+    anonymize: bool,
+    output: str,
+    **_: object,
+) -> None:
+    """Check hosts without installing anything on them.
+
+    SOURCE is ssh://[USER@]HOST[:PORT], a file, a directory of files, or `-` for standard input. A file has the output
+    of `multipath -ll`, `multipathd show maps json` or `nvme list-subsys`, or is a report of sos, supportconfig or
+    pvereport, or a bundle.
+
+    Exit code: 0 healthy, 1 warning, 2 error, 3 not known. With --impact, that of `pathfleet impact`.
+    """
+    if print_script:
+        click.echo(ssh.script(), nl=False)
+        return
+    _check(ctx, save, report)
+    earlier, captures = sources.read(compare, ssh.Ssh()), captures_of(ctx)
+    if anonymize:
+        anonymizer = Anonymizer()
+        captures, earlier = ([*map(anonymizer.capture, each)] for each in (captures, earlier))
+    if save:
+        bundle.write(captures, save)
+    audited = Audited(captures, earlier)
+    found, san = audited.document(parts), audited.view.fabric
+    if report:
+        _write(report, html.page(found))
+    if lists_parts:
+        impact.print_parts(san, output)
+    elif answer := found.impact:
+        render.show(answer, output, lambda: render.print_lines(impact.lines(answer, san, None)))
+        ctx.exit(impact.EXIT[answer.answer])
+    else:
+        render.show(found, output, lambda: render.print_lines(_page(found, None if everything else _ROWS)))
+        ctx.exit(_RESULTS[found.result][0])
+
+
+def _check(ctx: click.Context, save: Path | None, report: Path | None) -> None:
+    if not (ctx.params["names"] or ctx.params["hosts"]):
+        raise click.UsageError("name a source, such as ssh://HOST or a file with the output of `multipath -ll`")
+    if ctx.params["parts"] and ctx.params["lists_parts"]:
+        raise click.UsageError("--impact and --parts exclude each other")
+    if save and report and save.resolve() == report.resolve():
+        raise click.UsageError("--save and --html need different files")
+    if save:
+        refuse_unwritable(save)
+    if report:
+        refuse_unwritable(report, may_exist=_is_report(report))
+
+
+def _is_report(file: Path) -> bool:
+    with suppress(OSError):
+        if file.is_file():
+            with file.open("rb") as stream:
+                return stream.read(len(html.START)) in (b"", html.START.encode())
+    return False
+
+
+def _write(file: Path, page: str) -> None:
+    try:
+        file.write_text(page, "utf-8")
+    except OSError as error:
+        raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
+
+
+def _page(found: Audit, most: int | None) -> Iterator[Line]:
+    luns = f"{number(len(found.luns), 'LUN')} ({tally(found.luns)})" if found.luns else "no LUNs"
+    yield [(f"{found.result}: {luns} on {number(len(found.nodes), 'node')}", f"bold {_RESULTS[found.result][1]}")]
+    for part in (_problems, _changes, _matrix, _captures):
+        if lines := [*part(found, most)]:
+            yield from ([("", "")], *lines)
+    if found.not_examined:
+        yield from ([("", "")], [("not examined:", "bold")])
+    for each in found.not_examined:
+        where = "" if len(each.nodes) == len(found.nodes) else f" (on {listed(each.nodes)})"
+        yield from _indented(f"{each.what}{where}; use `{each.command}`", ("  - ", ""))
+
+
+def _indented(text: str, lead: tuple[str, str], style: str = "") -> Iterator[Line]:
+    for place, line in enumerate(render.wrapped(text, render.terminal_width(), len(lead[0]))):
+        yield [(" " * len(lead[0]), "") if place else lead, (line, style)]
+
+
+def _more(total: int, shown: int | None, what: str) -> Iterator[Line]:
+    if shown is not None and total > shown:
+        yield [(f"{number(total - shown, f'more {what}')}; --all shows them", "dim")]
+
+
+def _problems(found: Audit, most: int | None) -> Iterator[Line]:
+    for each in found.problems[:most]:
+        word, style = ("unknown", "magenta") if each.plugin == "UNKNOWN" else (each.severity, STYLES[each.severity])
+        yield from _indented(each.title, (word.ljust(_INDENT), style), "bold")
+        yield from _indented(f"{each.detail.rstrip('.')}. {each.remedy}".strip(), (" " * _INDENT, ""))
+    yield from _more(len(found.problems), most, "problem")
+
+
+def _changes(found: Audit, most: int | None) -> Iterator[Line]:
+    if found.changes is None:
+        return
+    yield [("changes:" if found.changes else "nothing changed in what both captures show", "bold")]
+    names = {lun.wwid: name_of(lun) for lun in found.luns}
+    for each in found.changes[:most]:
+        luns = f" of {listed(names.get(wwid, wwid) for wwid in each.luns)}" if each.luns else ""
+        yield from _indented(f"{listed(each.nodes)}: {each.what}{luns}: {each.before} -> {each.after}", ("  - ", ""))
+    yield from _more(len(found.changes), most, "change")
+
+
+def _matrix(found: Audit, most: int | None) -> Iterator[Line]:
+    if found.luns:
+        table = grid(found.luns, found, render.terminal_width(), most)
+        yield from table.lines
+        if table.legend:
+            yield [(table.legend, "dim")]
+        yield from _more(len(found.luns), len(table.luns), "LUN")
+
+
+def _captures(found: Audit, most: int | None) -> Iterator[Line]:
+    rows = [
+        (each.node, each.kind, render.moment(each.time) if each.time else "?", row.versions.multipath_tools or "?")
+        for each, row in zip(found.captures, found.nodes, strict=True)
+    ]
+    head = [(word, "bold") for word in ("NODE", "SOURCE", "CAPTURED", "TOOLS")]
+    yield from render.columns([head, *([(word, "") for word in row] for row in rows[:most])])
+    yield from _more(len(rows), most, "node")

@@ -1,0 +1,78 @@
+"""The script on the sysfs of simulated hosts gives the verdict of their agents, also saved and with other names."""
+
+import gzip
+import re
+import tempfile
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.capture import bundle, sources
+from pathfleet.capture.anonymize import Anonymizer
+from pathfleet.capture.audit import Audited
+from pathfleet.lab import san_file
+from pathfleet.lab.faults import inflict
+from tests.capture.hosts import captured, cells, codes, of_lab
+from tests.lab import shapes
+from tests.truth import timelapse
+from tests.truth.stepped import stepped
+
+SANS = {name: shapes.SHAPES[name] for name in ("core-edge", "sas", "vlan", "iser", "mounted")}
+SANS["native"] = shapes.text(', transport = "nvme-tcp", native = true')
+
+
+def verdict(status):
+    return cells(status), [(each.id, each.severity, each.cells) for each in status.causes]
+
+
+def answers(fabric):
+    return fabric.document(with_answers=True).answers
+
+
+def outline(audited):
+    found = audited.document()
+    causes = [(each.kind, len(each.luns), len(each.nodes)) for each in found.causes]
+    return (
+        found.result,
+        codes(found),
+        causes,
+        sorted(cells(found).values()),
+        sorted(answers(audited.view.fabric).values()),
+    )
+
+
+async def broken(text, directory):
+    async with stepped(san_file.load(text), directory) as lab:
+        await lab.after(1, 60)
+        before = captured(**await of_lab(lab.san, directory / "before"))
+        assert answers(Audited(before).view.fabric) == answers(lab.live.fabric)
+        inflict(lab.san, "break", next(name for name, kind in lab.san.components().items() if kind == "controller"))
+        await lab.after(1, 30, 700, 30)
+        return before, captured(**await of_lab(lab.san, directory / "after")), lab.live.document()
+
+
+@pytest.mark.parametrize("name", SANS)
+def test_an_audit_agrees_with_the_agents(name, tmp_path):
+    with tempfile.TemporaryDirectory() as directory:
+        before, after, live = timelapse.run(broken(SANS[name], Path(directory)))
+    audited = Audited(after, before)
+    assert live.causes
+    assert verdict(audited.document()) == verdict(live)
+
+    hidden = [*map(Anonymizer().capture, (*after, *before))]
+    bundle.write(hidden, tmp_path / "bundle")
+    assert [*sources.of_path(tmp_path / "bundle")] == hidden
+    assert outline(Audited(hidden[: len(after)], hidden[len(after) :])) == outline(audited)
+    names = re.findall(r"[0-9a-f]{16,}|[0-9]+(?:\.[0-9]+){3}|[in]qn\.[\w.:-]+", repr(before))
+    text = gzip.decompress((tmp_path / "bundle").read_bytes()).decode()
+    assert [each for each in {*names, f'"{before[0].node}"'} if each in text] == []
+
+    apart = Audited([replace(after[0], time=after[1].time - 3 * 86400 - 60), *after[1:]], before).document()
+    assert "3 days apart" in apart.causes[0].effect
+
+
+def test_a_failed_session_that_was_redirected_blames_no_port():
+    with tempfile.TemporaryDirectory() as directory:
+        _, after, live = timelapse.run(broken(shapes.SHAPES["ipv6"], Path(directory)))
+    assert verdict(Audited(after).document()) == (cells(live), [])

@@ -1,0 +1,123 @@
+"""Support reports."""
+
+import tarfile
+
+import pytest
+
+from pathfleet import read_captures
+from pathfleet.capture import reports
+from tests.capture.hosts import DOWN, UP, archive, audited, disk, listing
+
+MAPS = listing(UP, DOWN, UP, DOWN)
+HOSTS = {7: "devices/pci0000:00/0000:03:00.0/host7", 8: "devices/pci0000:00/0000:04:00.0/host8"}
+PATHS = [(disk(10 + place), 7 + place % 2, place // 2) for place in range(4)]
+BLOCK = "".join(
+    f"lrwxrwxrwx 1 root root 0 Mar  2 10:00 {name} -> ../{HOSTS[h]}"
+    f"/rport-{h}:0-{t}/target{h}:0:{t}/{h}:0:{t}:1/block/{name}\n"
+    for name, h, t in PATHS
+)
+#: The link of host8 is down.
+CLASSES = {
+    f"{path}/fc_host/host{h}": {"port_name": f"0x210000000000000{h}", "port_state": "Online" if h == 7 else "Linkdown"}
+    for h, path in HOSTS.items()
+} | {
+    f"{HOSTS[h]}/rport-{h}:0-{t}/fc_remote_ports/rport-{h}:0-{t}": {
+        "port_name": f"0x50000000000000{h}{t}",
+        "port_state": "Online" if h == 7 else "Blocked",
+        "roles": "FCP Target",
+    }
+    for _, h, t in PATHS
+}
+
+
+def sos():
+    files = {"host/hostname": "db1\n", "multipath/multipath_-ll": MAPS, "block/ls_-lanR_.sys.block": BLOCK}
+    for path, values in CLASSES.items():
+        name = ".".join(path.replace(":", "_").split("/")[-2:])
+        lines = [
+            f"  looking at device '/{path}':",
+            *(f'    ATTR{{{key}}}=="{value}"' for key, value in values.items()),
+        ]
+        files[f"fibrechannel/udevadm_info_-a_.sys.class.{name}"] = "\n".join(lines)
+    return {f"sosreport-x/sos_commands/{name}": text for name, text in files.items()}
+
+
+def supportconfig():
+    classes = "".join(
+        f'  Class Device path = "/sys/{path}"\n'
+        + "".join(f'    {key:20}= "{value}"\n' for key, value in values.items())
+        for path, values in CLASSES.items()
+    )
+    files = {
+        "basic-environment": "/bin/uname -a\nLinux db1 6.4.0 #1 SMP\n",
+        "mpio": f"/sbin/multipath -ll\n{MAPS}",
+        "fs-diskio": f"/bin/ls -l --time-style=long-iso /sys/block/\n{BLOCK}",
+        "sysfs": f"/usr/bin/systool -vc fc_host\n{classes}",
+    }
+    head = "#==[ Command ]======================================#\n# "
+    return {
+        f"scc_x/{name}.txt": f"{head}{text}\n{head}/sbin/multipath -v3 -d\nother\n" for name, text in files.items()
+    }
+
+
+@pytest.mark.parametrize("files", [sos, supportconfig])
+@pytest.mark.parametrize("compression", ["", "gz", "bz2", "xz", None])
+def test_a_report_names_the_node_and_the_port_that_is_down(tmp_path, files, compression):
+    if compression is None:
+        for name, text in files().items():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / name).write_text(text)
+    else:
+        (tmp_path / "report").write_bytes(archive(files(), compression))
+    found = read_captures(tmp_path, impact="0x2100000000000007")
+    assert [each.id for each in found.causes] == ["host-port:db1/0x2100000000000008"]
+    assert (found.captures[0].kind, found.result, found.impact.answer) == (files.__name__, "warning", "no")
+
+
+def test_pvereport_has_ports_but_cannot_clear_one(tmp_path):
+    links = "".join(
+        f"lrwxrwxrwx 1 root root 9 Mar  2 10:00 pci-0000:0{h}:00.0-fc-0x50000000000000{h}{t}-lun-1 -> ../../{name}\n"
+        for name, h, t in PATHS
+    )
+    for node, maps in (("pve1", MAPS), ("pve2", listing(UP, UP, UP, UP))):
+        (tmp_path / f"{node}-report.txt").write_text(
+            f"\n==== general system info ====\n\n# hostname\n{node}\n\n# date -R\nThu, 01 Jan 2026 01:00:00 +0100\n"
+            f"\n==== info about disks ====\n\n# ls -l /dev/disk/by-*/\n{links}\n# multipath -ll\n{maps}\n# pvs\nnone\n"
+        )
+    found = read_captures(tmp_path, impact="host-port:pve2/0000:07:00.0")
+    assert [each.id for each in found.causes] == ["host-port:pve1/0000:08:00.0"]
+    assert (found.captures[0].time, found.impact.answer) == (1767225600, "cannot-tell")
+
+
+def header(size, kind=tarfile.REGTYPE):
+    member = tarfile.TarInfo("x/var/log/messages")
+    member.size, member.type = size, kind
+    return member.tobuf(tarfile.GNU_FORMAT)
+
+
+@pytest.mark.parametrize(
+    ("content", "reason"),
+    [
+        (archive(sos())[:2048], "cut off"),
+        (archive(sos(), "xz")[:-40], "cut off"),
+        (archive(sos())[:2048] + b"x" * 9000, "damaged"),
+        (header(reports.ARCHIVE_LIMIT), "limit"),
+        (header(1 << 30, tarfile.GNUTYPE_LONGNAME), "limit"),
+        (archive({"../a.txt": MAPS}), "no report"),
+        (archive({"x/sos_commands/host/hostname": "a"}), "no output of `multipath -ll`"),
+        (archive({"x/sos_commands/multipath/multipath_-ll": MAPS[:-9]}), "multipath_-ll, line 8"),
+        (b"PK\x03\x04", "unpack"),
+    ],
+    ids=range(9),
+)
+def test_a_bad_archive_is_unknown(content, reason):
+    code, found = audited("-", stdin=content)
+    assert code == 3
+    assert reason in found["problems"][0]["detail"]
+
+
+def test_links_in_a_report_are_not_followed(tmp_path):
+    (tmp_path / "outside").write_text(MAPS)
+    (tmp_path / "report/sos_commands/multipath").mkdir(parents=True)
+    (tmp_path / "report/sos_commands/multipath/multipath_-ll").symlink_to(tmp_path / "outside")
+    assert read_captures(tmp_path / "report").luns == []

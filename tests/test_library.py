@@ -1,0 +1,32 @@
+"""The examples of the Python API, and the bundle of a node, on a running demo."""
+
+import asyncio
+import doctest
+import tempfile
+from pathlib import Path
+
+import pathfleet
+from pathfleet.lab import san_file
+from pathfleet.lab.demo import Demo
+from tests.capture.hosts import UP, cells, listing
+from tests.cli.commands import run_beside
+
+PAGE = Path(__file__).parents[1] / "docs/reference/python.md"
+
+
+async def test_the_examples_run_and_a_bundle_has_what_the_agent_reads(tmp_path, monkeypatch):
+    (tmp_path / "node1.txt").write_text(listing(UP, UP, UP, UP))
+    (tmp_path / "node2.txt").write_text(listing(UP, UP))
+    monkeypatch.chdir(tmp_path)
+    with tempfile.TemporaryDirectory() as directory:
+        async with Demo.prepared(san_file.find("demo"), Path(directory, "lab")).running(), asyncio.timeout(120):
+            monkeypatch.setenv("PATHFLEET_CONFIG", settings := f"{directory}/lab/pve1.toml")
+            live = None
+            while live is None or [each.maps_known for each in live.nodes] != [True] * 4:
+                live = await asyncio.to_thread(pathfleet.read_cluster)
+            failed, tried = await asyncio.to_thread(doctest.testfile, str(PAGE), module_relative=False)
+            assert (failed, tried > 0) == (0, True)
+            assert (await run_beside("bundle", config=settings)).code == 0
+    found = pathfleet.read_captures("pathfleet-bundle.gz", impact="fabric:A")
+    assert cells(found) == {key: cell for key, cell in cells(live).items() if key[1] == "pve1"}
+    assert ([each.command for each in found.not_examined], found.impact.answer) == (["--compare OLD"], "without-spare")

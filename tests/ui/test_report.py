@@ -1,0 +1,30 @@
+"""The report of `pathfleet audit --html`, opened from a file."""
+
+from playwright.async_api import expect
+
+from tests.capture.hosts import DOWN, UP, archive, listing
+from tests.capture.test_reports import sos
+from tests.cli.commands import run
+from tests.ui.conftest import accessible
+
+MARKUP = "</script><!--<img/src=x>"
+
+
+async def test_the_report_works_offline_and_on_paper(page, tmp_path):
+    (tmp_path / "sos").write_bytes(archive(sos()))
+    (tmp_path / "db2").write_text(listing(UP, DOWN, lun=2, name=MARKUP))
+    report, requests = tmp_path / "report.html", []
+    assert run("audit", str(tmp_path), "--html", str(report)).code == 1
+    page.on("request", lambda request: requests.append(request.url))
+    await page.context.set_offline(True)
+    await page.goto(report.as_uri())
+    await expect(page.get_by_role("heading", level=1)).to_have_text("SAN audit: warning")
+    await expect(page.get_by_role("row").filter(has_text=MARKUP)).to_contain_text("1/2")
+    await expect(page.get_by_role("listitem").filter(has_text="has lost paths on db2")).to_contain_text(MARKUP)
+    await accessible(page)
+    await page.emulate_media(media="print")
+    await page.set_viewport_size({"width": 700, "height": 1000})
+    await expect(page.locator(".picture > svg")).to_be_visible()
+    assert await page.locator(".picture > svg path").count() > 0
+    assert await page.locator("main").evaluate("main => main.scrollWidth <= main.clientWidth")
+    assert requests == [report.as_uri()]

@@ -1,0 +1,142 @@
+"""An audit over OpenSSH, and of a report of Debian's sos, agrees with the agent. `make test-audit` runs this."""
+
+import json
+import os
+
+import pytest
+
+from tests.cli.commands import run
+from tests.vm import image, installation
+from tests.vm.guest import nvmet, target
+from tests.vm.machine import Machine
+from tests.vm.reading import overridden
+from tests.vm_verdicts.node import AT_ARRAY, OWN, SECONDS, A, B, Node
+
+pytestmark = [
+    pytest.mark.vm,
+    pytest.mark.xdist_group("audit"),
+    pytest.mark.skipif("PATHFLEET_VM_AUDIT" not in os.environ, reason="takes minutes: make test-audit"),
+]
+
+OPTIMAL, HALF, FAILED = "optimal 2/2", "degraded 1/2", "failed 0/2"
+SECRET = "not-for-a-bundle"
+
+
+class Audited(Node):
+    def __init__(self, machine, key, directory):
+        super().__init__(machine)
+        self.directory = directory
+        (directory / "ssh").write_text(
+            f"HostName 127.0.0.1\nPort {machine.port}\nIdentityFile {key}\nIdentitiesOnly yes\n"
+            f"StrictHostKeyChecking accept-new\nUserKnownHostsFile {directory}/known\n"
+        )
+
+    def audit(self, *arguments):
+        ran = run("audit", f"--ssh-config={self.directory}/ssh", "--timeout=300", "-ojson", *map(str, arguments))
+        return json.loads(ran.out)
+
+    def sos(self, name):
+        plugins = "multipath,iscsi,block,devicemapper,nvme,date,host,networking"
+        # only to save time: the audit reads none of these
+        skipped = "parted*,fdisk*,udevadm*,blk*,lsblk*,ethtool*,tc*,ss*,find*,hostnamectl*,bridge*,ip netns*,devlink*"
+        self.run("rm -f /var/tmp/sosreport-*")
+        self.run(
+            f"sos report --batch --tmp-dir /var/tmp -o {plugins} --skip-commands '{skipped}' --skip-files '*/queue*'"
+        )
+        (self.directory / name).write_bytes(self.machine.run("cat /var/tmp/sosreport-*.tar.xz").stdout)
+        return self.directory / name
+
+
+def verdict(status):
+    keys = ("state", "paths-active", "paths-total")
+    cells = {lun["wwid"]: [lun["nodes"]["guest"][key] for key in keys] for lun in status["luns"]}
+    return cells, [(cause["id"], cause["severity"], cause["luns"]) for cause in status["causes"]]
+
+
+@pytest.fixture(scope="module")
+def guest(tmp_path_factory):
+    built = image.image("trixie", audited=True)
+    with Machine(built, memory_mib=1024) as machine:
+        node = Audited(machine, built.key, tmp_path_factory.mktemp("audit"))
+        installation.install_commands(machine)
+        node.run("ip netns add array")
+        for portal, address in target.PORTALS.items():
+            link = f"san{portal}"
+            node.run(
+                f"ip link add {link} up type veth peer name {link} netns array && ip -n array link set {link} up"
+                f" && ip address add {OWN[portal]}/24 dev {link} && ip -n array address add {address}/24 dev {link}"
+            )
+        node.run(f"echo 'node.session.auth.password = {SECRET}' >> /etc/iscsi/iscsid.conf")
+        node.run(f"{AT_ARRAY} /usr/local/sbin/san target 3 64 && san login && san healthy {SECONDS}")
+        node.run("useradd -mp '*' admin && cp -r /root/.ssh ~admin && chown -R admin ~admin")
+        node.run("echo 'admin ALL=NOPASSWD: ALL' > /etc/sudoers.d/admin")
+        installation.install_agent(machine)
+        node.audit("ssh://root@guest", "--save", node.directory / "before")
+        yield node
+
+
+@pytest.fixture
+def node(guest):
+    guest.forget_outages()
+    guest.until_healthy()
+    yield guest
+    guest.repair()
+
+
+@pytest.mark.parametrize(
+    ("fault", "cells", "result"),
+    [
+        ("true", [OPTIMAL] * 3, "healthy"),
+        (f"san portal {A} down", [HALF] * 3, "warning"),
+        ("san unmap 0", [FAILED, OPTIMAL, OPTIMAL], "error"),
+        (f"san offline $(san devices 2 | xargs | cut -d' ' -f{B})", [OPTIMAL, OPTIMAL, HALF], "warning"),
+    ],
+    ids=["healthy", "portal", "lun", "path"],
+)
+def test_ssh_and_sos_agree_with_the_agent(node, fault, cells, result, request):
+    if FAILED in cells:
+        overridden(node.machine, "no_path_retry fail")  # sos would wait on a map that queues
+    node.run(fault)
+    node.until_cells(*cells)
+    name = request.node.callspec.id
+    sources = (["ssh://admin@guest", "--sudo", "--save", node.directory / f"{name}.gz"], [node.sos(f"{name}.tar.xz")])
+    node.until_causes(int(result != "healthy"))
+    live, impact = node.until("status"), node.impact("fabric:B")
+    for source in sources:
+        found = node.audit(*source)
+        assert (verdict(found), found["result"]) == (verdict(live), result), source
+        assert node.audit(*source[:2], "--impact=fabric:B")["answer"] == impact["answer"], source
+
+
+def test_a_session_that_is_gone_has_its_cause_by_comparison(node):
+    node.run(f"san logout {A}")
+    node.until_cells(HALF, HALF, HALF)
+    node.until_causes(1)
+    assert node.audit("ssh://admin@guest")["result"] == "warning"
+    found = node.audit("ssh://admin@guest", "--compare", node.directory / "before")
+    assert verdict(found) == verdict(node.until("status"))
+
+
+def test_the_script_leaves_no_file_and_prints_no_secret(guest):
+    assert SECRET in guest.run("cat /sys/class/iscsi_session/*/password; touch /run/before")
+    printed = guest.machine.run("sh -s", stdin=run("audit", "--print-script").out.encode()).stdout
+    assert guest.run("find /etc /tmp /var/tmp /root /home -newer /run/before -type f") == ""
+    (guest.directory / "script.txt").write_bytes(printed)
+    assert guest.audit(guest.directory / "script.txt")["result"] == "healthy"
+    assert SECRET not in printed.decode() + guest.run("pathfleet bundle --save /run/bundle.gz && zcat /run/bundle.gz")
+
+
+def test_nvme_agrees_with_the_agent(guest):
+    guest.machine.put(image.CONFIGURATION.with_name("nvmet.py"), "/root/nvmet.py")
+    guest.run("python3 /root/nvmet.py target restore 'ana 1 inaccessible'")
+    guest.until_cells(OPTIMAL, OPTIMAL, OPTIMAL, HALF, OPTIMAL)
+    report, live = guest.sos("nvme.tar.xz"), guest.until("status")
+    assert verdict(guest.audit("ssh://admin@guest")) == verdict(live)
+    assert verdict(guest.audit(report))[0][f"uuid.{nvmet.UUIDS['1']}"] == ["degraded", 1, 2]
+
+
+def test_the_script_does_not_start_multipathd_through_its_socket(guest):
+    guest.run("systemctl stop multipathd.service && systemctl start multipathd.socket")
+    found = guest.audit("ssh://root@guest")
+    assert "daemon-not-running" in [each["code"] for each in found["problems"]]
+    assert guest.run("systemctl is-active multipathd.service || true") == "inactive"

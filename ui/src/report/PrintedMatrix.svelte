@@ -1,0 +1,61 @@
+<!-- The whole matrix without scrolling. Columns that do not fit on the page continue in a further table. -->
+<script lang="ts">
+  import { status } from "../lib/status.svelte";
+  import { texts } from "../lib/texts";
+  import { lunGroups, nodeGroups } from "../pages/cluster/alike";
+  import { drawn, labelOf } from "../pages/cluster/cellText";
+
+  const COLUMNS = 8;
+  const all = { rows: [...status.rows.values()], columns: [...status.columns.values()] };
+  const columns = nodeGroups(all.columns, all.rows, new Set(), all);
+  const lines = lunGroups(all.rows, columns, all.rows.length);
+  const tables = [...Map.groupBy(columns, (_, place) => Math.floor(place / COLUMNS)).values()];
+</script>
+
+{#each tables as groups}
+  <table class="plain" aria-label={texts.cluster.matrix}>
+    <thead>
+      <tr>
+        <th scope="col">{texts.cluster.lun}</th>
+        {#each groups as group}<th scope="col">{group.calm ? group.title : group.names.join(", ")}</th>{/each}
+      </tr>
+    </thead>
+    <tbody>
+      {#each lines as alike}
+        {@const row = alike[0]!}
+        <tr>
+          <th scope="row">
+            {#if alike.length > 1}
+              <details><summary>{row.name} and {alike.length - 1} more</summary>{alike.map(({ name }) => name).join(", ")}</details>
+            {:else}{row.head.alias ?? ""} <code>{row.wwid}</code>{/if}
+          </th>
+          {#each groups as group}
+            {@const found = group.cell(row)}
+            {#if found}
+              {@const { cell, nodes } = found}
+              <td style:color="var(--{cell.state})" style:background="var(--{cell.state}-soft, none)" title={cell.reason} aria-label={labelOf(cell, nodes.length, group)}>
+                {drawn(cell, nodes.length, group)}
+              </td>
+            {:else}<td class="dim">–</td>{/if}
+          {/each}
+        </tr>
+      {/each}
+    </tbody>
+  </table>
+{/each}
+<p class="dim">Usable and expected paths: ✓ optimal, ▲ degraded, ✕ failed, ⊘ missing, ? unknown, * flagged, – not mapped</p>
+
+<style>
+  table {
+    margin-bottom: var(--space-2);
+  }
+  th {
+    overflow-wrap: anywhere;
+  }
+  table.plain :is(td, th + th) {
+    padding-left: var(--space-2);
+  }
+  td {
+    white-space: nowrap;
+  }
+</style>

@@ -1,0 +1,116 @@
+<!-- The report of an audit. Its width is fixed, because the lines of the picture are measured before it is printed. -->
+<script lang="ts">
+  import Glyph from "../components/Glyph.svelte";
+  import Problems from "../components/Problems.svelte";
+  import type { Schema } from "../lib/api";
+  import { status } from "../lib/status.svelte";
+  import { Model, type Fabric } from "../pages/fabric/model";
+  import Picture from "../pages/fabric/Picture.svelte";
+  import PrintedMatrix from "./PrintedMatrix.svelte";
+
+  /** What capture/audit.py adds to the status. */
+  interface Audit {
+    result: keyof typeof SIGNS;
+    captures: { node: string; kind: string; time: number | null }[];
+    "not-examined": { what: string; nodes: string[]; command: string }[];
+    fabric: Fabric;
+    changes: { what: string; before: string; after: string; nodes: string[]; luns: string[] }[] | null;
+    impact: Schema["Impact"] | null;
+  }
+  let { audit }: { audit: Audit } = $props();
+
+  const SIGNS = { healthy: "optimal", warning: "degraded", error: "failed", unknown: "unknown" } as const;
+  const model = $derived(new Model(audit.fabric, status.causes, status.rows.values(), status.columns));
+  let chosen = $state.raw<string[]>([]);
+  const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+  const nodes = (names: string[]) => (names.length > 1 && names.length === status.columns.size ? "all" : names.join(", "));
+  const luns = (wwids: string[]) =>
+    wwids.length > 6 ? counted(wwids.length, "LUN") : wwids.map((wwid) => status.rows.get(wwid)?.name ?? wwid).join(", ");
+  const utc = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+</script>
+
+{#snippet table(heads: string[], rows: string[][])}
+  <table class="plain">
+    <thead><tr>{#each heads as head}<th scope="col">{head}</th>{/each}</tr></thead>
+    <tbody>{#each rows as row}<tr>{#each row as text}<td>{text}</td>{/each}</tr>{/each}</tbody>
+  </table>
+{/snippet}
+
+<main>
+  <h1><Glyph state={SIGNS[audit.result]} /> SAN audit: {audit.result}</h1>
+  <p class="dim">{counted(status.rows.size, "LUN")} on {counted(status.columns.size, "node")}</p>
+  <h2>Problems</h2>
+  {#if status.problems.length}<Problems problems={status.problems} />{:else}<p>None in what was examined.</p>{/if}
+  {#if audit.impact}
+    <h2>Can {audit.impact.components.join(", ")} be taken out?</h2>
+    <p><strong>{audit.impact.answer.replace("without-spare", "yes, without a spare").replace("-", " ")}:</strong> {audit.impact.reason}</p>
+    <p class="dim">{audit.impact.limits.join(" ")}</p>
+  {/if}
+  {#if audit.changes}
+    <h2>Changes</h2>
+    {#if audit.changes.length}
+      {@render table(
+        ["Nodes", "LUNs", "What", "Before", "After"],
+        audit.changes.map((each) => [nodes(each.nodes), luns(each.luns), each.what, each.before, each.after]),
+      )}
+    {:else}<p>Nothing changed in what both captures show.</p>{/if}
+  {/if}
+  {#if status.rows.size}
+    <h2>LUNs</h2>
+    <PrintedMatrix />
+  {/if}
+  {#if audit.fabric.connections.length}
+    <section>
+      <h2>Fabric</h2>
+      <Picture {model} {chosen} onchoose={(ids) => (chosen = ids.join() === chosen.join() ? [] : ids)} />
+    </section>
+  {/if}
+  {#if audit["not-examined"].length}
+    <h2>Not examined</h2>
+    {@render table(["What", "Nodes", "Supplied by"], audit["not-examined"].map((each) => [each.what, nodes(each.nodes), each.command]))}
+  {/if}
+  <h2>Captures</h2>
+  {@render table(["Node", "Source", "Time"], audit.captures.map(({ node, kind, time }) => [node, kind, time ? utc(time) : "unknown"]))}
+</main>
+
+<style>
+  @page {
+    margin: 12mm;
+  }
+  main {
+    width: 960px;
+    margin: auto;
+    padding: var(--space-6);
+    background: var(--surface);
+    overflow-wrap: break-word;
+    print-color-adjust: exact;
+  }
+  h1 {
+    font-size: 1.375rem;
+  }
+  h2 {
+    margin: var(--space-6) 0 var(--space-2);
+    font-size: var(--text-l);
+    break-after: avoid;
+  }
+  section,
+  main :global(:is(tr, li)) {
+    break-inside: avoid;
+  }
+  /* The picture keeps its columns and lines on narrow paper. */
+  main section :global(.picture) {
+    display: grid;
+    padding: 0;
+  }
+  main section :global(.picture > *) {
+    margin-bottom: 0;
+  }
+  main section :global(.picture > svg) {
+    display: block;
+  }
+  @media print {
+    :global(html:root) {
+      background: none;
+    }
+  }
+</style>
