@@ -6,7 +6,7 @@ import asyncio
 import logging
 import sqlite3
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager, closing, suppress
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
@@ -22,6 +22,7 @@ from pathfleet.core.report.report import MapReport
 from pathfleet.errors import StoreError
 from tests.core.fabric.san import Fault, San, topology
 from tests.fakes import Memory, MemoryStore
+from tests.patience import until
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
 DAY = 86400
@@ -93,15 +94,9 @@ def cluster(tmp_path: Path) -> Cluster:
     return Cluster(tmp_path)
 
 
-async def until(recorder: Recorder, holds: Callable[[History], object], *names: str) -> History:
+async def recorded(recorder: Recorder, holds: Callable[[History], object], *names: str) -> History:
     """Return the history as soon as a condition is true."""
-    async with asyncio.timeout(DEADLINE):
-        while True:
-            with suppress(StoreError):  # it is not open yet
-                found = await recorder.find(Query(0, names))
-                if holds(found):
-                    return found
-            await asyncio.sleep(0.005)
+    return await until(lambda: recorder.find(Query(0, names)), holds, seconds=DEADLINE, ignoring=StoreError)
 
 
 def words(found: History) -> list[str]:
@@ -111,14 +106,14 @@ def words(found: History) -> list[str]:
 async def test_a_change_is_recorded_and_a_repeated_one_is_counted(cluster: Cluster) -> None:
     await cluster.reports(4)
     async with cluster.recording() as recorder:
-        assert words(await until(recorder, lambda found: found.entries)) == ["recording starts"]
+        assert words(await recorded(recorder, lambda found: found.entries)) == ["recording starts"]
         for number in range(3):
             for active in (2, 4):
                 cluster.now += 10
                 await cluster.reports(active)
                 count = number + 1
                 last = "optimal" if active == 4 else "degraded"
-                await until(
+                await recorded(
                     recorder, lambda found: (found.entries[0].after, found.entries[0].times) == (last, count)  # noqa: B023
                 )  # fmt: skip
         found = await recorder.find(Query(0, (WWID, "a")))
@@ -139,16 +134,16 @@ async def test_recording_starts_without_waiting_for_quiet(cluster: Cluster) -> N
     cluster.quiet_seconds = DEADLINE * 2
     await cluster.reports(4)
     async with cluster.recording() as recorder:
-        assert words(await until(recorder, lambda found: found.entries)) == ["recording starts"]
+        assert words(await recorded(recorder, lambda found: found.entries)) == ["recording starts"]
 
 
 async def test_a_cause_from_before_the_start_has_the_time_of_the_start(cluster: Cluster) -> None:
     await cluster.reports(4)
     await cluster.reports(4, node="b")
     async with cluster.recording(after=600) as recorder:
-        await until(recorder, lambda found: found.entries)
+        await recorded(recorder, lambda found: found.entries)
         cluster.now += 60
-        found = await until(recorder, lambda found: len(found.entries) > 2)
+        found = await recorded(recorder, lambda found: len(found.entries) > 2)
     assert {entry.text for entry in found.entries} == {"recording starts", "a does not report", "b does not report"}
     assert {entry.time for entry in found.entries} == {1_800_000_600}
 
@@ -157,7 +152,7 @@ async def test_a_part_that_is_repaired_soon_is_recorded_each_time(cluster: Clust
     cluster.quiet_seconds = DEADLINE  # nothing is written meanwhile
     await cluster.has()
     async with cluster.recording() as recorder:
-        await until(recorder, lambda found: found.entries)
+        await recorded(recorder, lambda found: found.entries)
         start = cluster.now
         for seconds in (5, 16):
             cluster.now += 4
@@ -166,7 +161,7 @@ async def test_a_part_that_is_repaired_soon_is_recorded_each_time(cluster: Clust
             await cluster.has()
         cluster.now += 100
         await cluster.has(Fault("break", "pve1-hba0"))
-        await until(recorder, lambda found: any(entry.kind == "cause" for entry in found.entries))
+        await recorded(recorder, lambda found: any(entry.kind == "cause" for entry in found.entries))
         found = await recorder.find(Query(0, each=True))
     causes = [(entry.time - start, entry.text, entry.after) for entry in found.entries if entry.kind == "cause"]
     title = "Switch 1 of fabric A is down"
@@ -181,7 +176,7 @@ async def test_after_a_restart_there_is_a_gap_and_what_changed_meanwhile(
 ) -> None:
     await cluster.reports(4)
     async with cluster.recording() as recorder:
-        await until(recorder, lambda found: found.entries)
+        await recorded(recorder, lambda found: found.entries)
     if killed:
         with sqlite3.connect(cluster.directory / NAME) as db:
             db.execute("UPDATE alive SET stopped = 0")
@@ -189,7 +184,7 @@ async def test_after_a_restart_there_is_a_gap_and_what_changed_meanwhile(
     cluster.now += 3600
     await cluster.reports(0)
     async with cluster.recording() as recorder:
-        found = await until(recorder, lambda found: len(found.entries) == 3)
+        found = await recorded(recorder, lambda found: len(found.entries) == 3)
     assert words(found) == ["optimal->failed 0 of 4 paths", gap, "recording starts"]
 
 
@@ -199,10 +194,10 @@ async def test_a_damaged_file_is_moved_aside_and_recording_goes_on(
     (cluster.directory / NAME).write_bytes(b"not a database" * 1000)
     await cluster.reports(4)
     async with cluster.recording() as recorder:
-        found = await until(recorder, lambda found: found.entries)
+        found = await recorded(recorder, lambda found: found.entries)
         assert found.trouble == f"the earlier history was damaged; it is in {cluster.directory / NAME}.damaged"
         await cluster.reports(2)
-        await until(recorder, lambda found: "optimal->degraded 2 of 4 paths" in words(found))
+        await recorded(recorder, lambda found: "optimal->degraded 2 of 4 paths" in words(found))
     assert (cluster.directory / f"{NAME}.damaged").read_bytes().startswith(b"not a database")
     assert caplog.text.count("history-damaged") == 1
 
@@ -213,17 +208,17 @@ async def test_a_file_that_cannot_be_written_is_reported_once_and_loses_only_the
     caplog.set_level(logging.INFO)
     await cluster.reports(4)
     async with cluster.recording() as recorder:
-        await until(recorder, lambda found: found.entries)
+        await recorded(recorder, lambda found: found.entries)
         with sqlite3.connect(cluster.directory / NAME) as db:  # like a full disk: no write succeeds
             db.execute("CREATE TRIGGER full BEFORE INSERT ON entry BEGIN SELECT RAISE(ABORT, 'no space'); END")
         await cluster.reports(2)
-        found = await until(recorder, lambda found: found.trouble)
+        found = await recorded(recorder, lambda found: found.trouble)
         assert "changes are not recorded" in (found.trouble or "")
         await cluster.reports(0)
         with db:
             db.execute("DROP TRIGGER full")
         db.close()
-        found = await until(recorder, lambda found: not found.trouble)
+        found = await recorded(recorder, lambda found: not found.trouble)
     assert words(found)[:2] == ["optimal->failed 0 of 4 paths", "not recorded for up to 0 s"]
     assert caplog.text.count("history-not-recorded") == 1
 
@@ -303,11 +298,11 @@ def test_luns_that_lose_paths_in_steps_are_one_entry_with_the_number_of_failures
 async def test_a_jump_of_the_clock_deletes_nothing_and_leaves_nothing_in_the_future(cluster):
     await cluster.reports(4)
     async with cluster.recording() as recorder:
-        await until(recorder, lambda found: found.entries)
+        await recorded(recorder, lambda found: found.entries)
         for days, active, text in ((365, 3, "ahead"), (0, 2, "2 of 4"), (-365, 1, "back")):
             cluster.now += days * DAY + 100
             await cluster.reports(active)
-            found = await until(recorder, lambda found, text=text: any(text in each for each in words(found)))
+            found = await recorded(recorder, lambda found, text=text: any(text in each for each in words(found)))
     assert [entry.text for entry in found.entries if entry.kind == "gap"] == [
         "the clock of this node jumped 364 d back",
         "the clock of this node jumped 365 d ahead",

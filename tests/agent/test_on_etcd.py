@@ -21,6 +21,7 @@ from pathfleet.system import supervise
 from pathfleet.system.notify import Notifier
 from pathfleet.system.sysfs import Sysfs
 from tests.agent.test_loop import BAD, GOOD, Node
+from tests.patience import until
 from tests.store import etcd_servers
 from tests.store.etcd_servers import EtcdServers
 
@@ -68,16 +69,11 @@ async def _ended(tasks: list[asyncio.Task[None]]) -> None:
 
 
 async def until_all_say(servers: EtcdServers, word: bytes) -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while True:
-            try:
-                async with store(servers, None) as reader:  # opening fails too while etcd elects a leader
-                    values = await reader.all_values()
-            except StoreError:
-                values = {}
-            if all(word in values.get(name, {}).get("multipath", b"") for name in NAMES):
-                return
-            await asyncio.sleep(0.1)
+    def all_say(values):
+        return all(word in values.get(name, {}).get("multipath", b"") for name in NAMES)
+
+    async with store(servers, None) as reader:
+        await until(reader.all_values, all_say, seconds=PATIENCE_SECONDS, ignoring=StoreError)
 
 
 async def test_the_log_has_changes_but_no_requests_to_etcd(servers: EtcdServers, tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from dataclasses import dataclass
 from pathlib import Path
@@ -23,10 +23,10 @@ from pathfleet.system.notify import Notifier
 from pathfleet.system.sysfs import Sysfs
 from tests import proxmox
 from tests.agent.test_loop import Node
+from tests.patience import until
 from tests.store.conftest import require_libqb
 from tests.store.pmxcfs_cluster import Pmxcfs
 
-PATIENCE_SECONDS = 30
 #: A busy machine can delay heartbeats for a second.
 ONLINE_SECONDS = 2.5
 
@@ -69,12 +69,6 @@ def _member(root: Path, store: Store) -> Member:
 async def _ended(task: asyncio.Task[None]) -> None:
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
-
-
-async def until(holds: Callable[[], object]) -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while not holds():  # noqa: ASYNC110 - a store has no event for what it did not take
-            await asyncio.sleep(0.02)
 
 
 async def test_a_locked_store_is_reported_once_and_makes_no_node_offline(
@@ -135,6 +129,4 @@ async def test_a_report_that_proxmox_ve_replaced_is_published_again(
 
 
 async def _published(store: Store, word: bytes, key: str = "multipath") -> None:
-    async with asyncio.timeout(PATIENCE_SECONDS):
-        while word not in (await store.values("a")).get(key, b""):  # noqa: ASYNC110 - the engine's process has it
-            await asyncio.sleep(0.02)
+    await until(lambda: store.values("a"), lambda values: word in values.get(key, b""))

@@ -42,6 +42,7 @@ from pathfleet.system.deliver import NotDelivered
 from pathfleet.system.executor import Executor
 from pathfleet.system.supervise import for_ever
 from tests.fakes import Memory, MemoryStore
+from tests.patience import until
 from tests.replies import Fields, group, map_, path, reply
 
 LUN1 = "3600a098038314c6c6e3f4b6f4c6c5a30"
@@ -274,11 +275,3 @@ async def running(*bodies: Callable[[], Any]) -> AsyncIterator[None]:
         for task in begun:
             with contextlib.suppress(asyncio.CancelledError):
                 task.result()
-
-
-async def until(holds: Callable[[], object], seconds: float = 30.0) -> None:
-    """Wait until a condition without an event is true."""
-    give_up = time.monotonic() + seconds
-    while not holds():
-        assert time.monotonic() < give_up, holds
-        await asyncio.sleep(0.005)

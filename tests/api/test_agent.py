@@ -15,8 +15,8 @@ import httpx2
 
 from pathfleet.core.report import node
 from pathfleet.store.sqlite import SQLiteStore
-from tests.api.site import until
 from tests.fakes import FakeDaemon
+from tests.patience import until
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
@@ -39,7 +39,7 @@ async def agent(directory: Path, **settings: str) -> AsyncIterator[Process]:
     )
     try:
         # the agent makes the store, in which tests then read
-        await until(lambda: all((directory / name).exists() for name in ("api.sock", "cluster.db")), 20)
+        await until(lambda: all((directory / name).exists() for name in ("api.sock", "cluster.db")), seconds=20)
         yield process
         assert process.returncode is None
     finally:

@@ -16,7 +16,8 @@ from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.config.configuration import FILE
 from pathfleet.errors import StoreError
 from pathfleet.store import change_file
-from tests.api.site import LUN1, Site, Speech, site, until
+from tests.api.site import LUN1, Site, Speech, site
+from tests.patience import until
 
 ROUTES = "/cluster/multipath/alerts/routes"
 NEW = {"name": "ops", "url": "json://hooks.example.com/s3cret", "only-errors": True}

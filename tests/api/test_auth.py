@@ -15,8 +15,9 @@ from pathfleet.core import wire
 from pathfleet.core.report import node
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.store import Store
-from tests.api.site import Site, site, until
+from tests.api.site import Site, site
 from tests.fakes import MemoryStore
+from tests.patience import until
 
 
 @operation("GET", "/who", needs=Role.AUDITOR, summary="s", tag="t")

@@ -13,8 +13,9 @@ from pathfleet.core.report import detail
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store import File
-from tests.api.site import LUN1, LUN2, Site, Speech, site, until
+from tests.api.site import LUN1, LUN2, Site, Speech, site
 from tests.fakes import Memory, MemoryStore
+from tests.patience import until
 
 A = Speech({LUN1: ("optimal", 4, 4), LUN2: ("failed", 0, 4)})
 B = Speech({LUN1: ("degraded", 3, 4)})

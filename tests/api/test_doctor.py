@@ -12,9 +12,10 @@ from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix import column
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.store import File
-from tests.api.site import LUN1, Speech, info, site, until
+from tests.api.site import LUN1, Speech, info, site
 from tests.core.examined import facts, map_
 from tests.fakes import Memory
+from tests.patience import until
 
 HEALTHY = {LUN1: ("optimal", 2, 2)}
 MUTES = "/cluster/multipath/doctor/mutes"

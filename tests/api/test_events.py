@@ -15,7 +15,8 @@ from pathfleet.cluster.access import Principal, Role
 from pathfleet.cluster.journal import Journal
 from pathfleet.core.matrix.change import CellChange
 from pathfleet.core.matrix.matrix import Cell, State
-from tests.api.site import BASE, LUN1, Site, Speech, site, until
+from tests.api.site import BASE, LUN1, Site, Speech, site
+from tests.patience import until
 
 EVENTS = "/cluster/multipath/events"
 GOOD, BAD = Speech({LUN1: ("optimal", 2, 2)}), Speech({LUN1: ("degraded", 1, 2)})

@@ -7,9 +7,10 @@ from typing import Any
 
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.fabric_notes import keep_ids
-from tests.api.site import running, site, until
+from tests.api.site import running, site
 from tests.core.fabric.san import Fault, stored
 from tests.fakes import MemoryStore
+from tests.patience import until
 
 
 async def test_one_broken_switch_is_one_cause_and_answers_what_else_can_go() -> None:

@@ -17,8 +17,9 @@ from pathfleet.core.paths.listing import Answer
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.store import File
 from pathfleet.system import certificates
-from tests.api.site import LUN1, LUN2, SECRET, Site, Speech, answer, info, site, until
+from tests.api.site import LUN1, LUN2, SECRET, Site, Speech, answer, info, site
 from tests.fakes import Memory
+from tests.patience import until
 from tests.replies import group, map_, path
 
 BAD = answer(map_(LUN2, group(path("sdc", "failed", "faulty"), path("sdd")), name="logs"))

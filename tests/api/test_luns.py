@@ -19,9 +19,10 @@ from pathfleet.errors import CannotTell, Unreachable
 from pathfleet.executor.service import Executor
 from pathfleet.store import File
 from tests.api import test_tasks
-from tests.api.site import Site, until
+from tests.api.site import Site
 from tests.api.test_tasks import served
 from tests.cluster.hosts import GIB, WWID, San, goes_down
+from tests.patience import until
 
 GROW = f"/cluster/multipath/wwid/{WWID}/grow"
 RETIRE = f"/cluster/multipath/wwid/{WWID}/retire"

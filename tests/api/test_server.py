@@ -24,8 +24,9 @@ from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Endpoint
-from tests.api.site import Site, site, until
+from tests.api.site import Site, site
 from tests.fakes import open_descriptors
+from tests.patience import until
 
 
 @operation("GET", "/version", needs=None, summary="s", tag="t")

@@ -26,9 +26,10 @@ from pathfleet.lab.sysfs_tree import Tree
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.system.notify import Notifier
-from tests.api.site import running, until
+from tests.api.site import running
 from tests.core.fabric.san import Fault
-from tests.store.conftest import eventually, require_etcd
+from tests.patience import until
+from tests.store.conftest import require_etcd
 from tests.store.etcd_peers import GeneratedPeers, topology
 from tests.store.etcd_servers import EtcdServers, free_ports
 from tests.upgrade import previous
@@ -181,17 +182,17 @@ async def test_the_next_holder_continues_history_and_alerts(cluster, monkeypatch
         ahead += 2 * (found == states)
         return found == states and len(cluster.sent) >= messages
 
-    await eventually(lambda: _recording(holder))
+    await until(lambda: _recording(holder))
     await cluster.peers.report(Fault("break", "array"))
-    await eventually(partial(has, ["failed"], 1), 90)
+    await until(partial(has, ["failed"], 1), seconds=90)
     monkeypatch.setattr(holder.role._store, "sit", _refused)
     key = base64.b64encode(b"test/seat/0/lock").decode()
     assert cluster.etcd.ask(0, "kv/deleterange", {"key": key}, seconds=30)
     await until(lambda: plain.role.answers and holder.role.live.pace is Pace.NEVER)
-    await eventually(lambda: _recording(plain))
+    await until(lambda: _recording(plain))
     assert await recorded() == ["failed"]
     await cluster.peers.report()
-    await eventually(partial(has, ["optimal", "failed"], 2), 90)
+    await until(partial(has, ["optimal", "failed"], 2), seconds=90)
     begin, end = cluster.sent
     assert (begin.event, end.event) == ("begin", "end")
 
@@ -247,7 +248,7 @@ async def test_a_node_of_the_last_release_works_beside_them(cluster):
         return answers and (await old.json("node", "real2"))["source"] == "agent"
 
     async with old.running():
-        await eventually(both_ways, 90)
+        await until(both_ways, seconds=90)
         assert {cell["state"] for lun in (await old.json("status"))["luns"] for cell in lun["nodes"].values()} == {
             "optimal"
         }

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
@@ -20,6 +20,7 @@ from pathfleet.errors import StoreError
 from pathfleet.store import ONLINE_SECONDS, Change, Store
 from pathfleet.store.sqlite import SQLiteStore
 from tests.fakes import Memory, MemoryStore
+from tests.patience import until
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
 OPTIMAL, FAILED = {WWID: MapReport("optimal", 2, 2)}, {WWID: MapReport("failed", 0, 2)}
@@ -80,20 +81,13 @@ async def member(memory: Memory, name: str) -> MemoryStore:
 @asynccontextmanager
 async def following(it: Live) -> AsyncIterator[Live]:
     task = asyncio.create_task(it.run())
-    await until(it, lambda: it.ready)
+    await until(lambda: it.ready)
     try:
         yield it
     finally:
         task.cancel()
         with suppress(asyncio.CancelledError):
             await task
-
-
-async def until(it: Live, reached: Callable[[], object]) -> None:
-    """Wait for changes until a condition is true."""
-    async with asyncio.timeout(DEADLINE):
-        while not reached():
-            await it.journal.wait(it.journal.latest, 0.01)  # changes without an event count as well
 
 
 def state(it: Live, node: str, wwid: str = WWID) -> State | None:
@@ -136,14 +130,14 @@ async def test_it_follows_a_node_and_reads_only_that_one(memory: Memory, clock: 
     async with watcher, following(Live(watcher, wall_clock=clock)) as it:
         assert watcher.read_nodes == []
         await a.put("multipath", value(clock))
-        await until(it, lambda: state(it, "a") == State.OPTIMAL)
+        await until(lambda: state(it, "a") == State.OPTIMAL)
         start = it.journal.latest
         await a.put("multipath", value(clock, FAILED))
-        await until(it, lambda: state(it, "a") == State.FAILED)
+        await until(lambda: state(it, "a") == State.FAILED)
         assert set(watcher.read_nodes) == {"a"}
         assert [event.change.kind for event in it.journal.since(start) or ()] == ["lun", "cell"]
         await a.clear("multipath")
-        await until(it, lambda: it.lun(WWID) is None)
+        await until(lambda: it.lun(WWID) is None)
 
 
 async def test_the_first_reading_makes_no_events(memory: Memory, clock: Clock) -> None:
@@ -162,9 +156,9 @@ class TestStorageCfg:
         await a.put("pathfleet", info(clock))
         async with following(Live(a, wall_clock=clock)) as it:
             revision = await a.swap("storage.cfg", STORAGE_CFG.encode(), None)
-            await until(it, lambda: state(it, "a") == State.MISSING)
+            await until(lambda: state(it, "a") == State.MISSING)
             await a.swap("storage.cfg", None, revision)
-            await until(it, lambda: it.lun(WWID) is None)
+            await until(lambda: it.lun(WWID) is None)
 
     async def test_that_is_invalid_only_affects_the_expectations(self, memory: Memory, clock: Clock) -> None:
         a = await member(memory, "a")
@@ -181,10 +175,10 @@ async def test_a_lun_is_expected_on_the_nodes_in_multipath_cfg(memory: Memory, c
     await a.put("pathfleet", info(clock))
     async with following(Live(a, wall_clock=clock)) as it:
         await a.swap("multipath.cfg", f"wwid: {WWID}\n\tnodes a\n\tpaths-expected 4\n".encode(), None)
-        await until(it, lambda: state(it, "a") == State.MISSING)
+        await until(lambda: state(it, "a") == State.MISSING)
         assert reason(it, "a").startswith("expected by `nodes` in multipath.cfg")
         await a.put("multipath", value(clock))
-        await until(it, lambda: state(it, "a") == State.DEGRADED)
+        await until(lambda: state(it, "a") == State.DEGRADED)
         found = it.document()
         assert found == await shown(a, clock)
         assert found.luns[0].nodes["a"].flags == ("below-expected",)
@@ -203,11 +197,11 @@ class TestAReportThatIsBeingWritten:
             start = it.journal.latest
             first, *others = sorted(packed(clock, "degraded").items())
             await a.put(*first)
-            await until(it, lambda: watcher.read_nodes)
+            await until(lambda: watcher.read_nodes)
             assert state(it, "a", "1") == State.OPTIMAL
             for key, each in others:
                 memory.values["a"][key] = each  # without a change: only the second reading can find it
-            await until(it, lambda: state(it, "a", "1") == State.DEGRADED)
+            await until(lambda: state(it, "a", "1") == State.DEGRADED)
             events = it.journal.since(start)
             assert events is not None
             assert b"unknown" not in b"".join(event.data for event in events)
@@ -259,15 +253,15 @@ class TestTime:
         await a.put("multipath", value(clock))
         async with MemoryStore(None, memory) as watcher, following(Live(watcher, wall_clock=clock)) as it:
             memory.seen["a"] -= 100
-            await until(it, lambda: it.columns["a"].online is False)
+            await until(lambda: it.columns["a"].online is False)
             assert reason(it, "a").startswith("the node is offline, or its agent does not run; last reported")
             await member(memory, "b")
-            await until(it, lambda: "b" in it.columns)
+            await until(lambda: "b" in it.columns)
             del memory.seen["a"], memory.values["a"]
-            await until(it, lambda: "a" in it.columns and it.columns["a"].online is False)
+            await until(lambda: "a" in it.columns and it.columns["a"].online is False)
             await a.clear("multipath")
             memory.stir(Change(nodes=frozenset({"a"})))
-            await until(it, lambda: "a" not in it.columns)
+            await until(lambda: "a" not in it.columns)
             assert [node.node for node in it.document().nodes] == ["b"]
 
     async def test_shows_a_new_node_with_its_first_report(
@@ -277,7 +271,7 @@ class TestTime:
         async with following(Live(await member(memory, "a"), wall_clock=clock)) as it:
             b = await member(memory, "b")
             await b.put("multipath", value(clock))
-            await until(it, lambda: state(it, "b") == State.OPTIMAL)
+            await until(lambda: state(it, "b") == State.OPTIMAL)
 
 
 class TestANodeThatIsForgotten:
@@ -293,14 +287,14 @@ class TestANodeThatIsForgotten:
             assert it.columns["b"].online is False
             start = it.journal.latest
             await a.forget("b")
-            await until(it, lambda: "b" not in it.columns)
+            await until(lambda: "b" not in it.columns)
             assert [*it.document().luns[0].nodes] == ["a"]
             assert it.document() == await shown(a, clock)
             told = [json.loads(event.data) for event in it.journal.since(start) or () if event.change.kind == "node"]
             assert (told[-1]["node"], told[-1]["head"]) == ("b", None)
             await b.alive()
             await b.put("multipath", value(clock))
-            await until(it, lambda: state(it, "b") == State.OPTIMAL)
+            await until(lambda: state(it, "b") == State.OPTIMAL)
             assert it.columns["b"].online is True
 
     async def test_disappears_even_if_it_never_published_a_value(
@@ -315,7 +309,7 @@ class TestANodeThatIsForgotten:
                     while it.columns["a"].online is not False:
                         await b.alive()  # without any heartbeat, a silent node proves nothing
                 await b.forget("a")
-                await until(it, lambda: "a" not in it.columns)
+                await until(lambda: "a" not in it.columns)
 
 
 class TestAStoreInTrouble:
@@ -338,7 +332,7 @@ class TestAStoreInTrouble:
         assert state(it, "a") == State.OPTIMAL
         memory.regain()
         async with following(it):
-            await until(it, lambda: it.trouble is None)
+            await until(lambda: it.trouble is None)
             assert it.document().warnings == ()
         told = [event for event in it.journal.since(start) or () if event.change.kind == "warnings"]
         assert [json.loads(event.data)["warnings"] for event in told] == [[warning], []]
@@ -348,7 +342,7 @@ class TestAStoreInTrouble:
         a = await member(memory, "a")
         it = Live(a, wall_clock=clock)
         running = asyncio.create_task(it.run())
-        await until(it, lambda: it.ready)
+        await until(lambda: it.ready)
         memory.lost = True
         async with asyncio.timeout(DEADLINE):
             with pytest.raises(StoreError, match="store memory: unavailable"):
@@ -380,13 +374,13 @@ class TestAStoreInTrouble:
         assert it.columns["a"].online
         memory.regain()
         async with following(it):
-            await until(it, lambda: state(it, "a") == State.OPTIMAL)
+            await until(lambda: state(it, "a") == State.OPTIMAL)
 
     async def test_that_is_closed_is_an_error(self, memory: Memory, clock: Clock) -> None:
         a = await member(memory, "a")
         it = Live(a, wall_clock=clock)
         running = asyncio.create_task(it.run())
-        await until(it, lambda: it.ready)
+        await until(lambda: it.ready)
         await a.__aexit__(None, None, None)
         async with asyncio.timeout(DEADLINE):
             with pytest.raises(StoreError, match="closed"):
@@ -405,7 +399,7 @@ class TestAnInvalidValue:
         await b.put("multipath", value(clock))
         async with following(Live(a, wall_clock=clock)) as it:
             await a.put("multipath", b"garbage")
-            await until(it, lambda: it.columns["a"].doubt)
+            await until(lambda: it.columns["a"].doubt)
             assert state(it, "b") == State.OPTIMAL
 
     async def test_that_triggers_a_defect_affects_only_its_node(
@@ -423,10 +417,10 @@ class TestAnInvalidValue:
         await b.put("multipath", value(clock))
         async with following(Live(a, wall_clock=clock)) as it:
             await a.put("multipath", b"x")
-            await until(it, lambda: "an unexpected error" in (it.columns["a"].doubt or ""))
+            await until(lambda: "an unexpected error" in (it.columns["a"].doubt or ""))
             assert state(it, "b") == State.OPTIMAL
             await a.put("multipath", value(clock))
-            await until(it, lambda: state(it, "a") == State.OPTIMAL)
+            await until(lambda: state(it, "a") == State.OPTIMAL)
 
 
 async def test_a_node_shows_what_another_one_writes_to_a_real_store(tmp_path: Path) -> None:
@@ -438,11 +432,11 @@ async def test_a_node_shows_what_another_one_writes_to_a_real_store(tmp_path: Pa
         async with following(Live(b, wall_clock=clock)) as it:
             assert state(it, "a") == State.OPTIMAL
             await a.put("multipath", value(clock, FAILED))
-            await until(it, lambda: state(it, "a") == State.FAILED)
+            await until(lambda: state(it, "a") == State.FAILED)
             await a.swap("storage.cfg", STORAGE_CFG.encode(), None)
-            await until(it, lambda: [lun.storages for lun in it.document().luns] == [("vg1",)])
+            await until(lambda: [lun.storages for lun in it.document().luns] == [("vg1",)])
             await b.alive()
-            await until(it, lambda: state(it, "b") == State.UNKNOWN)
+            await until(lambda: state(it, "b") == State.UNKNOWN)
             await b.put("pathfleet", info(clock))
-            await until(it, lambda: state(it, "b") == State.MISSING)
+            await until(lambda: state(it, "b") == State.MISSING)
         assert it.document().luns == (await shown(b, clock)).luns

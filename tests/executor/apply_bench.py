@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -128,10 +127,3 @@ def wanted(baseline: str, *wwids: str, overrides: str | None = None) -> Wanted:
 
 def wwid(host: Host, lun: str) -> str:
     return host.node.kernel.fabric.lun(lun).wwid
-
-
-async def until(condition: Callable[[], bool], seconds: float = 30.0) -> None:
-    """Wait until a condition holds."""
-    async with asyncio.timeout(seconds):
-        while not condition():  # noqa: ASYNC110 - the disk and the daemon have no event to wait for
-            await asyncio.sleep(0.01)

@@ -26,8 +26,9 @@ from pathfleet.store import Members, Store, open_store
 from pathfleet.system import supervise
 from pathfleet.system.dropins import Attempt, Files
 from tests import proxmox
-from tests.executor.apply_bench import FAST, FRAGILE, UNLISTED, Host, lab, until, wwid
+from tests.executor.apply_bench import FAST, FRAGILE, UNLISTED, Host, lab, wwid
 from tests.fakes import Memory, MemoryStore
+from tests.patience import until
 
 THREE = FRAGILE.replace("count = 2", "count = 3")
 CFG = b"defaults: defaults\n\tno-path-retry 7\n"
@@ -88,20 +89,13 @@ class Cluster:
         return {node: applied.decode(said[applied.KEY]) for node, said in values.items() if applied.KEY in said}
 
     async def all_say(self, digest: str | None) -> None:
-        async with asyncio.timeout(30):
-            while True:
-                said = await self.said()
-                if len(said) == len(self.hosts) and all((s.digest, s.error) == (digest, None) for s in said.values()):
-                    return
-                await asyncio.sleep(0.02)
+        await until(
+            self.said, lambda said: [(s.digest, s.error) for s in said.values()] == [(digest, None)] * len(self.hosts)
+        )
 
     async def errors(self, count: int) -> dict[str, str]:
-        async with asyncio.timeout(30):
-            while True:
-                found = {node: said.error for node, said in (await self.said()).items() if said.error}
-                if len(found) == count:
-                    return found
-                await asyncio.sleep(0.02)
+        said = await until(self.said, lambda said: sum(bool(each.error) for each in said.values()) == count)
+        return {node: each.error for node, each in said.items() if each.error}
 
 
 async def write(store: Store, name: str, content: bytes | None) -> None:

@@ -19,8 +19,8 @@ from pathfleet.system.dropins import TRIAL, Files
 from pathfleet.system.program import Ended as Exited
 from pathfleet.system.pvesh import Pvesh
 from pathfleet.system.wwids import Wwids
-from tests.executor.apply_bench import FAST, Host, lab, until, wanted, wwid
-from tests.patience import BUSY_SECONDS
+from tests.executor.apply_bench import FAST, Host, lab, wanted, wwid
+from tests.patience import BUSY_SECONDS, until
 
 RETRY = "defaults {\n\tno_path_retry 9\n}\n"
 

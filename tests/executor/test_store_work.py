@@ -36,8 +36,9 @@ from pathfleet.store import File, keep_aside
 from pathfleet.store.pmxcfs import PmxcfsStore
 from pathfleet.store.pmxcfs_agent import PmxcfsAgentStore
 from pathfleet.system.executor import Executor
+from tests.patience import until
 from tests.replies import map_, reply
-from tests.store.conftest import eventually, require_libqb
+from tests.store.conftest import require_libqb
 from tests.store.pmxcfs_cluster import Pmxcfs
 
 REPORT = wire.stamp({"maps": {}}, 1)
@@ -204,7 +205,7 @@ async def test_a_lock_ends_after_the_agent_crashed(
     async def is_free() -> bool:
         return not (pve.mount / "priv/lock/storage-vms").exists()
 
-    await eventually(is_free)
+    await until(is_free)
 
 
 STORAGES = b"dir: sa\n\tpath /a\n\nlvm: b\n\tvgname b\n\n"

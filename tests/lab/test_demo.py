@@ -8,9 +8,8 @@ import os
 import shutil
 import socket
 import stat
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
-from inspect import isawaitable
 from pathlib import Path
 
 import pytest
@@ -32,6 +31,7 @@ from pathfleet.system.uevents import Uevent
 from tests.cli.commands import run_beside
 from tests.fakes import open_descriptors
 from tests.lab.bench import SMALL
+from tests.patience import until
 
 ALIASED = SMALL.replace("count = 3", 'count = 3, aliases = ["data"]')
 MARKER = "this-is-a-pathfleet-lab"
@@ -51,13 +51,6 @@ async def running(directory: Path, text: str = ALIASED, *, speed: float = 1) -> 
 
 def store_of(directory: Path, *, online_seconds: float = 15) -> SQLiteStore:
     return SQLiteStore(directory / "store/cluster.db", online_seconds=online_seconds)
-
-
-async def until(holds: Callable[[], bool | Awaitable[bool]]) -> None:
-    """Wait for a condition that has no event."""
-    async with asyncio.timeout(SOON_SECONDS):
-        while not (await found if isawaitable(found := holds()) else found):  # noqa: ASYNC110
-            await asyncio.sleep(0.03)  # less would take the time of the agents
 
 
 async def until_all(demo: Demo, directory: Path, state: str) -> None:

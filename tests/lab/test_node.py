@@ -28,6 +28,7 @@ from pathfleet.system.notify import Notifier
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.uevents import LOST, Uevent
 from tests.lab.bench import SMALL, Bench
+from tests.patience import until
 
 
 @pytest.mark.parametrize("transport", ["fc", "iscsi", "nvme-tcp"])
@@ -208,9 +209,8 @@ async def test_the_real_agent_notices_a_broken_switch(tmp_path: Path, monkeypatc
 
 
 async def _until(store: Store, states: set[tuple[str, int]]) -> None:
-    async with asyncio.timeout(30):
-        while True:
-            published = report.decode(await store.values("pve1"))
-            if published and {(m.state, m.paths_active) for m in published.maps.values()} == states:
-                return
-            await asyncio.sleep(0.02)
+    def has_states(values):
+        published = report.decode(values)
+        return published and {(m.state, m.paths_active) for m in published.maps.values()} == states
+
+    await until(lambda: store.values("pve1"), has_states)

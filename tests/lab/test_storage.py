@@ -20,8 +20,9 @@ from pathfleet.lab.faults import inflict, relieve
 from pathfleet.settings import load
 from tests.cli.commands import Ran, run_beside
 from tests.lab.bench import SMALL
-from tests.lab.test_demo import running, until
+from tests.lab.test_demo import running
 from tests.lab.test_nvme import NATIVE
+from tests.patience import until
 
 STORED = SMALL.replace("count = 3", "count = 2").replace(
     'size = "10G" }]', 'size = "10G" }, { name = "spare", size = "10G", in-use = false }]'

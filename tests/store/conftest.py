@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, closing
@@ -95,10 +94,3 @@ async def b(opened: Opener, a: Store) -> Store:
 async def reader(opened: Opener, a: Store) -> Store:
     assert a.node == "a"  # there is something to read only after a node was there
     return await opened(None)
-
-
-async def eventually(holds: Callable[[], Awaitable[bool]], within_seconds: float = 30.0) -> None:
-    """Wait until `holds` returns true, with a deadline."""
-    async with asyncio.timeout(within_seconds):
-        while not await holds():  # noqa: ASYNC110 - what is waited for is in the engine
-            await asyncio.sleep(0.02)

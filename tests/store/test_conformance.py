@@ -18,8 +18,8 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import Busy, Conflict, LockBusy, NotFound, Refused, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import FILE_LIMIT, VALUE_LIMIT, Change, Store
-from tests.patience import BUSY_SECONDS
-from tests.store.conftest import Opener, eventually
+from tests.patience import BUSY_SECONDS, until
+from tests.store.conftest import Opener
 from tests.store.engines import Cluster
 
 TEXT = 'näme \U0001f9f1 \u2028 "\\ \x7f\n'.encode()
@@ -135,7 +135,7 @@ class TestMembers:
             await b.alive()  # without any report, it is unknown which nodes are offline
             return (await b.members()).nodes["c"].online is False
 
-        await eventually(offline, engine.offline_seconds * 2 + BUSY_SECONDS)
+        await until(offline, seconds=engine.offline_seconds * 2 + BUSY_SECONDS)
 
     @pytest.mark.usefixtures("hurried")
     async def test_a_node_that_reports_regularly_stays_online(self, engine: Cluster, a: Store, b: Store) -> None:

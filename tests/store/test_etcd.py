@@ -30,8 +30,8 @@ from pathfleet.store.etcd_messages import KeyValue
 from pathfleet.store.etcd_url import Address, parse
 from pathfleet.store.etcd_watch import Watch
 from pathfleet.store.large import Seat
-from tests.patience import BUSY_SECONDS
-from tests.store.conftest import ETCD, eventually, require_etcd
+from tests.patience import BUSY_SECONDS, until
+from tests.store.conftest import ETCD, require_etcd
 from tests.store.etcd_servers import EtcdServers, free_ports
 
 pytestmark = ETCD
@@ -678,7 +678,7 @@ async def wait_authenticated(opened: EtcdStore) -> None:
             return False
         return True
 
-    await eventually(answers)
+    await until(answers)
 
 
 @pytest.fixture(scope="module")
@@ -743,7 +743,7 @@ async def opens(url: str) -> None:
         except StoreUnavailable:
             return False
 
-    await eventually(is_open)
+    await until(is_open)
 
 
 async def test_a_closed_gateway_is_an_error() -> None:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import shutil
 import subprocess
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
@@ -15,6 +14,7 @@ import pytest
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.etcd_url import Address
+from tests.patience import until
 from tests.store import etcd_servers
 from tests.store.etcd_servers import EtcdServers
 
@@ -104,12 +104,6 @@ def store(servers: Networked, node: str, *members: int) -> EtcdStore:
     return EtcdStore(Address(endpoints), node=node, deadline_seconds=2)
 
 
-async def in_time(succeeds: Callable[[], Awaitable[bool]]) -> None:
-    async with asyncio.timeout(ELECTION_SECONDS):
-        while not await succeeds():  # noqa: ASYNC110 - what is waited for is in etcd
-            await asyncio.sleep(0.1)
-
-
 async def test_an_isolated_leader_keeps_confirmed_writes_and_reports_no_quorum(
     networked: Networked,
 ) -> None:
@@ -130,7 +124,7 @@ async def test_an_isolated_leader_keeps_confirmed_writes_and_reports_no_quorum(
             acknowledged = value
             return True
 
-        await in_time(lambda: written(b"after"))
+        await until(lambda: written(b"after"), seconds=ELECTION_SECONDS)
 
         async def refused() -> bool:
             try:
@@ -139,7 +133,7 @@ async def test_an_isolated_leader_keeps_confirmed_writes_and_reports_no_quorum(
                 return True
             return False
 
-        await in_time(refused)
+        await until(refused, seconds=ELECTION_SECONDS)
         members = await lonely.members()
         assert (members.quorate, members.nodes["a"].online) == (False, None)
         networked.repair(leader)
@@ -150,5 +144,5 @@ async def test_an_isolated_leader_keeps_confirmed_writes_and_reports_no_quorum(
             except StoreError:
                 return False
 
-        await in_time(caught_up)
+        await until(caught_up, seconds=ELECTION_SECONDS)
         assert (await a.values("a"))["multipath"] == acknowledged == b"after"

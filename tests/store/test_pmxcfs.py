@@ -37,9 +37,9 @@ from pathfleet.store import VALUE_LIMIT, Change, Member, Members, open_store
 from pathfleet.store import libqb as ipc
 from pathfleet.store.libqb import Connection
 from pathfleet.store.pmxcfs import PmxcfsStore
-from tests.patience import BUSY_SECONDS
+from tests.patience import BUSY_SECONDS, until
 from tests.replies import group, map_, path, reply
-from tests.store.conftest import eventually, require_libqb
+from tests.store.conftest import require_libqb
 from tests.store.pmxcfs_cluster import ROOT, Pmxcfs
 
 DEADLINE = 0.6
@@ -306,7 +306,7 @@ class TestConnection:
         async def gone() -> bool:
             return bool(pve.servers["a"].tell("dump")["connections"] == 0)
 
-        await eventually(gone, 5)
+        await until(gone, seconds=5)
 
     def test_200_connections_leak_nothing(self, pve: Pmxcfs, connection: Connection) -> None:
         def used() -> tuple[int, int]:

@@ -24,7 +24,7 @@ from pathfleet.store import Change, open_store, sqlite, sqlite_tables
 from pathfleet.store.sqlite import SQLiteStore
 from tests import hostile
 from tests.hostile import needs_root
-from tests.store.conftest import eventually
+from tests.patience import until
 
 
 @pytest.fixture
@@ -366,7 +366,7 @@ class TestWaits:
                     return False
                 return True
 
-            await eventually(works)
+            await until(works)
 
 
 # A process with restricted permissions or limited disk space, which prints the error.

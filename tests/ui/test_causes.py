@@ -10,9 +10,10 @@ from playwright.async_api import Locator, Page, expect
 
 from pathfleet.cluster.access import Role
 from pathfleet.lab import san_file
-from tests.api.site import Site, site, until
+from tests.api.site import Site, site
 from tests.core.fabric.san import TOPOLOGIES, Fault, San
 from tests.fakes import Memory, MemoryStore
+from tests.patience import until
 from tests.ui.conftest import accessible, accessible_in_both_themes, picture, signed_in
 
 #: More nodes and LUNs than have a place of their own.

@@ -6,7 +6,8 @@ from playwright.async_api import expect
 
 from pathfleet.lab.faults import inflict
 from tests.cli.commands import run_beside
-from tests.lab.test_demo import running, until
+from tests.lab.test_demo import running
+from tests.patience import until
 from tests.ui.conftest import accessible, picture
 
 

@@ -7,7 +7,6 @@ import json
 import re
 import subprocess
 import sys
-import time
 import tomllib
 from contextlib import contextmanager
 
@@ -15,7 +14,7 @@ import httpx2
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.cli.commands import run
-from tests.patience import BUSY_SECONDS
+from tests.patience import BUSY_SECONDS, PROCESS_SECONDS, block_until
 from tests.upgrade.interface import grouped
 
 LUNS = {"A": "3600a098038314c6c6e3f4b6f4c6c5a30", "B": "3600a098038314c6c6e3f4b6f4c6c5a31"}
@@ -88,13 +87,6 @@ def command(line, demo):
     return run("--config", f"{demo}/pve1.toml", *arguments)
 
 
-def until(holds):
-    ends = time.monotonic() + BUSY_SECONDS * 9
-    while not holds():
-        assert time.monotonic() < ends
-        time.sleep(0.2)
-
-
 def has_paths(demo, expected):
     luns = json.loads(command("status >", demo).out or "{}").get("luns", ())
     return sorted(cell["paths-active"] or 0 for lun in luns for cell in lun["nodes"].values()) == expected
@@ -112,8 +104,8 @@ def running(directory):
     with subprocess.Popen(arguments, stdout=subprocess.PIPE) as process:
         try:
             assert process.stdout.readline()
-            until(lambda: has_paths(demo, [4, 4]) and len([*demo.glob("*.api")]) == 2)
-            until(lambda: '"source": "agent"' in command("node pve2 >", demo).out)
+            block_until(lambda: has_paths(demo, [4, 4]) and len([*demo.glob("*.api")]) == 2, seconds=PROCESS_SECONDS)
+            block_until(lambda: '"source": "agent"' in command("node pve2 >", demo).out, seconds=PROCESS_SECONDS)
             yield demo
         finally:
             process.terminate()
@@ -123,12 +115,17 @@ def running(directory):
 def observed(demo):
     """Run the session, and return what it saw."""
     seen = [*_steps(CHANGES, demo)]
-    until(lambda: command("config status", demo).code == 0 and has_paths(demo, [4, 4, 4, 4]))
+    block_until(
+        lambda: command("config status", demo).code == 0 and has_paths(demo, [4, 4, 4, 4]), seconds=PROCESS_SECONDS
+    )
     seen += _steps(HEALTHY, demo)
     assert command("lab break pve1-hba0 --directory {demo}", demo).code == 0
-    until(lambda: has_paths(demo, [2, 2, 4, 4]))
-    until(lambda: '"kind": "cause"' in (ran := command("history >", demo)).out or "No such" in ran.err)
-    until(lambda: command("causes", demo).code in (1, 64))
+    block_until(lambda: has_paths(demo, [2, 2, 4, 4]), seconds=PROCESS_SECONDS)
+    block_until(
+        lambda: '"kind": "cause"' in (ran := command("history >", demo)).out or "No such" in ran.err,
+        seconds=PROCESS_SECONDS,
+    )
+    block_until(lambda: command("causes", demo).code in (1, 64), seconds=PROCESS_SECONDS)
     line = command("status --one-line", demo)
     words = [f"exit={line.code}", *line.out.split()[:2], *re.findall(r"\S+=", line.out.rpartition("|")[2])]
     seen += [("status --one-line", word) for word in words]

@@ -19,7 +19,7 @@ from tests.cli.commands import run, run_beside
 from tests.core.doctor.rules.test_now import cause, of, published
 from tests.core.examined import NOW, OTHER, WWID
 from tests.executor.apply_bench import lab, wwid
-from tests.store.conftest import eventually
+from tests.patience import until
 from tests.upgrade.previous import Member
 
 
@@ -70,9 +70,9 @@ async def test_config_apply_follows_changes(tmp_path):
                 return "no_path_retry 77" in await host.multipathd.effective()
 
             try:
-                await eventually(partial(store.values, host.node.name))
+                await until(partial(store.values, host.node.name))
                 await store.swap("multipath.cfg", b"defaults: defaults\n\tno-path-retry 77\n", None)
-                await eventually(is_applied)
+                await until(is_applied)
                 assert process.returncode is None
             finally:
                 process.kill()

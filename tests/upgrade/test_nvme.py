@@ -7,8 +7,9 @@ import pytest
 from pathfleet.lab import faults, san_file
 from pathfleet.lab.san import San
 from pathfleet.store import open_store
+from tests.patience import PROCESS_SECONDS, until
 from tests.upgrade.previous import Member
-from tests.upgrade.test_side_by_side import previous, until  # noqa: F401 - a fixture
+from tests.upgrade.test_side_by_side import previous  # noqa: F401 - a fixture
 
 pytestmark = pytest.mark.xdist_group("upgrade")
 
@@ -26,12 +27,18 @@ async def test_both_releases_side_by_side(tmp_path, previous):  # noqa: F811
             old.running(),
             new.running(),
         ):
-            await until(store.all_values, lambda found: sum("pathfleet" in of for of in found.values()) == 2)
+            await until(
+                store.all_values,
+                lambda found: sum("pathfleet" in of for of in found.values()) == 2,
+                seconds=PROCESS_SECONDS,
+            )
             seen = await old.json("status")
             assert ([len(lun["nodes"]) for lun in seen["luns"]], seen["causes"]) == ([2, 2, 2], [])
             assert (await old.json("impact", san.topology.arrays[1].node))["answer"] == "cannot-tell"
             # 0.2 rejects a response with a new flag, here `standby-only`
-            maps = await until(lambda: old.json("node", "pve2"), lambda found: found["source"] == "agent")
+            maps = await until(
+                lambda: old.json("node", "pve2"), lambda found: found["source"] == "agent", seconds=PROCESS_SECONDS
+            )
             assert namespace in json.dumps(maps["answer"])
             seen = await new.json("status")
             assert (len(seen["luns"]), [node["maps-known"] for node in seen["nodes"]]) == (6, [False, True])

@@ -8,10 +8,10 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -24,9 +24,8 @@ from pathfleet.lab.clock import Clock
 from pathfleet.lab.san import San
 from pathfleet.store import open_store
 from tests.executor.apply_bench import FRAGILE, lab, wwid
+from tests.patience import PROCESS_SECONDS, until
 from tests.upgrade.previous import COMMIT, Member, source
-
-T = TypeVar("T")
 
 pytestmark = pytest.mark.xdist_group("upgrade")  # one worker compiles the previous release
 
@@ -65,16 +64,6 @@ async def cluster(tmp_path: Path, previous: Path) -> AsyncIterator[Cluster]:
             pass  # commands do not create a store
         async with old.running(), new.running():
             yield Cluster(san, old, new, url, san.fabric.lun("vm1").wwid)
-
-
-async def until(ask: Callable[[], Awaitable[T]], is_so: Callable[[T], bool], *, seconds: float = 90) -> T:
-    """Repeat a request until its answer passes the check."""
-    loop = asyncio.get_running_loop()
-    ends = loop.time() + seconds
-    while not is_so(answer := await ask()):
-        assert loop.time() < ends, answer
-        await asyncio.sleep(0.3)  # the request can be a process, which takes the time of the members
-    return answer
 
 
 async def seen(member: Member) -> dict[str, dict[str, int]]:
@@ -132,10 +121,10 @@ async def test_both_releases_show_the_same_matrix(cluster: Cluster) -> None:
         return lambda luns: [*luns.values()] == [{"pve1": 4, "pve2": paths}] * 3
 
     for member in (cluster.old, cluster.new):
-        await until(partial(seen, member), usable(4))
+        await until(partial(seen, member), usable(4), seconds=PROCESS_SECONDS)
     faults.inflict(cluster.san, "break", "pve2-hba0")
     for member in (cluster.new, cluster.old):
-        await until(partial(seen, member), usable(2))
+        await until(partial(seen, member), usable(2), seconds=PROCESS_SECONDS)
     for asking, asked, why in (
         (
             cluster.old,
@@ -150,12 +139,12 @@ async def test_both_releases_show_the_same_matrix(cluster: Cluster) -> None:
 async def test_both_releases_apply_the_changes_of_either(cluster: Cluster) -> None:
     assert (await cluster.old.run("config", "lun", "add", cluster.lun)).code == 0
     for member in (cluster.old, cluster.new):
-        await until(partial(standings, member), all_applied)
+        await until(partial(standings, member), all_applied, seconds=PROCESS_SECONDS)
     refused = await cluster.new.run("config", "lun", "set", cluster.lun, "nodes=pve1")
     assert (refused.code, "pve1 has 0.1.0" in refused.err) == (69, True)
     assert (await cluster.new.run("config", "set", "no-path-retry=9")).code == 0
     for member in (cluster.old, cluster.new):
-        await until(partial(standings, member), all_applied)
+        await until(partial(standings, member), all_applied, seconds=PROCESS_SECONDS)
 
 
 async def test_an_error_of_the_previous_release_does_not_stop_other_nodes(cluster: Cluster) -> None:
@@ -168,11 +157,15 @@ async def test_an_error_of_the_previous_release_does_not_stop_other_nodes(cluste
             return has == {"pve1": ("failed", None), "pve2": ("applied", combined_digest(newer, b""))}
 
         for member in (cluster.old, cluster.new):
-            nodes = await until(partial(standings, member), told)
+            nodes = await until(partial(standings, member), told, seconds=PROCESS_SECONDS)
             assert "of-a-newer-release" in nodes["pve1"]["error"]
         assert "no property `of-a-newer-release`" in nodes["pve2"]["left-out"]
         await store.swap(FILE, CFG, revision)
-        await until(partial(standings, cluster.new), lambda nodes: all_applied(nodes) and "pve1" in nodes)
+        await until(
+            partial(standings, cluster.new),
+            lambda nodes: all_applied(nodes) and "pve1" in nodes,
+            seconds=PROCESS_SECONDS,
+        )
 
 
 async def test_an_upgrade_and_a_downgrade_keep_the_configuration_and_names(tmp_path: Path, previous: Path) -> None:
@@ -184,23 +177,40 @@ async def test_an_upgrade_and_a_downgrade_keep_the_configuration_and_names(tmp_p
             member = Member(host.node, tmp_path, release)
             async with member.running():
                 # wait for the release that runs now, because the store can still have the other one's value
-                await until(partial(asyncio.to_thread, member.log), lambda log: "applied digest" in log)
-                await until(partial(standings, member), lambda nodes: nodes["pve1"]["state"] == "applied")
+                await until(
+                    partial(asyncio.to_thread, member.log),
+                    lambda log: "applied digest" in log,
+                    seconds=PROCESS_SECONDS,
+                )
+                await until(
+                    partial(standings, member),
+                    lambda nodes: nodes["pve1"]["state"] == "applied",
+                    seconds=PROCESS_SECONDS,
+                )
                 assert "db" in await host.names()
 
 
 @pytest.mark.parametrize("previous", ["661ef4e"], ids=["0.2"], indirect=True)
 async def test_the_last_release_shares_matrix_causes_and_configuration(cluster):
     members = (cluster.old, cluster.new)
-    await until(partial(seen, cluster.old), lambda luns: luns.get(cluster.lun) == {"pve1": 4, "pve2": 4})
+    await until(
+        partial(seen, cluster.old),
+        lambda luns: luns.get(cluster.lun) == {"pve1": 4, "pve2": 4},
+        seconds=PROCESS_SECONDS,
+    )
     assert (await cluster.new.run("config", "set", "no-path-retry=9", "--no-canary")).code == 0
-    await until(partial(standings, cluster.old), all_applied)
+    await until(partial(standings, cluster.old), all_applied, seconds=PROCESS_SECONDS)
     faults.inflict(cluster.san, "break", "pve2-hba0")
     for member, other in (members, members[::-1]):
-        await until(partial(seen, member), lambda luns: [*luns.values()] == [{"pve1": 4, "pve2": 2}] * 3)
+        await until(
+            partial(seen, member),
+            lambda luns: [*luns.values()] == [{"pve1": 4, "pve2": 2}] * 3,
+            seconds=PROCESS_SECONDS,
+        )
         await until(
             partial(member.json, "causes"),
             lambda found: {node for each in found["causes"] for node in each["nodes"]} == {"pve2"},
+            seconds=PROCESS_SECONDS,
         )
         assert (await member.json("node", other.name))["source"] == "agent"
     limits = (await cluster.new.json("impact", "fabric:A"))["limits"]

@@ -7,6 +7,7 @@ from pathlib import Path
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.health import Facts, Verdict, flags, judge
 from pathfleet.errors import CannotTell
+from tests.patience import block_until
 from tests.vm.guest import target
 from tests.vm.machine import Machine
 
@@ -69,10 +70,7 @@ def configured(machine: Machine, text: str) -> None:
     """Add a configuration file for multipathd. The `machine` fixture removes it after the test."""
     machine.put(text.encode(), "/etc/multipath/conf.d/test.conf")
     machine.run("ask reconfigure")
-    deadline = time.monotonic() + NOTICE_SECONDS
-    while b"idle" not in machine.run("ask show daemon").stdout:
-        assert time.monotonic() < deadline, "multipathd has not finished reading its configuration"
-        time.sleep(0.2)
+    block_until(lambda: machine.run("ask show daemon").stdout, lambda said: b"idle" in said, seconds=NOTICE_SECONDS)
 
 
 def overridden(machine: Machine, *properties: str) -> None:
