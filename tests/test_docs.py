@@ -59,9 +59,13 @@ def test_every_state_and_flag_is_in_the_documentation(word: str) -> None:
 @pytest.mark.parametrize(
     "document", [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted(DOCS.rglob("*.md"))], ids=str
 )
-def test_every_link_leads_to_a_file(document: Path) -> None:
-    for link in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", document.read_text()):
-        assert (document.parent / link).exists(), link
+def test_every_link_leads_to_a_file_and_its_heading(document: Path) -> None:
+    for link, anchor in re.findall(r"\]\(([^)#:]*)(?:#([^)]*))?\)", document.read_text()):
+        target = document.parent / link if link else document
+        assert target.exists(), link
+        if anchor:
+            headings = re.findall(r"^#+ (.*)", target.read_text().lower(), re.MULTILINE)
+            assert anchor in {re.sub(r"[^\w -]", "", each).replace(" ", "-") for each in headings}, link
 
 
 def test_the_modules_of_the_architecture_exist() -> None:
@@ -86,3 +90,8 @@ def test_the_make_targets_of_the_readme_exist() -> None:
     makefile = (ROOT / "Makefile").read_text()
     for target in re.findall(r"^make ([a-z]+)", (ROOT / "README.md").read_text(), re.MULTILINE):
         assert re.search(rf"^{target}:", makefile, re.MULTILINE), target
+
+
+def test_contributing_lists_all_make_targets():
+    targets = re.findall(r"^([a-z-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
+    assert {*targets} == {*re.findall(r"`make ([a-z-]+)`", (ROOT / "CONTRIBUTING.md").read_text())}
