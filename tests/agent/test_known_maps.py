@@ -214,7 +214,9 @@ class TestARestart:
         node.reads(before=[SDA_GOES, SDB_GOES, MAP_GOES])
         await node.known.keep()
         again = Node(tmp_path)
-        assert again.known.lost == node.known.lost == again.known.all()
+        assert again.known.lost == node.known.lost
+        told = {wwid: (each.state, each.since) for wwid, each in again.known.all().items()}
+        assert told == {wwid: ("failed", each.since) for wwid, each in node.known.lost.items()}
         again.disks = [WWID]
         again.reads()
         assert again.known.lost == node.known.lost

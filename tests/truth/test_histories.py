@@ -21,3 +21,10 @@ def test_outputs_stay_true_through_breaks_repairs_reboots_and_waits(shape, caplo
         answers += found.answers
     assert answers["no"]
     assert answers["yes"] + answers["without-spare"] > answers["cannot-tell"]
+
+
+@pytest.mark.parametrize("seed", [177, 183], ids=["disk without a map", "all maps lost at a boot"])
+def test_an_error_stays_when_its_node_stops_reporting(seed):
+    found = outcome(seed)
+    assert any("The last report of" in line for line in found.log)
+    assert not found.violations, "\n".join(found.log)

@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent.departures import Departures
 from pathfleet.core.paths import arrays
-from pathfleet.core.paths.health import Verdict
+from pathfleet.core.paths.health import Health, Verdict
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
 from pathfleet.errors import SettingsError
@@ -107,7 +107,9 @@ class KnownMaps:
 
     def all(self) -> Reports:
         """Return all maps as they were last seen. They are used while the current ones are unknown."""
-        return {**self.lost, **self._former, **_gone(_reports(self._verdicts), self._seen)}
+        # without a report beside them, only the state tells the lost maps from the others
+        lost = {wwid: replace(map_, state=Health.FAILED.value, paths_active=0) for wwid, map_ in self.lost.items()}
+        return {**lost, **self._former, **_gone(_reports(self._verdicts), self._seen)}
 
     def update(self, verdicts: tuple[Verdict, ...], running_luns: Callable[[], Collection[str]]) -> None:
         """Update the maps after a reading.

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.broken import Broken
 from pathfleet.core.doctor.findings import Examined, Match, Rule, Severity, listed, on_node, rule, subject_of
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.fabric.report import DOWN, GONE
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
 from pathfleet.core.matrix.matrix import State
@@ -205,8 +206,18 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         if not column.doubt:
             continue
-        if luns := sorted(_unusable(column).intersection(column.unknown_luns) | _never_had(column, examined)):
-            yield on_node(node, f"LUNs: {listed(column.name_of(wwid) or wwid for wwid in luns)}")
+        luns = sorted(_unusable(column).intersection(column.unknown_luns) | _never_had(column, examined))
+        explained = {disk.device for cause in examined.causes for disk in cause.disks if disk.node == node}
+        if names := [*(column.name_of(wwid) or wwid for wwid in luns), *sorted(_cut_off(column) - explained)]:
+            yield on_node(node, f"LUNs: {listed(names)}")
+
+
+def _cut_off(column: Column) -> set[str]:
+    """Return the disks in use without a map whose connection was down by the last report."""
+    last = column.published.fabric
+    if last is None:
+        return set()
+    return {disk.device for disk in last.bare if disk.users and last.nexuses[disk.over][2] in (DOWN, GONE)}
 
 
 def _never_had(column: Column, examined: Examined) -> set[str]:
@@ -232,7 +243,7 @@ def _unusable(column: Column) -> set[str]:
     ):
         gone = source.had.keys() - column.maps.keys()
         if column.by_proxmox or not was_read:
-            # without multipathd, `had` has all maps, and the lost ones are older
+            # without multipathd, `had` has all maps; release 0.2 tells the lost ones only by their age
             last = max((each.since or 0 for each in source.had.values()), default=0)
             gone = {wwid for wwid in gone if (source.had[wwid].since or last) < last}
         lost |= gone
