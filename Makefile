@@ -10,7 +10,7 @@ IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 
-.PHONY: demo test test-cluster test-traffic test-verdicts test-nvme lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-audit test-cluster test-traffic test-verdicts test-nvme lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -18,6 +18,7 @@ help:
 	@echo "make check           run the tests that need no virtual machine"
 	@echo "make lint            check format, style, types and import rules"
 	@echo "make test-cluster    run the tests that need a cluster of virtual machines"
+	@echo "make test-audit      compare an audit over OpenSSH and of sos reports with the agent in a virtual machine"
 	@echo "make test-verdicts   break real iSCSI in a virtual machine and check what the package says"
 	@echo "make test-nvme       break real NVMe/TCP in a virtual machine and compare with direct reads"
 	@echo "make test-traffic    delay, drop and take out real iSCSI and NVMe/TCP paths while I/O runs"
@@ -71,6 +72,10 @@ test-cluster: .venv/ready
 test-nvme: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_NVME=1 $(RUN)pytest -s tests/vm/test_nvme.py
+
+test-audit: .venv/ready
+	tools/system_deps
+	PATHFLEET_VM_AUDIT=1 $(RUN)pytest -s tests/vm_audit
 
 test-verdicts: .venv/ready
 	tools/system_deps

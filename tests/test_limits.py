@@ -13,6 +13,15 @@ SOURCES = {
     "file for `inspect`": "cli.inspect.SIZE_LIMIT",
     "maps for `inspect`": "cli.inspect.MAPS_LIMIT",
     "maps, path groups and paths together for `inspect`": "cli.inspect.OBJECTS_LIMIT",
+    "text, file of a report, answer of a host or capture for `audit`": "capture.model.SIZE_LIMIT",
+    "lines of a text for `inspect` or `audit`": "capture.model.LINES_LIMIT",
+    "commands in a pasted text": "capture.texts.COMMANDS_LIMIT",
+    "archive for `audit`, without compression": "capture.reports.ARCHIVE_LIMIT",
+    "files in such an archive": "capture.reports.MEMBERS_LIMIT",
+    "the part of an archive that is about storage": "capture.reports.KEPT_LIMIT",
+    "captures in an audit": "capture.model.CAPTURES_LIMIT",
+    "bundle, without compression": "capture.bundle.BUNDLE_LIMIT",
+    "file of hosts": "capture.ssh._HOSTS_LIMIT",
     "overrides, or a file for `config lint`": "core.config.lint.SIZE_LIMIT",
     "each file for `config import`": "cluster.config_import.FILE_LIMIT",
     "line of multipath.conf": "core.config.tokens.LINE_LIMIT",
@@ -47,7 +56,7 @@ SOURCES = {
     "timeline of the lab": "lab.control.LINE_LIMIT",
     "steps of a timeline, with each flap": "lab.timeline._STEPS_LIMIT",
 }
-UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "PiB": 1 << 50}
+UNITS = {"KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "PiB": 1 << 50}
 
 
 def enforced(row):

@@ -9,9 +9,10 @@ from typing import Final
 
 from pathfleet import saved
 from pathfleet.capture.assemble import assemble, subject_of
-from pathfleet.capture.model import CAPTURES_LIMIT, LINES_LIMIT, SIZE_LIMIT, Capture, Output
+from pathfleet.capture.model import LINES_LIMIT, SIZE_LIMIT, Capture, Output
 from pathfleet.errors import CannotTell
 
+COMMANDS_LIMIT: Final = 20_000
 SCRIPT_START: Final = "#pathfleet script "
 _SECTION: Final = re.compile(r"^#pathfleet (?P<command>.*)\n?", re.MULTILINE)
 _OF_PVEREPORT: Final = re.compile(r"^(?:==== .*|# (?P<command>.*))\n?", re.MULTILINE)
@@ -90,8 +91,8 @@ def _of_session(text: str, name: str) -> list[Capture]:
     hosts = defaultdict[str, list[tuple[str | None, Output]]](list)
     host = name
     for count, (prompt, output) in enumerate(_split(text, _PROMPT)):
-        if count > 10 * CAPTURES_LIMIT:
-            raise CannotTell(f"it has more than {10 * CAPTURES_LIMIT} commands, which is the limit")
+        if count > COMMANDS_LIMIT:
+            raise CannotTell(f"it has more than {COMMANDS_LIMIT} commands, which is the limit")
         command = f"{prompt['own'] or ''} {prompt['command']}" if prompt else ""
         if prompt and (subject := subject_of(command)):
             host = prompt["host"] or host
