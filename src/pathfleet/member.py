@@ -127,6 +127,7 @@ class Member:
                 "history": record,
             },
             introduce=self._server.introduce,
+            is_outdated=self._server.has_new_partners,
             on_alive=live.heartbeat,
         )
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.agent import loop
 from pathfleet.cli.peers import Peers
 from pathfleet.core.storage.tasks import Holders, Volumes
 from pathfleet.errors import PathfleetError
@@ -81,6 +82,13 @@ async def reaches(demo: Demo, host: str, other: str) -> bool:
     except PathfleetError:
         return False
     return True
+
+
+async def test_a_new_peer_is_reached_without_waiting_for_a_poll(tmp_path, monkeypatch):
+    monkeypatch.setattr(loop, "POLL_SECONDS", 600.0)
+    async with running(tmp_path, STORED) as found:
+        await until(lambda: reaches(found, "pve1", "pve2"))
+        await until(lambda: reaches(found, "pve2", "pve1"))
 
 
 async def on(demo: Demo, host: str, *arguments: str) -> Ran:

@@ -65,7 +65,7 @@ class Agent:
 
     `on_store` are further tasks that need the open store, `beside` are those that do not. `introduce` completes the
     information that the node publishes. `on_alive` is called after each heartbeat, with the error if the store
-    rejected it or the values of the node.
+    rejected it or the values of the node. `is_outdated` tells whether `introduce` has news.
     """
 
     def __init__(
@@ -79,6 +79,7 @@ class Agent:
         beside: Tasks = MappingProxyType({}),
         introduce: Callable[[NodeInfo], NodeInfo] = lambda info: info,
         on_alive: Callable[[StoreError | None], None] = lambda _: None,
+        is_outdated: Callable[[], bool] = lambda: False,
     ) -> None:
         self._store = store
         self._collector = collector
@@ -89,6 +90,7 @@ class Agent:
         self._beside = beside
         self._introduce = introduce
         self._on_alive = on_alive
+        self._is_outdated = is_outdated
         #: The last reading, None before the first one and while the store fails.
         self.snapshot: Snapshot | None = None
         self._start = int(time.time())
@@ -222,7 +224,7 @@ class Agent:
     async def _watch_connections(self) -> None:
         """Look at links and sessions: a SAN without I/O raises no uevent when they go down."""
         while True:
-            if await self._collector.connections_changed() or self._collector.stall_lasts():
+            if await self._collector.connections_changed() or self._collector.stall_lasts() or self._is_outdated():
                 self._wake.set()
             await asyncio.sleep(CONNECTIONS_SECONDS)
 

@@ -103,6 +103,7 @@ class Server:
         authenticator = service.authenticator()
         self._application = application(service, operations, authenticator, Page(web.files()))
         self._fingerprint: str | None = None
+        self._introduced_to: list[str] = []
         self._certificate_end: int | None = None
         #: The address of the TCP port while it is open.
         self.endpoint: Endpoint | None = None
@@ -135,10 +136,18 @@ class Server:
         if self._settings.api_has_tls:
             await self._tls()
 
+    def has_new_partners(self) -> bool:
+        """Return whether a node has appeared since `introduce`. It rejects this node's requests until the next one."""
+        return not {*self._introduced_to}.issuperset(self._partners())
+
+    def _partners(self) -> list[str]:
+        return self._relay.holders.partners() if self._relay else [*self._live.columns]
+
     def introduce(self, info: NodeInfo) -> NodeInfo:
         """Return the node's published value with its API address and the hashes of its secrets for other nodes."""
         hashes, room = {}, _HASHES_BYTES
-        for node in self._relay.holders.partners() if self._relay else self._live.columns:
+        self._introduced_to = self._partners()
+        for node in self._introduced_to:
             hashes[node] = digest(secret_for(node, self._secret))
             room -= len(f'"{node}":"{hashes[node]}",')
             if room < 0:

@@ -53,10 +53,11 @@ class UnmappedDisks:
 
         `before` has what sysfs no longer tells of a disk whose connection failed before this process started.
         """
-        if self._clock() >= self._read_again or mapped != self._mapped:
+        if self._clock() >= self._read_again or (mapped is not self._mapped and mapped != self._mapped):
             last = {disk.device: disk for disk in (*before, *self._found)}
             self._found = tuple(sorted(self._disks(mapped, last), key=lambda disk: disk.device))
-            self._mapped, self._read_again = mapped, self._clock() + _KEEP_SECONDS
+            self._read_again = self._clock() + _KEEP_SECONDS
+        self._mapped = mapped
         return self._found
 
     def _disks(self, mapped: frozenset[str], last: dict[str, Unmapped]) -> Iterator[Unmapped]:
