@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 File = str | os.PathLike[str]
 T = TypeVar("T")
 
-#: A command that can do without the agent waits for it this long.
+#: A command that can do without the agent waits for it this long for each hundred nodes.
 _AGENT_SECONDS: Final = 3.0
 
 
@@ -88,21 +88,21 @@ async def seen(current: Settings, name: str, kind: type[T], of_store: Callable[[
     """
     async with open_store(current.store_url) as store:
         members = await store.members()  # the agent may not have noticed yet that the store fails
-        told = await _of_agent(current, name, kind) if members.quorate else None
+        told = await _of_agent(current, name, kind, len(members.nodes)) if members.quorate else None
         return told or of_store(await live.look(store, node=current.node))
 
 
 async def look(store: Store, current: Settings) -> Live:
     """Return all reports from the store, with what only the agent on this node knows. Raises StoreError."""
     found = await live.look(store, node=current.node)
-    found.view.followed = await _of_agent(current, "status", Status)
+    found.view.followed = await _of_agent(current, "status", Status, len(found.view.online))
     return found
 
 
-async def _of_agent(current: Settings, name: str, kind: type[T]) -> T | None:
+async def _of_agent(current: Settings, name: str, kind: type[T], nodes: int) -> T | None:
     with suppress(PathfleetError):
         if os.access(current.api_socket_file, os.W_OK):
-            client = Client(current.api_socket_file, deadline_seconds=_AGENT_SECONDS)
+            client = Client(current.api_socket_file, deadline_seconds=_AGENT_SECONDS * max(1, nodes / 100))
             return await client.get(("cluster", "multipath", name), kind)
     return None
 

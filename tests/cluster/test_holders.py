@@ -218,6 +218,14 @@ async def test_without_a_holder_a_node_reads_the_store_or_says_unknown(cluster, 
     assert (await plain.api.get(f"{MULTIPATH}/status")).status_code == 503
 
 
+async def test_no_node_reads_the_store_while_the_holders_start(cluster):
+    holder, plain = await cluster.pair()
+    async with holder.role.live._updating:
+        holder.role.live.ready = False
+        response = await plain.api.get(f"{MULTIPATH}/status")
+    assert (response.status_code, plain.role.live.pace) == (503, Pace.NEVER)
+
+
 async def test_a_cluster_becomes_small_again(cluster):
     both = await cluster.pair()
     await cluster.peers.stop()

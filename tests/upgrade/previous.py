@@ -55,7 +55,8 @@ class Member:
         own = directory / node.name
         own.mkdir(exist_ok=True)
         address = f"127.0.0.1:{_free_port()}"
-        Tree(node.kernel, own / "sys").write()
+        self.tree = Tree(node.kernel, own / "sys")
+        self.tree.write()
         assert node.directory is not None
         self.name = node.name
         self._files = node.directory

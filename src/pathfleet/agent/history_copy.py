@@ -45,6 +45,6 @@ def append(db: Connection, copy: Copy) -> None:
         db.execute("DELETE FROM present")
         for each in copy.present:
             luns, nodes = ([ids[name] for name in names] for names in (each.luns, each.nodes))
-            rows = ((lun, node, each.facts) for lun in luns for node in nodes)
-            db.executemany("INSERT OR REPLACE INTO present VALUES (?, ?, ?)", rows)
+            for lun in luns:
+                tables.set_present(db, lun, nodes, each.facts)
     tables.alive(db, copy.until)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from sqlite3 import Connection
 from typing import Final, NamedTuple
 
@@ -116,14 +116,12 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
     is_first = db.execute("SELECT 1 FROM present LIMIT 1").fetchone() is None
     if is_first and not whole:
         return False
-    points: dict[tuple[str, str], list[Point]] = {}
-    for time, lun, node, facts in [*seen, *(_gone(db, now, seen) if whole else ())]:
-        points.setdefault((lun, node), []).append((time, facts))
+    known = _present(db) if whole else {}
     ids, found = Ids(db), list[tuple[int, str, str, Change]]()
-    for (lun, node), each in points.items():
+    fresh = dict[tuple[int, bytes], list[int]]()
+    for (lun, node), each in _points(db, now, seen, known).items():
         key = ids[lun], ids[node]
-        row = db.execute("SELECT facts FROM present WHERE lun = ? AND node = ?", key).fetchone()
-        before = old = row and row[0]
+        before = old = known.get(key[1], {}).get(key[0]) if whole else _facts(db, *key)
         for time, seen_then in steps(old, each) if lun else each:
             facts = seen_then if lun else completed(before, seen_then)
             if not is_first:
@@ -133,7 +131,9 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
         if before is None:
             db.execute("DELETE FROM present WHERE lun = ? AND node = ?", key)
         elif before != old:
-            db.execute("INSERT OR REPLACE INTO present VALUES (?, ?, ?)", (*key, before))
+            fresh.setdefault((key[0], before), []).append(key[1])
+    for (number, same), nodes in fresh.items():
+        set_present(db, number, nodes, same)
     if is_first:
         add(ids, now, Change("gap", "recording starts"), (), (), (_GAP,))
     for group in grouped(found):
@@ -141,12 +141,40 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
     return True
 
 
-def _gone(db: Connection, now: int, seen: Iterable[Seen]) -> Iterator[Seen]:
-    here = {(lun, node) for _, lun, node, _ in seen}
-    query = (
-        "SELECT coalesce(a.text, ''), b.text FROM present LEFT JOIN name a ON a.id = lun JOIN name b ON b.id = node"
-    )
-    return ((now, lun, node, None) for lun, node in db.execute(query).fetchall() if (lun, node) not in here)
+def _points(
+    db: Connection, now: int, seen: Iterable[Seen], known: dict[int, dict[int, bytes]]
+) -> dict[tuple[str, str], list[Point]]:
+    """Return the facts by LUN and node. Those that are `known` and not `seen` are gone."""
+    points: dict[tuple[str, str], list[Point]] = {}
+    for time, lun, node, facts in seen:
+        points.setdefault((lun, node), []).append((time, facts))
+    texts = _Texts(db)
+    texts[0] = ""
+    for pair in ((texts[lun], texts[node]) for node, luns in known.items() for lun in luns):
+        if pair not in points:
+            points[pair] = [(now, None)]
+    return points
+
+
+def _facts(db: Connection, lun: int, node: int) -> bytes | None:
+    row = db.execute("SELECT facts FROM present WHERE lun = ? AND node = ?", (lun, node)).fetchone()
+    return row[0] if row else None
+
+
+def _present(db: Connection) -> dict[int, dict[int, bytes]]:
+    """Return all facts by node and LUN. In few rows, because the thread waits for the interpreter after each."""
+    found: dict[int, dict[int, bytes]] = {}
+    query = "SELECT lun, facts, group_concat(node) FROM present WHERE node != 0 GROUP BY lun, facts"
+    for lun, facts, nodes in db.execute(query):
+        for node in nodes.split(","):
+            found.setdefault(int(node), {})[lun] = facts
+    return found
+
+
+def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) -> None:
+    """Set the last known facts of a LUN on several nodes."""
+    query = "INSERT OR REPLACE INTO present SELECT ?, value, ? FROM json_each(?)"
+    db.execute(query, (lun, facts, msgspec.json.encode(nodes).decode()))
 
 
 def record_causes(db: Connection, now: int, causes: Iterable[CauseEntry], end_of: Callable[[str], int | None]) -> None:

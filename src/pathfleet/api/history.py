@@ -106,7 +106,7 @@ def sources(holders: Holders, peers: Peers) -> list[Callable[[int], Awaitable[Co
 
     async def ask(node: str, after: int) -> Copy:
         path = ("cluster", "multipath", "history", "after", str(after))
-        return await peers.ask(node, path, Copy, deadline_seconds=30)
+        return await peers.ask(node, path, Copy, deadline_seconds=120)
 
     nodes = dict.fromkeys((*holders.predecessors, *holders.names))
     return [partial(ask, node) for node in nodes if node != holders.node]

@@ -49,6 +49,7 @@ class Relay:
         self.proofs = Proofs(holders)
         self._peers = peers
         self._failed: dict[str, float] = {}
+        self._starting: set[str] = set()
 
     async def respond(
         self, request: Request, body: bytes, client: Principal, check: Callable[[], Awaitable[object]]
@@ -61,6 +62,9 @@ class Relay:
         headers = {name: request.headers[name].encode("latin-1") for name in _ASKED if name in request.headers}
         async with AsyncExitStack() as stack:
             found = await self._first(stack, client, request.method, target, asked=headers, body=body)
+            if found is None and not self.holders.on_duty.value and self._starting & {*self.holders.names}:
+                # further readers would slow them down
+                raise Unreachable("the nodes that hold the view are still reading the store: try again in a moment")
             return None if found is None else _Relayed(found, stack.pop_all(), check)
 
     async def get(self, path: str, client: Principal) -> bytes | None:
@@ -93,6 +97,7 @@ class Relay:
                 CLIENT_HEADER: quote(client.name),
             }
             headers = {"accept-encoding": b"identity", **asked, **{key: text.encode() for key, text in own.items()}}
+            self._starting.discard(name)
             try:
                 if info and info.api:
                     base, tls = trusted(name, info, info.api)
@@ -104,6 +109,8 @@ class Relay:
                     if response.status_code not in _UNTOUCHED:
                         self._failed.pop(name, None)
                         return response
+                    if response.status_code == NotHolder.status:
+                        self._starting.add(name)
             except (PathfleetError, httpx2.ConnectError, httpx2.ConnectTimeout):
                 pass
             except _ERRORS as error:

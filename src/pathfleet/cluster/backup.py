@@ -47,7 +47,7 @@ class Backup(_Head, frozen=True, rename="kebab"):
 
 async def take(store: Store, now: int) -> Backup:
     """Return the files as they were at one moment. Raises Busy, StoreError."""
-    by_proxmox = proxmox.is_active(store, await store.all_values())
+    by_proxmox = await proxmox.configures(store)
     before = None
     for _ in range(_TRIES):
         found = await store_files.read(store, store_files.LASTING)

@@ -55,7 +55,7 @@ async def change(store: Store, nodes: Nodes, edit: Callable[[str], str], *, dige
 
     Raises Conflict if `digest` is outdated, the errors of `edit`, StoreError.
     """
-    if proxmox.is_active(store, await store.all_values()):
+    if await proxmox.configures(store):
         return await _changed_by_proxmox(store, nodes, edit, digest)
     async with store.lock(storagecfg.FILE):
         before = await _unchanged(store, digest)
@@ -137,9 +137,7 @@ async def removal(store: Store, nodes: Nodes, name: str, *, digest: str | None =
     current = await _unchanged(store, digest)
     storagecfg.remove(current.text, name)
     storage = current.storages.storages[name]
-    what = (
-        f"remove storage {name}{' and its permissions' if proxmox.is_active(store, await store.all_values()) else ''}"
-    )
+    what = f"remove storage {name}{' and its permissions' if await proxmox.configures(store) else ''}"
     steps = [Step(None, f"{what}; its data stays, but guests with a disk in it can no longer start or migrate")]
     if storage.kind != "lvm":
         return steps
