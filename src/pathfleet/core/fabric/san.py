@@ -49,6 +49,7 @@ class Fabric:
         self._placed: tuple[Window, ...] = ()
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
+        self._causes: tuple[object, CausesDocument] = None, CausesDocument((), ())
 
     def note(self, content: bytes | None) -> None:
         """Take the content of the store's file `notes.FILE` for the next `follow`."""
@@ -157,9 +158,17 @@ class Fabric:
 
     def causes(self, now: float) -> CausesDocument:
         """Return the current causes, the worst first."""
-        seen = self._seen or Seen()
+        seen, now = self._seen or Seen(), self._lost_at or now
+        by_time = watch.is_settled(seen, self._graph, now), any(cause.slowness for cause in seen.causes) and now
+        # `follow` replaces the maintenance together with the graph and the causes
+        key = self._maintenance, self._columns, self._notes, by_time
+        if key != self._causes[0]:
+            self._causes = key, self._worded(seen, now)
+        return self._causes[1]
+
+    def _worded(self, seen: Seen, now: float) -> CausesDocument:
         others = [_entry(trouble, seen.since.get(trouble.id)) for trouble in self._troubles]
-        found = document.entries(seen, self._graph, self.names, self._lost_at or now)
+        found = document.entries(seen, self._graph, self.names, now)
         by_id = {cause.id: cause for cause in seen.causes}
         marked = (self._maintenance.marked(each, by_id.get(each.id)) for each in (*found, *others))
         order = ("error", "warning", "info")
