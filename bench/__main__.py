@@ -7,6 +7,7 @@ import importlib
 import json
 import os
 import platform
+import re
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -37,12 +38,24 @@ def machine() -> dict[str, object]:
     }
 
 
+def _write(name: str, rows: list[Row]) -> None:
+    """Replace the first table in the section of a benchmark, or add one."""
+    page = _HERE.parent / "docs/benchmarks.md"
+    lines = "".join(f"{line}\n" for line in table(f"at load {os.getloadavg()[0]:.0f}", rows))
+    section = re.compile(rf"^(## {name}:.*\n(?:\n*[^|#\n].*\n)*)(?:\n(?:\|.*\n)+)?", re.MULTILINE)
+    text, count = section.subn(lambda found: f"{found[1]}\n{lines}", page.read_text("utf-8"))
+    if not count:
+        raise SystemExit(f"{page} has no section `## {name}: ...`")
+    page.write_text(text, "utf-8")
+
+
 def main() -> None:
     """Run the named benchmarks, or all."""
     known = benches()
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(known))
     parser.add_argument("--json", action="store_true", help="print one JSON document instead of tables")
+    parser.add_argument("--write", action="store_true", help="also replace the tables in docs/benchmarks.md")
     chosen = parser.parse_args()
     if unknown := [name for name in chosen.names if name not in known]:
         parser.error(f"no bench {unknown[0]!r}; there are {', '.join(known)}")
@@ -53,6 +66,8 @@ def main() -> None:
     for name in names:
         rows = list(known[name]())
         document[name] = msgspec.to_builtins(rows)
+        if chosen.write:
+            _write(name, rows)
         if not chosen.json:
             print("", *table(name, rows), sep="\n", flush=True)
     if chosen.json:

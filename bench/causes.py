@@ -6,7 +6,7 @@ import random
 from collections.abc import Iterator
 
 from bench.row import Row
-from bench.timing import here, take_turns
+from bench.unit import in_units
 from pathfleet.core.fabric.causes import causes
 from pathfleet.core.fabric.graph import build
 from pathfleet.core.fabric.impact import answer, impact
@@ -15,7 +15,6 @@ from pathfleet.lab import san_file
 from pathfleet.lab.topology import Topology
 from tests.core.fabric.san import Fault, San
 
-_MS = 1_000
 _MANY = 20
 
 
@@ -26,19 +25,15 @@ def rows() -> Iterator[Row]:
     told = [*switch.testimonies()]
     one, many = build(told), scattered.graph()
     port = next(part for part in one.parts.values() if part.kind == "array-port")
-    times = take_turns(
-        {
-            "the graph, after a changed report": here(lambda: build(told)),
-            "causes with a broken switch": here(lambda: causes(one)),
-            f"causes with {_MANY} broken ports": here(lambda: causes(many)),
-            "impact of a fabric": here(lambda: impact(one, [one.parts["fabric:B"]])),
-            "whether one port can be taken out": here(lambda: answer(one, port)),
-        },
-        rounds=11,
-        repeats=1,
-    )
-    for what, found in times.items():
-        yield Row(what, found.best * _MS, found.median * _MS, "ms", at_most=30)
+    works = {
+        "the graph, after a changed report": lambda: build(told),
+        "causes with a broken switch": lambda: causes(one),
+        f"causes with {_MANY} broken ports": lambda: causes(many),
+        "impact of a fabric": lambda: impact(one, [one.parts["fabric:B"]]),
+        "whether one port can be taken out": lambda: answer(one, port),
+    }
+    for what, work in works.items():
+        yield in_units(what, work, rounds=11, at_most=1.5)
     size = len(switch.values(switch.topology.hosts[0].name, 1)[KEY])
     yield Row("what a node publishes", size, unit="bytes", at_most=1_500)
 

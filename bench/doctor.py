@@ -10,6 +10,7 @@ import msgspec
 
 from bench import cluster_values
 from bench.row import Row
+from bench.unit import compared
 from pathfleet.cluster import doctor, live
 from pathfleet.core import wire
 from pathfleet.core.facts import MapFacts, NodeFacts
@@ -23,9 +24,7 @@ LUNS = 1_000
 
 
 def rows() -> Iterator[Row]:
-    """Run it three times."""
-    seconds = sorted(asyncio.run(_judged()) for _ in range(5))
-    yield Row(f"the doctor of {NODES} nodes", seconds[0] * 1000, seconds[2] * 1000, "ms of CPU", at_most=2_000)
+    yield compared(f"the doctor of {NODES} nodes", lambda _: asyncio.run(_judged()), rounds=5, at_most=100)
 
 
 async def _judged() -> float:

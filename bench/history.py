@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 import msgspec
 
 from bench.row import Row
-from bench.timing import here, take_turns
+from bench.unit import in_units
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history import ALIVE_SECONDS, Recorder
 from pathfleet.cluster.live import look
@@ -50,9 +50,8 @@ def rows() -> Iterator[Row]:
             "90 days of a LUN on a node": Query(start, (_LUNS[7], _NODES[3])),
             "90 days of a node without changes": Query(start, ("pve99",)),
         }
-        calls = {what: here(partial(tables.find, db, query, 0)) for what, query in queries.items()}
-        for what, found in take_turns(calls, rounds=11, repeats=1).items():
-            yield Row(what, found.best * _MS, found.median * _MS, "ms", at_most=200)
+        for what, query in queries.items():
+            yield in_units(what, partial(tables.find, db, query, 0), rounds=11, at_most=10)
         seen = [(_NOW, lun, node, _DAMAGE) for node in _NODES for lun in _LUNS]
         began = time.process_time()
         db.execute("BEGIN")

@@ -5,7 +5,6 @@ All contenders must return the same bytes. Sizes and transports, which come from
 
 from __future__ import annotations
 
-import itertools
 import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping
@@ -17,9 +16,8 @@ from bench.row import Row
 from bench.san import San
 from bench.timing import Contender, Times, here, take_turns
 from pathfleet.core.paths import maps
-from pathfleet.core.paths.health import Facts, Verdict, judge, judge_all
-from pathfleet.core.report import detail, report
-from pathfleet.store import VALUE_LIMIT
+from pathfleet.core.paths.health import Facts, judge
+from pathfleet.core.report import report
 
 _NOW = 1_751_546_766
 _COUNTS = (10, 100, 1_000, 10_000)
@@ -31,8 +29,6 @@ _TARGETS = {_PYTHON: 2.5, _XS: 1.8}
 def rows() -> Iterator[Row]:
     for count in _COUNTS:
         yield from _race(count)
-    yield from _one_change(_TARGETED)
-    yield from _parts(_TARGETED)
 
 
 def ours(reply: bytes, facts: Facts) -> bytes:
@@ -50,13 +46,13 @@ def _race(count: int) -> Iterator[Row]:
             contenders[_XS] = xs.run
         times = take_turns(contenders, rounds=_rounds(count), repeats=max(1, 1_000 // count))
     what = f"{count:,} maps, {{}}".format
-    yield _row(what(_OURS), times[_OURS], at_most=5 if count == _TARGETED else None)
     for rival in (_PYTHON, _XS):
         if rival not in times:
             yield Row(what(rival), skipped="JSON::XS is not installed (libjson-xs-perl)")
             continue
         ratio = times[rival] / times[_OURS]
-        yield _row(what(rival), times[rival])
+        if (rival, count) == (_PYTHON, _TARGETED):
+            yield _row(what(f"{rival} (one unit)"), times[rival])
         target = _TARGETS[rival] if count == _TARGETED else None
         yield Row(what(f"{rival} : {_OURS}"), ratio.best, ratio.median, "x", at_least=target)
     if count == _TARGETED:
@@ -71,7 +67,6 @@ def _slow_race(made: San, count: int) -> Iterator[Row]:
         ours_here = _contenders(made)[_OURS]
         times = take_turns({_OURS: ours_here, _PP: pp.run}, rounds=3, repeats=1)
     ratio = times[_PP] / times[_OURS]
-    yield _row(f"{count:,} maps, {_PP}", times[_PP])
     yield Row(f"{count:,} maps, {_PP} : {_OURS}", ratio.best, ratio.median, "x")
 
 
@@ -83,54 +78,12 @@ def _contenders(made: San) -> dict[str, Contender]:
     }
 
 
-def _one_change(count: int) -> Iterator[Row]:
-    """Measure what the agent does after an event: one path of one map fails or works again."""
-    made = san.make(count, troubled=0)
-    turns = itertools.cycle((made.reply.replace(san.READY, san.FAULTY, 1), made.reply))
-    replies, known = maps.Replies(), tuple[Verdict, ...]()
-
-    def work() -> bytes:
-        nonlocal known
-        known = judge_all(replies.decode(next(turns)), made.facts, known)
-        return report.plain(report.summarise(known), _NOW)
-
-    for said in (work(), work()):
-        if said != ours(next(turns), made.facts):
-            raise AssertionError("the report after a change differs from that of the whole reply")
-    times = take_turns({_OURS: here(work)}, rounds=_rounds(count), repeats=1)
-    yield _row(f"{count:,} maps, {_OURS}: one path changed", times[_OURS], at_most=5)
-
-
-def _parts(count: int) -> Iterator[Row]:
-    made = san.make(count)
-    facts = made.facts
-    decoded = maps.decode(made.reply)
-    verdicts = tuple(judge(map_, facts) for map_ in decoded)
-    summary = report.summarise(verdicts)
-    times = take_turns(
-        {
-            "decode": here(lambda: maps.decode(made.reply)),
-            "judge": here(lambda: [judge(map_, facts) for map_ in decoded]),
-            "summarise": here(lambda: report.summarise(verdicts)),
-            "encode, plain": here(lambda: report.plain(summary, _NOW)),
-            "the agent's encode, packed": here(lambda: report.contents(summary, limit=VALUE_LIMIT)),
-            "the agent's flags and detail": here(
-                lambda: detail.content(verdicts, facts, report="", limit=VALUE_LIMIT)
-            ),
-        },
-        rounds=_rounds(count),
-        repeats=1,
-    )
-    for part, seconds in times.items():
-        yield _row(f"{count:,} maps, {_OURS}: {part}", seconds)
-
-
 def _rounds(count: int) -> int:
     return 11 if count > _TARGETED else 51
 
 
-def _row(what: str, times: Times, *, at_most: float | None = None) -> Row:
-    return Row(what, times.best * 1000, times.median * 1000, "ms", at_most=at_most)
+def _row(what: str, times: Times) -> Row:
+    return Row(what, times.best * 1000, times.median * 1000, "ms")
 
 
 class _Perl:

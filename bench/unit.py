@@ -6,14 +6,19 @@ from collections.abc import Callable
 
 from bench import rival_json, san
 from bench.row import Row
-from bench.timing import here, take_turns
+from bench.timing import Contender, here, take_turns
 
 
 def in_units(what: str, work: Callable[[], object], *, rounds: int = 21, at_most: float | None = None) -> Row:
     """Run `work` and the unit in turn, and return the ratio of their CPU times."""
+    return compared(what, here(work), rounds=rounds, at_most=at_most)
+
+
+def compared(what: str, contender: Contender, *, rounds: int, at_most: float | None = None) -> Row:
+    """Do the same for work that measures its own time."""
     made = san.make(1_000)
     transports = made.transports()
     unit = here(lambda: rival_json.report(made.reply, made.sizes, transports, 0))
-    times = take_turns({"work": here(work), "unit": unit}, rounds=rounds, repeats=1)
+    times = take_turns({"work": contender, "unit": unit}, rounds=rounds, repeats=1)
     ratio = times["work"] / times["unit"]
     return Row(what, ratio.best, ratio.median, "units", at_most=at_most)
