@@ -10,12 +10,14 @@ IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 
-.PHONY: demo test test-audit test-cluster test-traffic test-verdicts test-nvme lint check fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-audit test-cluster test-traffic test-verdicts test-nvme test-proofs lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
 	@echo "make test            run lint and all tests, including those in a virtual machine"
-	@echo "make check           run the tests that need no virtual machine"
+	@echo "make check           run the quick tests: no virtual machine, browser, etcd, package or demo"
+	@echo "make screenshots     run the tests of the web UI and save pictures in tests/ui/pictures"
+	@echo "make test-proofs     kill the executor at many moments and try every value, in a virtual machine"
 	@echo "make lint            check format, style, types and import rules"
 	@echo "make test-cluster    run the tests that need a cluster of virtual machines"
 	@echo "make test-audit      compare an audit over OpenSSH and of sos reports with the agent in a virtual machine"
@@ -85,8 +87,19 @@ test-traffic: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_TRAFFIC=1 $(RUN)pytest -s tests/vm_traffic
 
+test-proofs: .venv/ready
+	tools/system_deps
+	PATHFLEET_VM_PROOFS=1 $(RUN)pytest -m proof tests/vm
+
+# Directories whose tests all start a virtual machine, a browser, other releases or a whole cluster.
+SLOW := $(wildcard tests/vm*) tests/ui tests/packaging tests/meaning tests/upgrade tests/fault tests/truth
+
 check: .venv/ready
-	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --ignore tests/vm
+	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup -m 'not slow' $(addprefix --ignore=,$(SLOW))
+
+screenshots: .venv/ready
+	tools/system_deps
+	PATHFLEET_SCREENSHOTS=1 $(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup tests/ui
 
 fuzz: .venv/ready
 	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/test_schemathesis.py

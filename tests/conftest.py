@@ -46,6 +46,24 @@ if MEMORY.is_dir() and shutil.disk_usage(MEMORY).free > 4 << 30:
 gc.disable()
 
 
+#: Parts of the ids of tests that start etcd or a demo, or that take many cases. `make check` leaves them out.
+_SLOW = (
+    "etcd",
+    "test_demo.py",
+    "cli/test_cluster.py",
+    "cluster/test_holders.py",
+    "lab/test_storage.py",
+    "fabric/test_evaluation.py",
+    "api/test_schemathesis.py",
+    "test_a_broken_switch_is_one_message_and_its_repair_another",
+)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if any(part in item.nodeid for part in _SLOW):
+        item.add_marker(pytest.mark.slow)
+
+
 def pytest_collection_finish() -> None:
     gc.freeze()
     gc.enable()

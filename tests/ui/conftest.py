@@ -111,7 +111,8 @@ async def accessible_in_both_themes(page: Page) -> None:
 
 
 async def picture(page: Page, name: str) -> None:
-    """Save a screenshot."""
-    PICTURES.mkdir(exist_ok=True)
+    """Save a screenshot in `make screenshots`."""
     await page.mouse.move(0, 0)
-    await page.screenshot(path=PICTURES / f"{name}.png")
+    if os.environ.get("PATHFLEET_SCREENSHOTS"):
+        PICTURES.mkdir(exist_ok=True)
+        await page.screenshot(path=PICTURES / f"{name}.png")

@@ -23,6 +23,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if item.path.is_relative_to(HERE):
             item.add_marker(pytest.mark.vm)
             item.add_marker(pytest.mark.xdist_group("vm"))
+            if item.get_closest_marker("proof") and not os.environ.get("PATHFLEET_VM_PROOFS"):
+                item.add_marker(pytest.mark.skip(reason="a long proof: make test-proofs"))
 
 
 @pytest.fixture(scope="session")

@@ -288,6 +288,7 @@ def test_a_killed_executor_restarts_and_applies_the_next_change(machine: Machine
     assert show(machine, "MainPID") != [pid]
 
 
+@pytest.mark.proof
 def test_an_apply_killed_at_any_moment_is_completed_and_leaves_no_files(machine: Machine, cluster: Cluster) -> None:
     before = machine.run(FINGERPRINT).stdout
     machine.run("systemctl stop pathfleet-executor")

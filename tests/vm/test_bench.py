@@ -14,6 +14,7 @@ def usable_paths(machine: Machine) -> dict[str, int]:
     return {shown["uuid"]: shown["paths"] for shown in maps}
 
 
+@pytest.mark.proof
 def test_restore_undoes_all_faults(machine: Machine) -> None:
     machine.run("san offline $(san devices 0 | head -n 1)")
     machine.run("ask fail path $(san devices 1 | head -n 1)")

@@ -3,6 +3,8 @@
 import io
 import tarfile
 
+import pytest
+
 from pathfleet.core.config import drift, properties
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.properties import Property
@@ -33,6 +35,7 @@ tar c *
 """
 
 
+@pytest.mark.proof
 def test_no_value_is_reported_as_drift(machine: Machine) -> None:
     version = maps.version_in(machine.run("ask help").stdout)
     most = max(len(values(row)) for row in properties.PROPERTIES)
