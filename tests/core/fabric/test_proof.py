@@ -63,6 +63,11 @@ def test_a_dead_part_is_said_to_be_down(down, answer):
     assert "already down" in found.reason
 
 
+@pytest.mark.parametrize("profile", ["ss", "sb", "bs", "rs", "ds", "bb"])
+def test_the_answer_stays_no_while_io_fails_the_standby_paths_of_a_lun(profile):
+    assert asked([node("n1", iscsi(), {"a": profile, "b": "uu"})], "fabric:A").answer == "no"
+
+
 def test_luns_on_their_last_path_come_first():
     found = told([node("n1", fc("down"), down=[0, 1, 2]), node("n2", fc(), down=[0, 2])])
     assert (

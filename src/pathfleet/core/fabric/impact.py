@@ -240,6 +240,8 @@ class _Removal:
         elif not works:
             if group.paths & self.removed:
                 self.of["pathless"].append((group, ""))
+        elif not works & ~group.standby and group.paths & self.removed & ~self._paths.graph.down and left:
+            self.of["standby"].append((group, ""))
         elif works & self.removed and not left & sound:
             self.of["lost" if not left else "unsteady" if left & ~group.standby else "standby"].append((group, ""))
         elif works & self._at_worst and not sure:
@@ -266,7 +268,10 @@ class _Removal:
         """Return the answer and its reason."""
         of, down = self.of, self._paths.graph.down
         is_down = len(self.already_down) == len(self._parts) and not self.own & self._paths.graph.current & ~down
-        waiting = any(group.paths & self.removed & (down | group.returning) for group, _ in of["pathless"])
+        # I/O fails standby paths for a moment, again and again, until the array activates one
+        waiting = any(
+            group.refused or group.paths & self.removed & (down | group.returning) for group, _ in of["pathless"]
+        )
         is_slow = any(group.usable & ~self.removed & self._paths.slow for group, _ in of["unsteady"])
         rules: tuple[tuple[object, Answer, str], ...] = (
             (of["lost"], "no", "LUNs would lose their last path"),
