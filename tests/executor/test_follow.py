@@ -6,7 +6,7 @@ import asyncio
 import shutil
 import time
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
@@ -29,6 +29,8 @@ from tests import proxmox
 from tests.executor.apply_bench import FAST, FRAGILE, UNLISTED, Host, lab, wwid
 from tests.fakes import Memory, MemoryStore
 from tests.patience import until
+from tests.store.conftest import require_etcd
+from tests.store.etcd_servers import EtcdServers
 
 THREE = FRAGILE.replace("count = 2", "count = 3")
 CFG = b"defaults: defaults\n\tno-path-retry 7\n"
@@ -489,3 +491,19 @@ async def test_the_follower_waits_for_a_lost_store(host: Host, monkeypatch: pyte
     await until(lambda: applied.KEY in store.memory.values.get("pve1", {}))
     assert await host.applier.digest() == DIGEST
     await _ended([task])
+
+
+async def test_a_large_cluster_has_a_canary_too(cluster, tmp_path):
+    require_etcd()
+    with closing(EtcdServers(tmp_path / "etcd", 1)) as etcd:
+        large = Cluster([*cluster.hosts.values()], f"etcd://{etcd.endpoints[0]}/test")
+        async with large.operator as store:
+            await store.sit(0, 60)
+        async with large.following():
+            await large.write(FILE, CFG)
+            await large.all_say(DIGEST)
+            assert [what for what, _ in large.log[:2]] == ["begins", "ends"]
+            large.log.clear()
+            await large.write(OVERRIDES_FILE, HARMFUL.format(wwid(large.hosts["pve1"], "vm1")).encode())
+            await large.errors(3)
+            assert len({name for _, name in large.log}) == 1
