@@ -1,4 +1,4 @@
-"""Counters and timers of Fibre Channel in sysfs. tests/vm_traffic reads those of iSCSI and NVMe from a real kernel."""
+"""Counters and timers in sysfs."""
 
 from math import inf
 
@@ -31,3 +31,15 @@ def test_only_supported_values_of_ports_with_link_are_read(tmp_path):
     assert counters.speeds([bond]) == {"0x21": 1.6e9, "10.0.0.1": 125e6}
     assert counters.timers("sda") == {"fast_io_fail_tmo": inf, "dev_loss_tmo": 30}
     assert (counters.timers("sdb"), counters.stat("sdb")) == ({}, None)
+
+
+def test_the_timers_of_iscsi_are_those_of_the_session_and_its_connection(tmp_path):
+    disk = "devices/platform/host2/session3/target2:0:0/2:0:0:1/block/sda"
+    connection, session = "class/iscsi_connection/connection3:0", "class/iscsi_session/session3"
+    for directory in (disk, connection, session, "block"):
+        (tmp_path / directory).mkdir(parents=True)
+    (tmp_path / "block/sda").symlink_to(f"../{disk}")
+    timers = {"recv_tmo": 5, "ping_tmo": 10, "recovery_tmo": 15}
+    for name, seconds in timers.items():
+        (tmp_path / (session if name == "recovery_tmo" else connection) / name).write_text(f"{seconds}\n")
+    assert Counters(Sysfs(tmp_path)).timers("sda") == timers
