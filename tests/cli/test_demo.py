@@ -14,6 +14,7 @@ import pytest
 from pathfleet.cli.lab import default_directory
 from tests.cli.commands import run, spawn
 from tests.lab.bench import SMALL
+from tests.lab.shapes import SHAPES
 
 
 @asynccontextmanager
@@ -75,10 +76,11 @@ async def test_a_signal_stops_it_cleanly(tmp_path: Path, number: signal.Signals)
 
 
 async def test_it_runs_a_topology_file(tmp_path: Path) -> None:
-    (tmp_path / "san.toml").write_text(SMALL)
+    (tmp_path / "san.toml").write_text(SHAPES["sas"])
     ran = await spawn("demo", "--topology", f"{tmp_path}/san.toml", "--directory", f"{tmp_path}/lab", "--seconds", "0")
     assert (ran.code, ran.err) == (0, "")
-    assert ran.out.startswith("A simulated cluster runs: 2 hosts, 2 switches, 3 LUNs.")
+    assert ran.out.startswith("A simulated cluster runs: 2 hosts, 0 switches, 2 LUNs.")
+    assert "pathfleet lab break box-ct0\n" in ran.out
 
 
 @pytest.mark.parametrize(

@@ -68,6 +68,8 @@ def _welcome(cluster: Demo) -> str:
     topology = cluster.san.topology
     host, lun, token = topology.hosts[0].name, topology.luns[0], cluster.link.token
     settings = cluster.settings_file(host)
+    part = (*topology.switches, *topology.arrays[0].controllers, *topology.arrays)[0].name
+    planned = "fabric:A" if topology.switches else shlex.quote(topology.hosts[-1].name)
     size = f"{len(topology.hosts)} hosts, {len(topology.switches)} switches, {len(topology.luns)} LUNs"
     return f"""\
 A simulated cluster runs: {size}. Ctrl-C stops it.
@@ -83,14 +85,14 @@ In another terminal:
   pathfleet maps {shlex.quote(lun.alias or lun.wwid)}
 
 Break something:
-  pathfleet lab break {shlex.quote(topology.switches[0].name)}
+  pathfleet lab break {shlex.quote(part)}
   pathfleet lab show                  # show all components and the current faults
   pathfleet lab faults                # list the other faults
   pathfleet lab mend --all            # repair everything
 
-Plan the same as maintenance:
+Plan maintenance:
   pathfleet impact                    # list all parts; `pathfleet name set` names them
-  pathfleet maintenance start fabric:A --for 1h --reason firmware
+  pathfleet maintenance start {planned} --for 1h --reason firmware
   pathfleet maintenance end           # wait until all paths are back
 
 {_storages(cluster)}Configure all hosts, and find other problems:
