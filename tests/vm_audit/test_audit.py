@@ -7,10 +7,10 @@ import pytest
 
 from tests.cli.commands import run
 from tests.vm import image, installation
-from tests.vm.guest import nvmet, target
+from tests.vm.guest import nvmet
 from tests.vm.machine import Machine
 from tests.vm.reading import overridden
-from tests.vm_verdicts.node import AT_ARRAY, OWN, SECONDS, A, B, Node
+from tests.vm_verdicts.node import AT_ARRAY, SECONDS, A, B, Node
 
 pytestmark = [
     pytest.mark.vm,
@@ -59,13 +59,7 @@ def guest(tmp_path_factory):
     with Machine(built, memory_mib=1024) as machine:
         node = Audited(machine, built.key, tmp_path_factory.mktemp("audit"))
         installation.install_commands(machine)
-        node.run("ip netns add array")
-        for portal, address in target.PORTALS.items():
-            link = f"san{portal}"
-            node.run(
-                f"ip link add {link} up type veth peer name {link} netns array && ip -n array link set {link} up"
-                f" && ip address add {OWN[portal]}/24 dev {link} && ip -n array address add {address}/24 dev {link}"
-            )
+        node.make_networks()
         node.run(f"echo 'node.session.auth.password = {SECRET}' >> /etc/iscsi/iscsid.conf")
         node.run(f"{AT_ARRAY} /usr/local/sbin/san target 3 64 && san login && san healthy {SECONDS}")
         node.run("useradd -mp '*' admin && cp -r /root/.ssh ~admin && chown -R admin ~admin")

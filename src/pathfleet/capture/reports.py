@@ -25,7 +25,8 @@ _BLOCK: Final = 1 << 20
 
 _USEFUL: Final = re.compile(
     r"(?P<report>(?:[^/]*/){0,4}?)(?:sos_commands/\w+/(?P<command>[^/]+)"
-    r"|sys/devices/.*/(?P<nvme>nvme[0-9]+/(?:model|cntrltype|nvme[0-9]+c[0-9]+n[0-9]+/(?:ana_state|wwid|size|nsid|ro)))"
+    r"|sys/devices/.*/(?P<nvme>nvme[0-9]+/(?:model|cntrltype|state|transport|address|subsysnqn"
+    r"|nvme[0-9]+c[0-9]+n[0-9]+/(?:ana_state|wwid|size|nsid|ro)))"
     r"|(?P<sections>basic-environment|mpio|sysfs|fs-iscsi|fs-diskio|nvme|network)\.txt)"
 )
 

@@ -1,0 +1,26 @@
+"""Sources that were recorded earlier."""
+
+import json
+from pathlib import Path
+
+import msgspec
+
+from pathfleet import read_captures
+from pathfleet.capture import sources
+from tests.capture.hosts import cells
+
+DATA = Path(__file__).parents[1] / "data/captures"
+
+
+def leaves(value, *place):
+    if not isinstance(value, dict | list | tuple):
+        return {(*place, value)}
+    inner = value.items() if isinstance(value, dict) else enumerate(value)
+    return {leaf for key, each in inner for leaf in leaves(each, *place, key)}
+
+
+def test_a_bundle_of_the_first_version_opens_whole():
+    file = DATA / "bundle-1.txt"
+    stored = [*map(json.loads, file.read_text().splitlines()[1:])]
+    assert leaves(stored) <= leaves(msgspec.to_builtins([*sources.of_path(file)]))
+    assert [*cells(read_captures(file)).values()] == ["optimal 4/4"] * 4
