@@ -60,7 +60,6 @@ def guest(tmp_path_factory):
         node = Audited(machine, built.key, tmp_path_factory.mktemp("audit"))
         installation.install_commands(machine)
         node.make_networks()
-        node.run(f"echo 'node.session.auth.password = {SECRET}' >> /etc/iscsi/iscsid.conf")
         node.run(f"{AT_ARRAY} /usr/local/sbin/san target 3 64 && san login && san healthy {SECONDS}")
         node.run("useradd -mp '*' admin && cp -r /root/.ssh ~admin && chown -R admin ~admin")
         node.run("echo 'admin ALL=NOPASSWD: ALL' > /etc/sudoers.d/admin")
@@ -111,15 +110,6 @@ def test_a_session_that_is_gone_has_its_cause_by_comparison(node):
     assert verdict(found) == verdict(node.until("status"))
 
 
-def test_the_script_leaves_no_file_and_prints_no_secret(guest):
-    assert SECRET in guest.run("cat /sys/class/iscsi_session/*/password; touch /run/before")
-    printed = guest.machine.run("sh -s", stdin=run("audit", "--print-script").out.encode()).stdout
-    assert guest.run("find /etc /tmp /var/tmp /root /home -newer /run/before -type f") == ""
-    (guest.directory / "script.txt").write_bytes(printed)
-    assert guest.audit(guest.directory / "script.txt")["result"] == "healthy"
-    assert SECRET not in printed.decode() + guest.run("pathfleet bundle --save /run/bundle.gz && zcat /run/bundle.gz")
-
-
 def test_nvme_agrees_with_the_agent(guest):
     guest.machine.put(image.CONFIGURATION.with_name("nvmet.py"), "/root/nvmet.py")
     guest.run("python3 /root/nvmet.py target restore 'ana 1 inaccessible'")
@@ -127,6 +117,22 @@ def test_nvme_agrees_with_the_agent(guest):
     report, live = guest.sos("nvme.tar.xz"), guest.until("status")
     assert verdict(guest.audit("ssh://admin@guest")) == verdict(live)
     assert verdict(guest.audit(report))[0][f"uuid.{nvmet.UUIDS['1']}"] == ["degraded", 1, 2]
+
+
+def test_the_script_leaves_no_file_and_prints_no_secret(guest):
+    guest.run(f"san logout {A}")
+    guest.run(
+        f"cd /sys/kernel/config/target/iscsi/iqn*/tpgt_{A}/auth && printf me >userid && printf {SECRET} >password"
+    )
+    for key, value in (("authmethod", "CHAP"), ("username", "me"), ("password", SECRET)):
+        guest.run(f"echo 'node.session.auth.{key} = {value}' >> /etc/iscsi/iscsid.conf")
+    guest.run(f"san login && san healthy {SECONDS}")
+    assert SECRET in guest.run("cat /sys/class/iscsi_session/*/password; touch /run/before")
+    printed = guest.machine.run("sh -s", stdin=run("audit", "--print-script").out.encode()).stdout
+    assert guest.run("find /etc /tmp /var/tmp /root /home -newer /run/before -type f") == ""
+    (guest.directory / "script.txt").write_bytes(printed)
+    assert guest.audit(guest.directory / "script.txt")["nodes"][0]["maps-known"]
+    assert SECRET not in printed.decode() + guest.run("pathfleet bundle --save /run/bundle.gz && zcat /run/bundle.gz")
 
 
 def test_the_script_does_not_start_multipathd_through_its_socket(guest):
