@@ -23,6 +23,8 @@ from pathfleet.errors import PathfleetError, Unreachable
 
 #: A holder that failed is left out for this time.
 AVOID_SECONDS: Final = 5.0
+#: A new agent publishes its secret within this time.
+_NEW_SECONDS: Final = 30.0
 _CONNECT_SECONDS: Final = 5.0
 #: Some operations ask all nodes.
 _READ_SECONDS: Final = 180.0
@@ -50,6 +52,7 @@ class Relay:
         self._peers = peers
         self._failed: dict[str, float] = {}
         self._starting: set[str] = set()
+        self._began = time.monotonic()
 
     async def respond(
         self, request: Request, body: bytes, client: Principal, check: Callable[[], Awaitable[object]]
@@ -109,7 +112,7 @@ class Relay:
                     if response.status_code not in _UNTOUCHED:
                         self._failed.pop(name, None)
                         return response
-                    if response.status_code == NotHolder.status:
+                    if response.status_code == NotHolder.status or time.monotonic() - self._began < _NEW_SECONDS:
                         self._starting.add(name)
             except (PathfleetError, httpx2.ConnectError, httpx2.ConnectTimeout):
                 pass
