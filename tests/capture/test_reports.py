@@ -121,3 +121,30 @@ def test_links_in_a_report_are_not_followed(tmp_path):
     (tmp_path / "report/sos_commands/multipath").mkdir(parents=True)
     (tmp_path / "report/sos_commands/multipath/multipath_-ll").symlink_to(tmp_path / "outside")
     assert read_captures(tmp_path / "report").luns == []
+
+
+@pytest.mark.parametrize(
+    ("state", "cable", "causes", "answer"),
+    [
+        ("LOGGED_IN", "eth8", [], "without-spare"),
+        ("LOGGED_IN", "eth7", [], "no"),
+        ("FAILED", "eth8", ["array-port"], "no"),
+    ],
+)
+def test_sos_has_iscsi_sessions_and_their_cables(tmp_path, state, cable, causes, answer):
+    disks, sessions, addresses = "", "Target: iqn.2020-01.com.example:box (non-flash)\n", ""
+    for (name, n, _), word, below in zip(PATHS, ("LOGGED_IN", state), ("eth7", cable), strict=False):
+        disks += f"l 0 {name} -> ../devices/platform/host{n}/session{n}/target{n}:0:0/{n}:0:0:1/block/{name}\n"
+        own = "[default]" if word == "FAILED" else f"10.0.{n}.9"
+        sessions += f"\tCurrent Portal: 10.0.{n}.1:3260,1\n\tPersistent Portal: 10.0.{n}.1:3260,1\n"
+        sessions += f"\t\tIface IPaddress: {own}\n\t\tSID: {n}\n\t\tiSCSI Session State: {word}\n"
+        addresses += f"{n}: eth{n}: <UP,LOWER_UP>\n1{n}: san{n}@{below}: <UP,LOWER_UP>\n    inet 10.0.{n}.9/24\n"
+    files = {
+        "multipath/multipath_-ll": listing(UP, DOWN if causes else UP),
+        "block/ls_-alZR_.sys.block": disks,
+        "iscsi/iscsiadm_-m_session_-P_3": sessions,
+        "networking/ip_-d_address": addresses,
+    }
+    (tmp_path / "a").write_bytes(archive({f"x/sos_commands/{name}": text for name, text in files.items()}))
+    found = read_captures(tmp_path, impact="host-port:a/10.0.7.9")
+    assert ([each.kind for each in found.causes], found.impact.answer) == (causes, answer)

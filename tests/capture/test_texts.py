@@ -84,7 +84,7 @@ def test_paths_count_as_in_a_reply(text, code, paths):
         ("$ multipath -ll\nneed to be root\n", "only root"),
         (HALF + HALF, "line 16: the map 'db' is listed twice"),
         (f"# multipath -ll\n{HALF}# multipath -ll\n{HALF[:70]}", "several replies"),
-        ("# multipath -ll\n", "no map is listed"),
+        ("# multipath -ll\n# nvme list-subsys\n", "no map is listed"),
         (HALF + "[...]\n", "line 9"),
         (SUBSYSTEM[:-5], "line 5"),
         ("#pathfleet script 1\n", "cut off"),

@@ -142,7 +142,8 @@ def _missing(outputs: Outputs, found: Topology, tree: Tree, in_kernel: int, daem
     if in_kernel > len(found.maps):
         return f"`dmsetup status` has {in_kernel} maps, but `multipath -ll` only {len(found.maps)}"
     messages = [each for each in outputs.get("maps", ()) if "{" not in each.text]
-    if messages and not (found.maps or found.native or "nvme" in outputs or "dmsetup" in outputs):
+    fabrics = {tree.attribute("nvme", name, "transport") for name in tree.names("class/nvme") or ()} - {"pcie"}
+    if messages and not (found.maps or fabrics or "dmsetup" in outputs):
         return messages[0].at(messages[0].line, "no map is listed: the host has none, or the text is cut off")
     return None
 
