@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import io
 import os
 import re
 import shutil
@@ -232,7 +233,7 @@ async def _connect(name: str) -> socket.socket:
 async def _exchange(connection: socket.socket, command: str, reached: _Progress) -> bytes:
     question = command.encode() + b"\0"
     await asyncio.get_running_loop().sock_sendall(connection, _LENGTH.pack(len(question)) + question)
-    (length,) = _LENGTH.unpack(await _read(connection, _LENGTH.size, None))
+    (length,) = _LENGTH.unpack((await _read(connection, _LENGTH.size, None)).getvalue())
     if not 0 < length <= _REPLY_LIMIT:
         raise CannotTell(
             f"multipathd announced a reply of {length} bytes, but 1 to {_REPLY_LIMIT} are possible; "
@@ -240,16 +241,17 @@ async def _exchange(connection: socket.socket, command: str, reached: _Progress)
         )
     reached.announced = length
     reply = await _read(connection, length, reached)
-    return bytes(memoryview(reply)[:-1]) if reply.endswith(b"\0") else bytes(reply)
+    if reply.getvalue().endswith(b"\0"):
+        reply.truncate(length - 1)
+    return reply.getvalue()
 
 
-async def _read(connection: socket.socket, length: int, reached: _Progress | None) -> bytearray:
+async def _read(connection: socket.socket, length: int, reached: _Progress | None) -> io.BytesIO:
     loop = asyncio.get_running_loop()
-    buffer = bytearray(length)
-    view = memoryview(buffer)
+    buffer = io.BytesIO(bytes(length))  # unlike a bytearray, it gives its megabytes as bytes without a copy
     received = 0
     while received < length:
-        count = await loop.sock_recv_into(connection, view[received:])
+        count = buffer.write(await loop.sock_recv(connection, min(length - received, 1 << 16)))
         if not count:
             part = (
                 f"after {received} of {length} bytes of its reply" if reached else "without a reply; is it stopping?"
