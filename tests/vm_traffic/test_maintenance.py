@@ -15,6 +15,7 @@ done
 
 
 def start(node, timeout):
+    node.until("alerts list", lambda found: not found["alerts"])  # those of earlier tests take a minute to end
     node.machine.put(SCRIPT, "/run/update.sh")
     node.run(
         "rm -rf /run/work && mkdir /run/work && systemd-run --collect sh -c"
@@ -31,7 +32,8 @@ def without_alerts_until(node, holds):
 
 
 def take_down(node, fabric, portal):
-    without_alerts_until(node, lambda: fabric in node.run("ls /run/work").split())
+    without_alerts_until(node, lambda: {fabric, "code"} & {*node.run("ls /run/work").split()})
+    assert fabric in node.run("ls /run/work").split(), node.run("cat /run/work/log")
     node.drop(portal)
     without_alerts_until(node, lambda: node.until("maintenance list")[0]["paths-back"] == 2)
 
