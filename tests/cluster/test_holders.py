@@ -165,6 +165,9 @@ async def test_a_relayed_request_keeps_its_client_and_role(cluster):
         assert await post(plain, f"Bearer {tokens[Role.ADMIN]}") == 200
     assert [each["author"] for each in await plain.data(f"{MULTIPATH}/doctor/mutes")] == ["the-admin"]
 
+    storage = {"storage": "vms", "type": "lvm", "base": "36" + "0" * 31, "vgname": "vms"}
+    assert "node real2 has no multipath storage" in (await plain.api.post("/storage", json=storage)).text
+
 
 async def test_the_next_holder_continues_history_and_alerts(cluster, monkeypatch):
     ahead = 0

@@ -111,7 +111,7 @@ async def rescan(call: Call, body: Rescanning) -> RescanCourse:
 )
 async def grow_lun(call: Call, wwid: Wwid, body: Growing) -> GrowCourse:
     """Rescan the paths, resize the maps, then LVM's physical volume. An error has the completed steps in `errors`."""
-    store, nodes, here = call.service.store, Executors(call), call.service.node
+    store, nodes, here = call.service.store, Executors(call), call.asked_node
     wwid = await luns.wwid_of(store, wwid)
     if body.dry_run:
         seen = await lun_preview.of_growing(store, nodes, wwid, first=here, without=body.without)

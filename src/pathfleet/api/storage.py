@@ -141,7 +141,7 @@ async def add(call: Call, body: NewStorage) -> dict[str, str]:
     if body.type == "lvm":
         if missing := [key for key in ("base", "vgname") if key not in given]:
             raise Unfit(dict.fromkeys(missing, "is required"))
-        plan = Plan(body.storage, node=call.service.node, saferemove=body.saferemove, **given)
+        plan = Plan(body.storage, node=call.asked_node, saferemove=body.saferemove, **given)
         await storages_.make(store, Executors(call), plan, digest=digest, without=body.without or ())
     else:
         await storages_.add(
