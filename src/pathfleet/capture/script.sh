@@ -108,7 +108,8 @@ ask_multipathd() {
         case $line in reservation_key*) ;; *) printf '%s\n' "$line" ;; esac
     done
     section dmsetup
-    dmsetup status --target multipath
+    # dmsetup asks every device. Without --noflush, a thin pool writes its metadata, and waits for a failed LUN.
+    dmsetup status --target multipath --noflush
 }
 
 main() {
