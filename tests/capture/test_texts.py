@@ -117,3 +117,14 @@ def test_prompts_name_the_nodes():
 
 def test_sizes_are_rounded_as_multipath_does():
     assert [*map(topology.rounded, (64 << 20, 8 << 20, 1536 << 30, 10**12))] == ["64M", "8.0M", "1.5T", "931G"]
+
+
+@pytest.mark.parametrize("command", ["multipath -ll | grep -v failed", "ssh b multipath -ll |head -5"])
+def test_filtered_output_is_unknown(command):
+    (found,) = captured(a=f"root@a:~# {command}\n{listing(UP, UP)}")
+    assert found.trouble.startswith("line 1: the command filters")
+
+
+def test_a_filter_beside_the_whole_output_does_no_harm():
+    text = f"# multipath -ll | tee out\n{listing(UP, UP)}# multipath -ll | grep failed\n"
+    assert audit_of(a=text).result == "healthy"

@@ -105,7 +105,7 @@ class _Borrowed(io.RawIOBase):
 def _is_source(path: Path) -> bool:
     """Leave out hidden files, the checksums beside reports, and reports of an earlier audit."""
     is_other = path.name.startswith(".") or path.suffix in (".md5", ".sha256", ".html")
-    return not is_other and (path.is_file() or path.is_dir())
+    return not is_other and (path.is_file() or path.is_dir() or not path.exists())
 
 
 def _of_stream(file: io.BufferedReader, name: str) -> Iterable[Capture]:

@@ -7,8 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet import saved
-from pathfleet.capture.assemble import assemble, subject_of
+from pathfleet.capture.assemble import Outputs, assemble, subject_of
 from pathfleet.capture.model import LINES_LIMIT, SIZE_LIMIT, Capture, Output
 from pathfleet.errors import CannotTell
 
@@ -30,6 +32,7 @@ _DECORATION: Final = re.compile(
     re.MULTILINE,
 )
 _TYPOGRAPHY: Final = {0xA0: " ", 0x2018: "'", 0x2019: "'"}
+_FILTER: Final = re.compile(r"\| *+(?:head|tail|[ef]?grep|sed|awk)\b")
 _NVME: Final = re.compile(r"^ *+nvme-subsys[0-9]+ - ", re.MULTILINE)
 
 
@@ -89,20 +92,33 @@ def _of_script(text: str, name: str) -> Capture:
 
 def _of_session(text: str, name: str) -> list[Capture]:
     hosts = defaultdict[str, list[tuple[str | None, Output]]](list)
-    host = name
+    host, filtered = name, set[Output]()
     for count, (prompt, output) in enumerate(_split(text, _PROMPT)):
         if count > COMMANDS_LIMIT:
             raise CannotTell(f"it has more than {COMMANDS_LIMIT} commands, which is the limit")
         command = f"{prompt['own'] or ''} {prompt['command']}" if prompt else ""
         if prompt and (subject := subject_of(command)):
             host = prompt["host"] or host
-            hosts[host].append((subject, output))
+            target, parts = host, [(subject, output)]
         else:  # the command is unknown, and may have run on another host
             remote = re.match(r" ssh (?:\w+@)?(\w[\w.-]*) ", command)
-            hosts[remote[1] if remote else name] += _by_content(output)
+            target, parts = remote[1] if remote else name, [*_by_content(output)]
+        hosts[target] += parts
+        if _FILTER.search(command):
+            filtered.update(each for _, each in parts)
     found = [(host, grouped(parts)) for host, parts in hosts.items()]
     useful = [(host, outputs) for host, outputs in found if "maps" in outputs or "nvme" in outputs]
-    return [assemble(host, "text", outputs) for host, outputs in useful or [(name, {"maps": [Output(text)]})]]
+    return [_of_host(host, outputs, filtered) for host, outputs in useful or [(name, {"maps": [Output(text)]})]]
+
+
+def _of_host(host: str, outputs: Outputs, filtered: set[Output]) -> Capture:
+    """Return the capture of a host. Output that went through a filter can look complete without its failed paths."""
+    capture = assemble(host, "text", outputs)
+    for subject in ("maps", "nvme"):
+        if (of := outputs.get(subject)) and filtered.issuperset(of):
+            why = "the command filters its output; run it without the pipe"
+            return replace(capture, trouble=of[0].at(of[0].line, why))
+    return capture
 
 
 def _by_content(output: Output) -> Iterator[tuple[str, Output]]:
