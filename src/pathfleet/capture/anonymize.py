@@ -104,8 +104,9 @@ class Anonymizer:
     def _session(self, of: Session) -> Session:
         near, far = of.initiator, of.target
         physical = near.physical and tuple(replace(each, name=self._end(each.name)) for each in near.physical)
+        slot = near.slot and self._name("slot", near.slot)  # a location code has the serial number of the machine
         return Session(
-            replace(near, name=self._end(near.name), fabric=self._end(near.fabric), physical=physical),
+            replace(near, name=self._end(near.name), fabric=self._end(near.fabric), physical=physical, slot=slot),
             replace(far, name=self._end(far.name), node=self._end(far.node)),
             of.state,
         )

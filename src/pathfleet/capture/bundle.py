@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import io
 import os
+import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
@@ -35,7 +36,7 @@ def write(captures: Sequence[Capture], file: Path) -> None:
     """Write a new file that only its owner can read. Raises PathfleetError."""
     packed, size = io.BytesIO(), 0
     with gzip.GzipFile(fileobj=packed, mode="wb", compresslevel=6, mtime=0) as stream:
-        for each in (_Head(VERSION, len(captures), __version__), *captures):
+        for each in (_Head(VERSION, len(captures), __version__), *map(_without_quotes, captures)):
             line = msgspec.json.encode(each) + b"\n"
             size += stream.write(line)
             if why := _excess(line, size):
@@ -49,6 +50,11 @@ def write(captures: Sequence[Capture], file: Path) -> None:
         if is_created:
             file.unlink(missing_ok=True)
         raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
+
+
+def _without_quotes(capture: Capture) -> Capture:
+    """Return a capture that quotes no line of its source. One that was not understood may have a secret."""
+    return replace(capture, trouble=capture.trouble and re.sub(r"""(?<!\w)(['"]).*\1""", "'...'", capture.trouble))
 
 
 def _excess(line: bytes, size: int) -> str | None:
