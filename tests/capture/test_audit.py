@@ -112,3 +112,11 @@ def test_names_stay_text_in_the_terminal(tmp_path):
     ran = run("audit", str(tmp_path))
     assert "[red]" in ran.out
     assert ran.out.replace("\n", "").isprintable()
+
+
+def test_only_non_optimized_paths_show_a_controller_that_all_nodes_lost():
+    slow = listing(UP, UP).replace("prio=50", "prio=10")
+    assert codes(audit_of(a=slow, b=slow)) == ["no-optimized-path"]
+    assert codes(audit_of(a=slow.replace("1 alua", "0"))) == []
+    controllers = "".join(f"+- nvme{n} tcp traddr=192.0.2.{n} live non-optimized\n" for n in (1, 2))
+    assert codes(audit_of(a=f"nvme-subsys1 - NQN=nqn.a\n{controllers}")) == ["no-optimized-path"]

@@ -76,3 +76,9 @@ def test_a_failed_session_that_was_redirected_blames_no_port():
     with tempfile.TemporaryDirectory() as directory:
         _, after, live = timelapse.run(broken(shapes.SHAPES["ipv6"], Path(directory)))
     assert verdict(Audited(after).document()) == (cells(live), [])
+
+
+def test_a_controller_whose_paths_all_nodes_removed_is_a_warning():
+    with tempfile.TemporaryDirectory() as directory:
+        before, after, _ = timelapse.run(broken(shapes.SHAPES["fc"], Path(directory)))
+    assert [codes(Audited(each).document()) for each in (before, after)] == [[], ["no-optimized-path"]]

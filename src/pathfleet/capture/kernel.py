@@ -10,7 +10,7 @@ from pathfleet.agent.kernel import KernelPaths
 from pathfleet.capture.model import Capture, paths
 from pathfleet.capture.tree import Unwatched
 from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.paths.health import KernelMap, usable
+from pathfleet.core.paths.health import KernelMap
 from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.core.paths.ports import Port
 from pathfleet.system.connections import Connections
@@ -38,7 +38,7 @@ def with_kernel(capture: Capture, sysfs: Unwatched, status: KernelPaths, mounts:
     luns = (*maps, *nvme.namespaces)
     mapped = frozenset((*(path.dev for path in paths(*luns)), *(lun.sysfs for lun in luns)))
     unmapped = UnmappedDisks(sysfs, float, lambda: mounts).read(mapped)
-    failed = (path.dev for path in paths(*maps) if not usable(path))
+    access = ((path.dev, reader.access_state(path.dev)) for path in paths(*maps) if path.dev in ports)
     found = replace(
         capture,
         trouble=capture.trouble or nvme.error,
@@ -49,7 +49,7 @@ def with_kernel(capture: Capture, sysfs: Unwatched, status: KernelPaths, mounts:
         kernel={each.uuid: _in_kernel(each, sysfs, status) for each in maps if not paths(each)},
         ports=ports,
         sessions=reader.read(),
-        access={device: state for device in failed if (state := reader.access_state(device))},
+        access={device: state for device, state in access if state and state != "active/optimized"},
         unmapped=unmapped,
         mounts=tuple(place for device, of in mounts[0].items() if (device or "0")[0] in "123456789" for place in of),
     )

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.capture.model import Capture
+from pathfleet.capture.model import Capture, paths
 from pathfleet.core.doctor.findings import SEVERITIES, listed
 from pathfleet.core.doctor.problems import Concerned, Plugin, Problem
 from pathfleet.core.doctor.rules.luns import single_path
@@ -25,6 +25,11 @@ CODES: Final[Mapping[str, tuple[Plugin, str, str]]] = {
     "capture-unread": ("UNKNOWN", "The state of the node's LUNs is unknown.", ""),
     "no-luns": ("UNKNOWN", "There is nothing to judge.", "Check that these are the hosts with SAN storage."),
     "single-path": ("WARNING", single_path.meaning, "Log in to the other portals, or zone the other ports."),
+    "no-optimized-path": (
+        "WARNING",
+        "The node does not reach the controller that owns the LUN. The kernel may have removed those paths.",
+        "Check the controllers of the array, and the zones or connections to them.",
+    ),
     "settings-differ": (
         "WARNING",
         "The nodes react differently when a path fails.",
@@ -81,6 +86,7 @@ def problems(status: Status, captures: Mapping[str, Capture], earlier: Iterable[
         if (why := old.trouble)
     ]
     found += [*_single_paths(status.luns), *_settings(status.luns, captures), *_on_some(status)]
+    found += _not_optimized(status.luns, captures)
     if not status.luns and not unread:
         found.append(_problem("no-luns", "", "No LUN was found", "no capture has a map or a namespace", captures))
     if sentence := apart(captures.values()):
@@ -130,6 +136,31 @@ def _single_paths(luns: Iterable[Lun]) -> Iterator[Problem]:
     for where, of in alike.items():
         title = f"Only one path to {count(len(of), 'LUN')} on {listed(where)}"
         yield _problem("single-path", of[0].wwid, title, "no path is spare", where, luns=of)
+
+
+def _not_optimized(luns: Iterable[Lun], captures: Mapping[str, Capture]) -> Iterator[Problem]:
+    nodes = defaultdict[str, list[str]](list)
+    for node in in_order(captures):
+        for wwid in _only_non_optimized(captures[node]):
+            nodes[wwid].append(node)
+    alike = defaultdict[tuple[str, ...], list[Lun]](list)
+    for lun in luns:
+        if where := tuple(
+            node for node in nodes[lun.wwid] if node in lun.nodes and lun.nodes[node].state == "optimal"
+        ):
+            alike[where].append(lun)
+    for where, of in alike.items():
+        title = f"No optimized path to {count(len(of), 'LUN')} on {listed(where)}"
+        yield _problem("no-optimized-path", of[0].wwid, title, "paths to a controller may be gone", where, luns=of)
+
+
+def _only_non_optimized(capture: Capture) -> Iterator[str]:
+    """Yield the WWIDs. A listing has no ALUA states, but multipath gives such paths the priority 10."""
+    alua = {wwid for values, wwids in capture.settings if values.get("hwhandler") == "1 alua" for wwid in wwids}
+    for lun in capture.luns:
+        by_state = all(capture.access.get(path.dev, path.chk_st).endswith("non-optimized") for path in paths(lun))
+        if by_state or (lun.uuid in alua and {group.pri for group in lun.path_groups} == {10}):
+            yield lun.uuid
 
 
 def _on_some(status: Status) -> Iterator[Problem]:
