@@ -104,8 +104,10 @@ async def test_impact_names_what_loses_its_last_path_and_what_to_repair_first(cl
     assert (found["answer"], found["repair-first"]) == ("no", ["switch:A/1"])
 
 
-async def test_without_a_component_impact_lists_all(cluster: Cluster) -> None:
+async def test_without_a_component_impact_lists_all(cluster: Cluster, monkeypatch) -> None:
     await cluster.has()
+    assert ["switch", "switch:B/2"] in [line.split() for line in (await cluster.ask("impact")).out.splitlines()]
+    monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda: 120)
     ran = await cluster.ask("impact")
     assert ran.code == 0
     assert ["switch", "switch:B/2", "up", "B", "-"] in [line.split() for line in ran.out.splitlines()]

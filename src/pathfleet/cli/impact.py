@@ -74,9 +74,10 @@ def impact(
 
 
 def print_parts(found: Fabric, output: str) -> None:
-    """Print all parts."""
-    heads = ("KIND", "COMPONENT", "STATE", "FABRIC", "KNOWN AS")
-    render.show(found.document(), output, lambda: render.print_table(None, heads, found.listing()))
+    """Print all parts. Scripts get only kind and id, as from release 0.2."""
+    heads = ("KIND", "COMPONENT", *(("STATE", "FABRIC", "KNOWN AS") if render.terminal_width() else ()))
+    rows = (row[: len(heads)] for row in found.listing())
+    render.show(found.document(), output, lambda: render.print_table(None, heads, rows))
 
 
 def lines(found: Impact, san: Fabric, current: Settings | None) -> Iterator[Line]:
