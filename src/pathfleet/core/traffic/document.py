@@ -113,10 +113,15 @@ def _port(id_: str, over: Sequence[tuple[NodeIo, str, ConnectionIo]]) -> PortIo:
     errors: dict[str, int] = {}
     for told, name, _ in over:  # all nodes get the same notifications about a target port
         errors |= {counter: max(grown, errors.get(counter, 0)) for counter, grown in told.errors.get(name, {}).items()}
-    paces = {each.pace for _, _, each in over} - {"not-measured"}
+    paces = {each.pace for _, _, each in over if each.pace != "even" or _has_io(each.series)} - {"not-measured"}
     pace: Pace = "partly-slow" if len(paces) > 1 else paces.pop() if paces else "not-measured"
     is_lossy = any(name in told.lossy for told, name, _ in over)
     return PortIo(id_, "lossy" if is_lossy else pace, _summed(each.series for _, _, each in over), errors)
+
+
+def _has_io(series: Series) -> bool:
+    """Return whether the last sample has requests. A verdict outlasts the failure of its connection."""
+    return any(each and each.iops for each in series[-1:])
 
 
 def _summed(all_: Iterable[Series]) -> Series:
