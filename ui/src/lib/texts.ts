@@ -7,8 +7,6 @@ export const texts = {
   loading: "Reading…",
   close: "Close",
   cancel: "Cancel",
-  copy: "Copy",
-  copied: "Copied",
   again: "Try again",
   none: "none",
   unreachable: (why: string) => `the agent does not respond (${why})`,
