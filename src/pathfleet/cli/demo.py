@@ -68,7 +68,7 @@ def _welcome(cluster: Demo) -> str:
     topology = cluster.san.topology
     host, lun, token = topology.hosts[0].name, topology.luns[0], cluster.link.token
     settings = cluster.settings_file(host)
-    part = (*topology.switches, *topology.arrays[0].controllers, *topology.arrays)[0].name
+    part = (topology.switches or topology.arrays[0].controllers or topology.arrays)[0].name
     planned = "fabric:A" if topology.switches else shlex.quote(topology.hosts[-1].name)
     size = f"{len(topology.hosts)} hosts, {len(topology.switches)} switches, {len(topology.luns)} LUNs"
     return f"""\
