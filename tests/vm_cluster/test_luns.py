@@ -46,6 +46,7 @@ def going(cluster: Cluster, luns: str) -> Iterator[str]:
     first = cluster.nodes[0]
     first.guest.run(f"dd if=/dev/zero of={GOING.device} bs=1M count=1 oflag=direct")  # removes an older volume group
     GOING.allow(first)
+    cluster.wait_applied()  # an emulated etcd responds too late while all nodes apply a configuration
     GOING.add(first, luns)
     yield allocate(first, GOING)
     cluster.array.run(f"san map {GOING.number}")
