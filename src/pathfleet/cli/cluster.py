@@ -116,7 +116,7 @@ def promote_(ctx: click.Context, *, force: bool, prints: bool) -> None:
 @_prints
 @click.pass_context
 def demote_(ctx: click.Context, *, prints: bool) -> None:
-    """Make this member a client: stop its etcd, and use the other members.
+    """Make this member a client. It stops its etcd and uses the other members.
 
     Fails if they would have no quorum.
     """
