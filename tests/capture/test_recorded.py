@@ -24,3 +24,10 @@ def test_a_bundle_of_the_first_version_opens_whole():
     stored = [*map(json.loads, file.read_text().splitlines()[1:])]
     assert leaves(stored) <= leaves(msgspec.to_builtins([*sources.of_path(file)]))
     assert [*cells(read_captures(file)).values()] == ["optimal 4/4"] * 4
+
+
+def test_files_of_a_real_sos_report_name_the_portal_that_was_down():
+    found = read_captures(DATA / "sos-portal-down")
+    assert [*cells(found).values()] == ["degraded 1/2"] * 3
+    assert [each.id for each in found.causes] == ["array-port:iqn.2025-01.test.pathfleet:san@10.77.0.1:3260"]
+    assert found.captures[0].node == "guest"
