@@ -42,12 +42,12 @@ def outline(audited):
     )
 
 
-async def broken(text, directory):
+async def broken(text, directory, fault="break", part="controller"):
     async with stepped(san_file.load(text), directory) as lab:
         await lab.after(1, 60)
         before = captured(**await of_lab(lab.san, directory / "before"))
         assert answers(Audited(before).view.fabric) == answers(lab.live.fabric)
-        inflict(lab.san, "break", next(name for name, kind in lab.san.components().items() if kind == "controller"))
+        inflict(lab.san, fault, next(name for name, kind in lab.san.components().items() if kind == part))
         await lab.after(1, 30, 700, 30)
         return before, captured(**await of_lab(lab.san, directory / "after")), lab.live.document()
 
@@ -82,3 +82,12 @@ def test_a_controller_whose_paths_all_nodes_removed_is_a_warning():
     with tempfile.TemporaryDirectory() as directory:
         before, after, _ = timelapse.run(broken(shapes.SHAPES["fc"], Path(directory)))
     assert [codes(Audited(each).document()) for each in (before, after)] == [[], ["no-optimized-path"]]
+
+
+@pytest.mark.parametrize("shape", ["fc", "iscsi"])
+def test_the_link_of_a_port_without_sessions_counts_as_for_the_agent(shape):
+    with tempfile.TemporaryDirectory() as directory:
+        text = shapes.SHAPES[shape].replace('"n", count = 2', '"n"')
+        before, after, live = timelapse.run(broken(text, Path(directory), "logout", "switch"))
+    assert verdict(Audited(after, before).document()) == verdict(live)
+    assert after[0].idle[0].name not in repr(Anonymizer().capture(after[0]))

@@ -81,7 +81,7 @@ def node(guest):
     [
         ("true", [OPTIMAL] * 3, "healthy"),
         (f"san portal {A} down", [HALF] * 3, "warning"),
-        ("san unmap 0", [FAILED, OPTIMAL, OPTIMAL], "error"),
+        ("san unmap 1", [OPTIMAL, FAILED, OPTIMAL], "error"),  # for LUN 0, the target would serve a dummy
         (f"san offline $(san devices 2 | xargs | cut -d' ' -f{B})", [OPTIMAL, OPTIMAL, HALF], "warning"),
     ],
     ids=["healthy", "portal", "lun", "path"],
@@ -120,13 +120,8 @@ def test_nvme_agrees_with_the_agent(guest):
 
 
 def test_the_script_leaves_no_file_and_prints_no_secret(guest):
-    guest.run(f"san logout {A}")
-    guest.run(
-        f"cd /sys/kernel/config/target/iscsi/iqn*/tpgt_{A}/auth && printf me >userid && printf {SECRET} >password"
-    )
-    for key, value in (("authmethod", "CHAP"), ("username", "me"), ("password", SECRET)):
-        guest.run(f"echo 'node.session.auth.{key} = {value}' >> /etc/iscsi/iscsid.conf")
-    guest.run(f"san login && san healthy {SECONDS}")
+    guest.run(f"echo {SECRET} > /run/secret")  # the sessions use no CHAP, so a file covers each password
+    guest.run("for file in /sys/class/iscsi_session/*/password*; do mount --bind /run/secret $file; done")
     assert SECRET in guest.run("cat /sys/class/iscsi_session/*/password; touch /run/before")
     printed = guest.machine.run("sh -s", stdin=run("audit", "--print-script").out.encode()).stdout
     assert guest.run("find /etc /tmp /var/tmp /root /home -newer /run/before -type f") == ""

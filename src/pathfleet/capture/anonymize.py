@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.capture.model import Capture
 from pathfleet.core.fabric.observation import Session, Unmapped
+from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.paths.maps import Map, Path, known
 from pathfleet.core.paths.nvme import Controller, Namespace, is_namespace
 from pathfleet.core.paths.ports import Port
@@ -41,6 +42,7 @@ class Anonymizer:
             kernel={self._wwid(wwid): each for wwid, each in of.kernel.items()},
             ports={device: self._port(port) for device, port in of.ports.items()},
             sessions=tuple(map(self._session, of.sessions)),
+            idle=tuple(map(self._initiator, of.idle)),
             groups={self._end(port): group for port, group in of.groups.items()},
             attachments={self._end(port): each for port, each in of.attachments.items()},
             unmapped=tuple(map(self._disk, of.unmapped)),
@@ -101,15 +103,14 @@ class Anonymizer:
     def _port(self, of: Port) -> Port:
         return replace(of, initiator=self._end(of.initiator), target=self._end(of.target))
 
+    def _initiator(self, of: Initiator) -> Initiator:
+        physical = of.physical and tuple(replace(each, name=self._end(each.name)) for each in of.physical)
+        slot = of.slot and self._name("slot", of.slot)  # a location code has the serial number of the machine
+        return replace(of, name=self._end(of.name), fabric=self._end(of.fabric), physical=physical, slot=slot)
+
     def _session(self, of: Session) -> Session:
-        near, far = of.initiator, of.target
-        physical = near.physical and tuple(replace(each, name=self._end(each.name)) for each in near.physical)
-        slot = near.slot and self._name("slot", near.slot)  # a location code has the serial number of the machine
-        return Session(
-            replace(near, name=self._end(near.name), fabric=self._end(near.fabric), physical=physical, slot=slot),
-            replace(far, name=self._end(far.name), node=self._end(far.node)),
-            of.state,
-        )
+        far = replace(of.target, name=self._end(of.target.name), node=self._end(of.target.node))
+        return Session(self._initiator(of.initiator), far, of.state)
 
     def _disk(self, of: Unmapped) -> Unmapped:
         users = tuple(self._name("user", each) for each in of.users)

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from pathfleet.agent.kernel import KernelPaths
 from pathfleet.capture.model import Capture, paths
 from pathfleet.capture.tree import Unwatched
+from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.paths.dmstatus import unmangled
 from pathfleet.core.paths.health import KernelMap
 from pathfleet.core.paths.maps import Daemon, Map
@@ -53,7 +54,16 @@ def with_kernel(capture: Capture, sysfs: Unwatched, status: KernelPaths, mounts:
         unmapped=unmapped,
         mounts=tuple(place for device, of in mounts[0].items() if (device or "0")[0] in "123456789" for place in of),
     )
+    found = replace(found, idle=_idle(found, sysfs, reader))
     return _with_ends(found, {**ports, **{disk.device: disk.port for disk in unmapped}}, reader)
+
+
+def _idle(capture: Capture, sysfs: Unwatched, reader: Connections) -> tuple[Initiator, ...]:
+    """Return the ports without a session. Their link shows at which end an earlier session was lost."""
+    wwpns = (sysfs.attribute("fc_host", host, "port_name") for host in sysfs.names("class/fc_host") or ())
+    ports = dict.fromkeys(filter(None, wwpns), "fc") | dict.fromkeys(sysfs.interfaces, "iscsi")
+    busy = {session.initiator.name for session in capture.sessions}
+    return tuple(reader.current(Initiator(name, kind)) for name, kind in ports.items() if name not in busy)
 
 
 def _in_kernel(map_: Map, sysfs: Unwatched, status: KernelPaths) -> KernelMap:

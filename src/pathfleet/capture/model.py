@@ -8,6 +8,7 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from pathfleet.core.fabric.observation import Session, Unmapped
+from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.paths.health import KernelMap
 from pathfleet.core.paths.maps import Daemon, Map, Path
 from pathfleet.core.paths.nvme import Namespace
@@ -49,6 +50,7 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
 
     `sizes`, `ports` and `access` (ALUA states) are by device. `rounded` sizes such as `1.5T` and `kernel` are by WWID.
     `groups` is by target port, and `attachments` by initiator port. `settings` has values with their WWIDs.
+    `idle` has the ports of the node that have no session.
     """
 
     node: str
@@ -72,6 +74,7 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     unmapped: tuple[Unmapped, ...] = ()
     mounts: tuple[str, ...] = ()
     settings: tuple[tuple[dict[str, str], tuple[str, ...]], ...] = ()
+    idle: tuple[Initiator, ...] = ()
 
     @property
     def luns(self) -> tuple[Map, ...]:

@@ -124,7 +124,8 @@ class _Reader:
         return self._capture.groups.get(self._port(device).target or "")
 
     def current(self, port: Initiator) -> Initiator:
-        return Initiator(port.name, port.transport)
+        idle = (each for each in self._capture.idle if each.name == port.name)
+        return next(idle, Initiator(port.name, port.transport))
 
     def attachment(self, device: str) -> tuple[str | None, bool | None] | None:
         return self._capture.attachments.get(self._port(device).initiator or "")
