@@ -83,7 +83,7 @@ def named(details: Mapping[str, MapDetail] | None = None) -> dict[str, MapDetail
     """Return details with the name of each LUN."""
     more = details or {}
     return {
-        wwid(place): MapDetail(of.flags, of.name or name)
+        wwid(place): MapDetail(of.flags, of.name or name, of.expected, of.brief)
         for place, name in enumerate(NAMES)
         for of in (more.get(wwid(place), MapDetail()),)
     }
