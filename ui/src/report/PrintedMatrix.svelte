@@ -26,7 +26,7 @@
         <tr>
           <th scope="row">
             {#if alike.length > 1}
-              <details><summary>{row.name} and {alike.length - 1} more</summary>{alike.map(({ name }) => name).join(", ")}</details>
+              <details><summary>{texts.report.more(row.name, alike.length - 1)}</summary>{alike.map(({ name }) => name).join(", ")}</details>
             {:else}{row.head.alias ?? ""} <code>{row.wwid}</code>{/if}
           </th>
           {#each groups as group}
@@ -43,7 +43,7 @@
     </tbody>
   </table>
 {/each}
-<p class="dim">Usable and expected paths: ✓ optimal, ▲ degraded, ✕ failed, ⊘ missing, ? unknown, * flagged, – not mapped</p>
+<p class="dim">{texts.report.legend}</p>
 
 <style>
   table {

@@ -4,6 +4,7 @@
   import Problems from "../components/Problems.svelte";
   import type { Schema } from "../lib/api";
   import { status } from "../lib/status.svelte";
+  import { texts } from "../lib/texts";
   import { Model, type Fabric } from "../pages/fabric/model";
   import Picture from "../pages/fabric/Picture.svelte";
   import PrintedMatrix from "./PrintedMatrix.svelte";
@@ -19,6 +20,7 @@
   }
   let { audit }: { audit: Audit } = $props();
 
+  const t = texts.report;
   const SIGNS = { healthy: "optimal", warning: "degraded", error: "failed", unknown: "unknown" } as const;
   const model = $derived(new Model(audit.fabric, status.causes, status.rows.values(), status.columns));
   let chosen = $state.raw<string[]>([]);
@@ -29,7 +31,7 @@
   const utc = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 </script>
 
-{#snippet table(heads: string[], rows: string[][])}
+{#snippet table(heads: readonly string[], rows: string[][])}
   <table class="plain">
     <thead><tr>{#each heads as head}<th scope="col">{head}</th>{/each}</tr></thead>
     <tbody>{#each rows as row}<tr>{#each row as text}<td>{text}</td>{/each}</tr>{/each}</tbody>
@@ -37,40 +39,40 @@
 {/snippet}
 
 <main>
-  <h1><Glyph state={SIGNS[audit.result]} /> SAN audit: {audit.result}</h1>
-  <p class="dim">{counted(status.rows.size, "LUN")} on {counted(status.columns.size, "node")}</p>
-  <h2>Problems</h2>
-  {#if status.problems.length}<Problems problems={status.problems} />{:else}<p>None in what was examined.</p>{/if}
+  <h1><Glyph state={SIGNS[audit.result]} /> {t.title(audit.result)}</h1>
+  <p class="dim">{t.size(counted(status.rows.size, "LUN"), counted(status.columns.size, "node"))}</p>
+  <h2>{t.problems}</h2>
+  {#if status.problems.length}<Problems problems={status.problems} />{:else}<p>{t.noProblems}</p>{/if}
   {#if audit.impact}
-    <h2>Can {audit.impact.components.join(", ")} be taken out?</h2>
+    <h2>{t.impact(audit.impact.components.join(", "))}</h2>
     <p><strong>{audit.impact.answer.replace("without-spare", "yes, without a spare").replace("-", " ")}:</strong> {audit.impact.reason}</p>
     <p class="dim">{audit.impact.limits.join(" ")}</p>
   {/if}
   {#if audit.changes}
-    <h2>Changes</h2>
+    <h2>{t.changes}</h2>
     {#if audit.changes.length}
       {@render table(
-        ["Nodes", "LUNs", "What", "Before", "After"],
+        t.changeHeads,
         audit.changes.map((each) => [nodes(each.nodes), luns(each.luns), each.what, each.before, each.after]),
       )}
-    {:else}<p>Nothing changed in what both captures show.</p>{/if}
+    {:else}<p>{t.noChanges}</p>{/if}
   {/if}
   {#if status.rows.size}
-    <h2>LUNs</h2>
+    <h2>{t.luns}</h2>
     <PrintedMatrix />
   {/if}
   {#if audit.fabric.connections.length}
     <section>
-      <h2>Fabric</h2>
+      <h2>{t.fabric}</h2>
       <Picture {model} {chosen} onchoose={(ids) => (chosen = ids.join() === chosen.join() ? [] : ids)} />
     </section>
   {/if}
   {#if audit["not-examined"].length}
-    <h2>Not examined</h2>
-    {@render table(["What", "Nodes", "Supplied by"], audit["not-examined"].map((each) => [each.what, nodes(each.nodes), each.command]))}
+    <h2>{t.unexamined}</h2>
+    {@render table(t.unexaminedHeads, audit["not-examined"].map((each) => [each.what, nodes(each.nodes), each.command]))}
   {/if}
-  <h2>Captures</h2>
-  {@render table(["Node", "Source", "Time"], audit.captures.map(({ node, kind, time }) => [node, kind, time ? utc(time) : "unknown"]))}
+  <h2>{t.captures}</h2>
+  {@render table(t.captureHeads, audit.captures.map(({ node, kind, time }) => [node, kind, time ? utc(time) : "unknown"]))}
 </main>
 
 <style>

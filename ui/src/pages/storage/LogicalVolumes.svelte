@@ -38,7 +38,7 @@
       {#each volumes as volume, at (at)}
         {@const form = volume.kind && volume.kind !== "plain" ? volume.kind : volume.format}
         <tr>
-          <th scope="row">{volume.name}{#if form !== "raw"}&nbsp;<span class="dim">({form})</span>{/if}</th>
+          <th scope="row">{volume.name}{#if form !== "raw"}{" "}<span class="dim">({form})</span>{/if}</th>
           <td class="number">{bytes(volume.size)}</td>
           <td class="number minor">{volume.vmid ?? ""}</td>
           <td>{volume.active === null ? t.cannotTell : volume.active ? t.isActive : t.isInactive}</td>
