@@ -139,6 +139,9 @@ class Watcher:
                 continue
             own = {hardware.plain(each.id) for n, each in enumerate(fabric.connections) if part.through >> n & 1}
             if cause.state == "unsteady":
+                if part.kind == "controller":  # it also takes its ports without LUNs, whose group no host knows
+                    (name,) = hardware.components(self._san, fabric)[part.id]
+                    own |= {*map(hardware.connection_of, self._san.fabric.through(name))}
                 losses = sum(before > after and before - after == before & own for before, after in seen)
                 if cause.title.startswith("Several connections of"):  # blames something unseen within the part
                     losses = sum(len(before - after) > 1 and before - after <= own for before, after in seen)

@@ -160,13 +160,16 @@ class _Past:
     def _explain(self, lost: int, evidence: Evidence) -> Iterator[Blame]:
         near = self._parts[self._graph.first_of(lost).node]
         parts = (part for part in (*near, *self._parts[None]) if (part.through | part.maybe) & lost)
-        possible = [each for each in suspects(self._graph, parts, evidence) if each.covers & lost]
+        failed = [*suspects(self._graph, parts, evidence)]
+        possible = [each for each in failed if each.covers & lost]
+        # a port without LUNs has no known group: it belongs to the controller with which it fails
+        with_controller = union(each.part.maybe for each in failed if each.part.kind == "controller")
         for each, others in explained(union(each.covers for each in possible), possible):
             whole = self._hiding(each.part)
-            if whole and whole.through & evidence.down & ~each.covers:
-                yield Blame(whole, partly=True)
-            else:
+            if not whole or not whole.through & evidence.down & ~each.covers:
                 yield Blame(each.part, others, isolated=each.isolated)
+            elif whole.kind != "array" or each.covers & ~with_controller:
+                yield Blame(whole, partly=True)
 
     def _hiding(self, part: Part) -> Part | None:
         """Return the fabric or array in which an unseen switch or controller can take this part and others."""
