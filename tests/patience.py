@@ -28,13 +28,13 @@ async def until(ask, is_so=bool, *, seconds=30.0, ignoring=()):
         raise
 
 
-def block_until(ask, is_so=bool, *, seconds=30.0):
-    """Wait like `until` in code without an event loop."""
+def block_until(ask, is_so=bool, *, seconds=30.0, every=None, explain=str):
+    """Wait like `until` in code without an event loop. `every`: a fixed pause. `explain` adds text to the error."""
     began = time.monotonic()
     while not is_so(answer := ask()):
         if time.monotonic() - began > seconds:
-            raise TimeoutError(f"the last answer: {answer!r}")
-        time.sleep(_pause(began))
+            raise TimeoutError(f"the last answer: {answer!r}\n{explain()[-3000:]}")
+        time.sleep(every or _pause(began))
     return answer
 
 

@@ -17,6 +17,7 @@ from tests.cli.commands import Ran, run, run_beside
 from tests.cli.test_main import offered
 from tests.fakes import FakeDaemon
 from tests.lab.bench import SMALL
+from tests.patience import until
 from tests.replies import group, map_, path, reply
 
 
@@ -82,9 +83,7 @@ async def test_run_starts_the_steps_of_a_file(tmp_path: Path, lab: Demo) -> None
     ran = await ask(tmp_path, "run", str(script))
     assert ran.code == 0
     assert ran.out.startswith(f"started {script}; ")
-    async with asyncio.timeout(30):
-        while not lab.san.applied:  # noqa: ASYNC110 - a plain value of the lab
-            await asyncio.sleep(0.005)
+    await until(lambda: lab.san.applied)
     assert lab.san.applied == [Applied("break", "switch-a")]
 
 

@@ -7,12 +7,12 @@ import pwd
 import shlex
 import socket
 import subprocess
-import time
 from pathlib import Path
 
 from pathfleet.cluster.etcd_node import Machine
 from pathfleet.errors import StoreError
 from pathfleet.system.etcd_service import EtcdService
+from tests.patience import block_until
 
 _START_SECONDS = 30.0
 
@@ -55,12 +55,10 @@ class Node:
         variables = dict(shlex.split(line)[0].split("=", 1) for line in lines)
         with (self.directory / "log").open("ab") as log:
             self._process = subprocess.Popen(["etcd"], env={**os.environ, **variables}, stdout=log, stderr=log)
-        end = time.monotonic() + _START_SECONDS
-        while not self._listens():
-            if self._process.poll() is not None or time.monotonic() > end:
-                self.end()
-                raise StoreError((self.directory / "log").read_text()[-2000:])
-            time.sleep(0.05)
+        block_until(lambda: self._listens() or self._process.poll() is not None, seconds=_START_SECONDS)
+        if self._process.poll() is not None:
+            self.end()
+            raise StoreError((self.directory / "log").read_text()[-2000:])
 
     def end(self) -> None:
         if self._process is not None:

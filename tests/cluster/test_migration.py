@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from pathlib import Path
 
 import pytest
@@ -16,7 +15,7 @@ from tests.cluster.hosts import Told
 from tests.cluster.test_proxmox_change import QUICK, running
 from tests.executor.apply_bench import wwid
 from tests.fakes import MemoryStore
-from tests.patience import BUSY_SECONDS
+from tests.patience import until
 
 
 async def test_the_configuration_moves_without_renaming_a_map(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -63,9 +62,7 @@ async def test_maps_with_different_names_on_the_nodes_get_the_announced_one(
             named = f'multipaths {{\n\tmultipath {{\n\t\twwid "{lun}"\n\t\talias "on-{name}"\n\t}}\n}}\n'
             (host.etc / "conf.d" / OUR_FILES[0]).write_text(named)
             await host.multipathd.reconfigure()
-            async with asyncio.timeout(BUSY_SECONDS):
-                while f"on-{name}" not in await host.names():  # noqa: ASYNC110 - multipathd has no event for it
-                    await asyncio.sleep(0.01)
+            await until(host.names, lambda names, alias=f"on-{name}": alias in names)
         planned = await migration.plan(cluster.store, cluster)
         assert {node: each.wanted for node, (each,) in planned.migration.renames.items()} == dict.fromkeys(
             cluster.hosts, lun

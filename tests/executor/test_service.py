@@ -30,6 +30,7 @@ from pathfleet.system.program import Ended, StillRunning
 from tests import hostile
 from tests.fakes import FakeDaemon
 from tests.hostile import needs_root
+from tests.patience import until
 from tests.replies import group, map_, path, reply
 from tests.system import lvm_tools
 from tests.system.lvm_tools import Tools, disk, report
@@ -259,8 +260,7 @@ async def test_a_path_of_a_flushed_map_is_deleted_even_without_a_wwid(host: Host
     (host.node.sysfs / "devices/0:0:0:1/wwid").unlink()
     host.answers(f"del map {WWID}", "ok\n")
     flushing = asyncio.create_task(host.executor.do(tasks.Flush(WWID)))
-    while f"del map {WWID}" not in host.daemon.questions:  # noqa: ASYNC110 - the daemon has no event to wait for
-        await asyncio.sleep(0.01)
+    await until(lambda: f"del map {WWID}" in host.daemon.questions)
     host.node.remove("dm-3")
     flushed = await flushing
     assert isinstance(flushed, tasks.Paths)

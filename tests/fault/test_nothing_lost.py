@@ -32,6 +32,7 @@ from pathfleet.lab.faults import inflict, relieve
 from pathfleet.lab.node import Node
 from pathfleet.lab.san import San
 from pathfleet.lab.sysfs_tree import Tree
+from tests.patience import until
 
 SECONDS = float(os.environ.get("PATHFLEET_FAULT_SECONDS", "1"))
 #: The agent with a shorter poll interval.
@@ -209,17 +210,13 @@ async def test_killed_agents_leave_a_true_matrix_and_lose_no_event(
     listeners = [Listener(host) for host in nodes]
     async with asyncio.TaskGroup() as tasks:
         following = [tasks.create_task(listener.listen()) for listener in listeners]
-        while not all(listener.connections for listener in listeners):  # noqa: ASYNC110 - nothing tells of it
-            await asyncio.sleep(0.05)
+        await until(lambda: all(listener.connections for listener in listeners), seconds=SETTLED_SECONDS)
         kills = await _mayhem(san, nodes, chance, time.monotonic() + SECONDS)
         took = await all_right(nodes, SETTLED_SECONDS)
         await _caught_up(nodes, listeners)
         # A listener of a killed agent may have read the whole matrix again. The repair reaches each as events.
         relieve(san, "break", "switch-a", "")
-        deadline = time.monotonic() + SETTLED_SECONDS
-        while not all(listener.changes for listener in listeners):
-            assert time.monotonic() < deadline, "a listener got no event of the repair"
-            await asyncio.sleep(0.1)
+        await until(lambda: all(listener.changes for listener in listeners), seconds=SETTLED_SECONDS)
         await _caught_up(nodes, listeners)
         for task in following:
             task.cancel()
@@ -231,11 +228,11 @@ async def test_killed_agents_leave_a_true_matrix_and_lose_no_event(
     assert all(listener.connections > 1 for listener in listeners)
 
 
-async def _mayhem(san: San, nodes: list[Host], chance: random.Random, until: float) -> int:
+async def _mayhem(san: San, nodes: list[Host], chance: random.Random, end: float) -> int:
     """Stop and start agents, and break and repair switches, until the deadline. One switch stays broken."""
     kills = 0
     broken: set[str] = set()
-    while time.monotonic() < until:
+    while time.monotonic() < end:
         await asyncio.sleep(chance.uniform(0.05, 0.4))
         if chance.random() < 0.4:
             host = chance.choice(nodes)
@@ -287,11 +284,12 @@ def _wrong(truth: dict[str, dict[str, tuple[str, int, int]]], answers: dict[str,
 
 
 async def _caught_up(nodes: list[Host], listeners: list[Listener]) -> None:
-    deadline = time.monotonic() + SETTLED_SECONDS
     for host, listener in zip(nodes, listeners, strict=True):
-        while (status := await host.status()) is None or listener.cells != cells(status) or listener.connections < 2:
-            assert time.monotonic() < deadline, f"the listener of {host.name} has another matrix than its node"
-            await asyncio.sleep(0.2)
+        await until(
+            host.status,
+            lambda status, its=listener: status and its.cells == cells(status) and its.connections >= 2,
+            seconds=SETTLED_SECONDS,
+        )
 
 
 def _free_port() -> int:

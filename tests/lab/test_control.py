@@ -23,6 +23,7 @@ from tests import hostile
 from tests.fakes import open_descriptors
 from tests.hostile import needs_root
 from tests.lab.bench import Bench
+from tests.patience import until
 
 ANSWER_SECONDS = 5
 
@@ -70,9 +71,7 @@ async def test_a_fault_is_listed_until_it_is_repaired(address: Path, san: San) -
 async def test_a_timeline_starts_at_once(address: Path, san: San) -> None:
     steps = '[[steps]]\nat = 0\nbreak = "switch-a"\n[[steps]]\nat = 1\nmarginal = "switch-b"\n'
     await answer_to(address, Question("run", text=steps))
-    async with asyncio.timeout(ANSWER_SECONDS):
-        while Applied("marginal", "switch-b") not in san.applied:  # noqa: ASYNC110 - a plain value of the lab
-            await asyncio.sleep(0.005)
+    await until(lambda: Applied("marginal", "switch-b") in san.applied)
     assert Applied("break", "switch-a") in san.applied
 
 

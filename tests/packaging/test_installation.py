@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.packaging.conftest import build_repository
+from tests.patience import block_until
 from tests.vm import image, installation, machine
 from tests.vm.conftest import HEALTHY_SECONDS, LUNS, SIZE_MIB
 from tests.vm.machine import Guest, Machine
@@ -94,15 +95,14 @@ def apt(node: Guest, command: str) -> str:
 
 def wait_for_status(node: Guest) -> None:
     """Wait until `pathfleet status` shows every LUN as optimal, and the node as configured by its executor."""
-    deadline = time.monotonic() + SECONDS
-    while True:
-        ran = node.run("pathfleet status -o json", check=False)
+
+    def is_healthy(ran):
         shown = json.loads(ran.stdout) if ran.code == 0 else {"luns": [], "nodes": []}
         luns = [lun["cluster-state"] for lun in shown["luns"]]
         errors = [each["apply"]["error"] for each in shown["nodes"] if each["apply"]]
-        if (luns, errors) == (["optimal"] * LUNS, [None]):
-            return
-        assert time.monotonic() < deadline, ran
+        return (luns, errors) == (["optimal"] * LUNS, [None])
+
+    block_until(lambda: node.run("pathfleet status -o json", check=False), is_healthy, seconds=SECONDS)
 
 
 def install(node: Guest) -> None:

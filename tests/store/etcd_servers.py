@@ -7,11 +7,12 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 import urllib.request
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
+
+from tests.patience import block_until
 
 PROGRAM = shutil.which("etcd")
 
@@ -60,21 +61,22 @@ class EtcdServers:
     def wait_ready(self, members: Iterable[int] | None = None) -> None:
         """Wait until each member responds with quorum."""
         for member in self._processes if members is None else members:
-            end = time.monotonic() + _START_SECONDS
-            while self.ask(member, "kv/range", {"key": "YQ=="}) is None:
-                if time.monotonic() > end:
-                    raise TimeoutError((self.directory / f"{member}.log").read_text()[-3000:])
-                time.sleep(0.05)
+            block_until(
+                lambda member=member: self.ask(member, "kv/range", {"key": "YQ=="}),
+                seconds=_START_SECONDS,
+                explain=(self.directory / f"{member}.log").read_text,
+            )
 
     def leader(self) -> int:
-        end = time.monotonic() + _START_SECONDS
-        while time.monotonic() < end:
-            for member in self._processes:
-                status = self.ask(member, "maintenance/status", {})
-                if status and status.get("leader") == status["header"]["member_id"]:
-                    return member
-            time.sleep(0.05)
-        raise TimeoutError
+        def leads(member):
+            status = self.ask(member, "maintenance/status", {})
+            return status and status.get("leader") == status["header"]["member_id"]
+
+        return block_until(
+            lambda: next(filter(leads, self._processes), None),
+            lambda member: member is not None,
+            seconds=_START_SECONDS,
+        )
 
     def ask(self, member: int, path: str, body: dict[str, Any], *, seconds: float = 1) -> dict[str, Any] | None:
         """Return a member's own response, without the code under test, or None if it failed."""

@@ -169,8 +169,7 @@ class TestMembersOfEtcd:
             change = asyncio.create_task(patient.swap("multipath.cfg", b"x", None))
             with pytest.raises(StoreUnavailable):
                 await daemon.swap("storage.cfg", b"y", None)  # which tries again in its next cycle
-            while not told:  # noqa: ASYNC110 - the test's own deadline is the change's
-                await asyncio.sleep(0.02)
+            await until(lambda: told)
             assert "waiting for etcd for up to 28 s more, which may be electing a leader" in told[0]
             three.thaw(*frozen)
             await change

@@ -28,7 +28,7 @@ from tests.fakes import (
     sends,
     trickles,
 )
-from tests.patience import BUSY_SECONDS
+from tests.patience import BUSY_SECONDS, block_until
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
@@ -222,8 +222,7 @@ def process(tmp_path: Path) -> Iterator[int]:
     program.symlink_to("/bin/sleep")
     with subprocess.Popen([program, "60"]) as running:
         comm = Path(f"/proc/{running.pid}/comm")
-        while comm.read_text() != "multipathd\n":  # between fork and exec
-            time.sleep(0.001)
+        block_until(lambda: comm.read_text() == "multipathd\n")  # between fork and exec
         yield running.pid
         running.kill()
 

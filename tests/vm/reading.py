@@ -1,6 +1,5 @@
 """Read the replies of a guest's multipathd, and record them."""
 
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -28,18 +27,14 @@ class Reading:
 
     def until(self, name: str, reached: Callable[[dict[str, Verdict]], bool]) -> dict[str, Verdict]:
         """Return the verdicts by WWID once `reached` accepts them. Record the reply as `name`."""
-        deadline = time.monotonic() + NOTICE_SECONDS
-        while True:
-            reply = self.reply()
-            try:
-                verdicts = {map_.uuid: judge(map_, Facts()) for map_ in maps.decode(reply)}
-            except CannotTell:
-                verdicts = {}
-            if reached(verdicts):
-                self.record(name, reply)
-                return verdicts
-            assert time.monotonic() < deadline, f"not within {NOTICE_SECONDS} s: {name}; {_shown(verdicts)}"
-            time.sleep(0.3)
+        reply = block_until(
+            self.reply,
+            lambda reply: reached(_judged(reply)),
+            seconds=NOTICE_SECONDS,
+            explain=lambda: f"{name}: {_shown(_judged(self.reply()))}",
+        )
+        self.record(name, reply)
+        return _judged(reply)
 
     def record(self, name: str, reply: bytes) -> None:
         """Write the reply to a file if this run records."""
@@ -47,6 +42,13 @@ class Reading:
             directory = RECORDINGS / (maps.version_in(self.reply("help")) or "unknown")
             directory.mkdir(parents=True, exist_ok=True)
             (directory / f"{name}.json").write_bytes(reply)
+
+
+def _judged(reply):
+    try:
+        return {map_.uuid: judge(map_, Facts()) for map_ in maps.decode(reply)}
+    except CannotTell:
+        return {}
 
 
 def _shown(verdicts: dict[str, Verdict]) -> list[str]:

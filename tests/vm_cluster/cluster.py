@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
+from tests.patience import block_until
 from tests.vm import installation
 from tests.vm.image import Image
 from tests.vm.machine import Guest, Lan, Machine
@@ -84,14 +85,13 @@ class Cluster:
 
     def wait_applied(self) -> None:
         """Wait until every node has applied the cluster configuration."""
-        deadline = time.monotonic() + ROLL_SECONDS
-        while True:
-            said = self.nodes[-1].pathfleet("config status -o json", check=False)
+        block_until(
+            lambda: self.nodes[-1].pathfleet("config status -o json", check=False),
             # other output is an error of the store, which can be slow
-            if said.startswith("{") and all(row["state"] == "applied" for row in json.loads(said)["nodes"]):
-                return
-            assert time.monotonic() < deadline, f"not within {ROLL_SECONDS} s: {said}"
-            time.sleep(1)
+            lambda said: said.startswith("{") and all(row["state"] == "applied" for row in json.loads(said)["nodes"]),
+            seconds=ROLL_SECONDS,
+            every=1,
+        )
 
 
 def all_are(state: str, node: str | None = None) -> str:

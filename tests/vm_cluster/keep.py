@@ -6,7 +6,6 @@ With `PATHFLEET_VM_CLUSTER_KEEP=DIRECTORY`, the tests use this cluster, and star
 import os
 import signal
 import sys
-import time
 from contextlib import suppress
 from pathlib import Path
 from typing import NoReturn
@@ -14,6 +13,7 @@ from typing import NoReturn
 import msgspec
 from msgspec import Struct
 
+from tests.patience import block_until
 from tests.vm import image
 from tests.vm.machine import Guest
 from tests.vm_cluster import cluster
@@ -101,11 +101,9 @@ def _start(directory: Path, suite: str) -> None:
             file_actions=[(os.POSIX_SPAWN_DUP2, log.fileno(), number) for number in (1, 2)],
             setsid=True,
         )
-    deadline = time.monotonic() + START_SECONDS
-    while not (directory / "cluster.json").exists():
-        assert os.waitpid(keeper, os.WNOHANG) == (0, 0), (directory / "log").read_text()
-        assert time.monotonic() < deadline, f"no cluster within {START_SECONDS} s: {directory / 'log'}"
-        time.sleep(0.5)
+    ready, log_text = directory / "cluster.json", (directory / "log").read_text
+    block_until(lambda: ready.exists() or os.waitpid(keeper, os.WNOHANG)[0], seconds=START_SECONDS, explain=log_text)
+    assert ready.exists(), log_text()
 
 
 if __name__ == "__main__":

@@ -1,9 +1,9 @@
 """Create lvm storages on LUNs of the array."""
 
 import json
-import time
 from dataclasses import dataclass
 
+from tests.patience import block_until
 from tests.vm.guest import target
 from tests.vm_cluster.cluster import HEALTHY_SECONDS, Node
 
@@ -31,10 +31,9 @@ class OnLun:
 
     def refusal(self, node: Node, luns: str) -> str:
         """Return why it cannot be created. The reason can be another node at first, which responds late."""
-        deadline = time.monotonic() + HEALTHY_SECONDS
-        while "--without" in (said := self.add(node, luns, check=False)):
-            assert time.monotonic() < deadline, said
-        return said
+        return block_until(
+            lambda: self.add(node, luns, check=False), lambda said: "--without" not in said, seconds=HEALTHY_SECONDS
+        )
 
     def add(self, node: Node, luns: str, *, check: bool = True) -> str:
         """Create it on its LUN in storage `luns`, and return the output."""

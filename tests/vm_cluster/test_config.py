@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.patience import block_until
 from tests.vm.guest import target
 from tests.vm_cluster.cluster import ROLL_SECONDS, Cluster, Node, say
 
@@ -45,9 +46,7 @@ def test_drift_caused_by_a_local_file_is_visible_on_another_node(configured: Clu
         other.guest.run("multipathd reconfigure")
         found = {"section": "defaults", "keyword": "find_multipaths", "wanted": "strict", "effective": "on"}
         drifted = {node.name: [found] if node is other else [] for node in configured.nodes}
-        deadline = time.monotonic() + ROLL_SECONDS
-        while (seen := differences(asked)) != drifted:
-            assert time.monotonic() < deadline, seen
+        block_until(lambda: differences(asked), lambda seen: seen == drifted, seconds=ROLL_SECONDS)
     finally:
         other.guest.run(f"rm {OWN_FILE} && multipathd reconfigure")
     configured.wait_applied()

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from tests.patience import block_until
 from tests.vm_cluster.cluster import Cluster, Node, restore, say
 from tests.vm_cluster.storages import SHARED
 
@@ -44,10 +45,7 @@ class Writer:
     def goes_on(self) -> None:
         """Wait until the device has acknowledged more blocks."""
         before = self.acknowledged()
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while self.acknowledged() <= before + 1:
-            assert time.monotonic() < deadline, f"no write in {PATIENCE_SECONDS} s: {self.log()}"
-            time.sleep(0.5)
+        block_until(self.acknowledged, lambda now: now > before + 1, seconds=PATIENCE_SECONDS, explain=self.log)
 
     def is_waiting(self, seconds: float) -> None:
         """Check for some time that the device acknowledges no block and the program gets no error."""

@@ -4,6 +4,7 @@ import time
 
 import pytest
 
+from tests.patience import block_until
 from tests.vm_traffic.node import DISK, ISCSI, NVME, PORT, WWID
 from tests.vm_verdicts.node import SECONDS, A, B
 
@@ -15,13 +16,14 @@ DISTURBED = ((A, ISCSI), (B, NVME))
 def test_a_bad_portal_is_named_within_two_minutes_and_is_no_spare(node, fault, to_array):
     began, wanted = time.monotonic(), {f"slow:{PORT[service][portal]}" for portal, service in DISTURBED}
     node.disturb(fault, *DISTURBED, to_array=to_array)
-    while (named := node.cause_ids()) != wanted and time.monotonic() - began < 120:
-        time.sleep(5)  # each command takes time from the I/O of an emulated guest
+    # each command takes time from the I/O of an emulated guest
+    named = block_until(
+        node.cause_ids, lambda ids: ids == wanted, seconds=120, every=5, explain=lambda: node.text("top --paths")[1]
+    )
     seconds = time.monotonic() - began
     print(f"{fault}: {sorted(named)} after {seconds:.0f} s")
     node.text("causes")
     assert node.text("top --paths")[0] == 1
-    assert named == wanted
     assert seconds <= 120
     assert node.impact(PORT[ISCSI][B])["answer"] == node.impact(PORT[NVME][A])["answer"] == "no"
     assert node.io_errors() == []
@@ -38,10 +40,12 @@ def predicted(node, field, ready=lambda _: True):
 
 def measured(node, counts):
     """Wait until each disk had a request that counts, and return their seconds."""
-    deadline = time.monotonic() + SECONDS
-    while len(found := {each["disk"]: each["seconds"] for each in node.delays() if counts(each)}) < len(DISK):
-        assert time.monotonic() < deadline, found
-        time.sleep(3)
+    found = block_until(
+        lambda: {each["disk"]: each["seconds"] for each in node.delays() if counts(each)},
+        lambda found: len(found) == len(DISK),
+        seconds=SECONDS,
+        every=3,
+    )
     print("measured:", found)
     return {service: found[disk] for service, disk in DISK.items()}
 

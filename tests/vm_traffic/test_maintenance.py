@@ -1,7 +1,6 @@
 """A script takes both portals through maintenance while I/O runs."""
 
-import time
-
+from tests.patience import block_until
 from tests.vm_traffic.node import ISCSI, NVME, WWID
 from tests.vm_verdicts.node import SECONDS, A, B
 
@@ -25,10 +24,12 @@ def start(node, timeout):
 
 def without_alerts_until(node, holds):
     """Wait for a condition. The list has an alert long before it is sent."""
-    deadline = time.monotonic() + SECONDS
-    while not holds():
+
+    def look():
         assert node.until("alerts list")["alerts"] == []
-        assert time.monotonic() < deadline, node.run("cat /run/work/log")
+        return holds()
+
+    block_until(look, seconds=SECONDS, every=2, explain=lambda: node.run("cat /run/work/log"))
 
 
 def take_down(node, fabric, portal):

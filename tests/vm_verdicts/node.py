@@ -1,11 +1,11 @@
 """A node and its array. The array has a network namespace, so that the node has its own addresses and links."""
 
 import json
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from tests.patience import block_until
 from tests.vm import installation
 from tests.vm.guest import preloaded, target
 from tests.vm.machine import PRELOADED, Machine
@@ -75,12 +75,12 @@ class Node:
 
     def until(self, command: str, condition: Callable[[Any], object] = bool) -> Any:
         """Return the document of a command once it meets a condition."""
-        deadline = time.monotonic() + SECONDS
-        while True:
-            printed = self.text(f"{command} -o json")[1]
-            if printed and condition(document := json.loads(printed)):
-                return document
-            assert time.monotonic() < deadline, f"pathfleet {command}: {printed}"
+        printed = block_until(
+            lambda: self.text(f"{command} -o json")[1],
+            lambda printed: printed and condition(json.loads(printed)),
+            seconds=SECONDS,
+        )
+        return json.loads(printed)
 
     def until_cells(self, *cells: str) -> None:
         """Wait until `status` shows the LUNs like `degraded 1/2`."""
