@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import lzma
+from collections.abc import Iterable, Iterator
 from typing import Annotated, Final
 
 import msgspec
@@ -11,15 +12,20 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.outage_log import KEPT_SECONDS
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed
+from pathfleet.errors import Malformed, ValueTooBig
 
 FILE: Final = "maintenance.json"
 VERSION: Final = 1
 LONGEST_DAYS: Final = 7
 REASON_LIMIT: Final = 200
-#: Ended windows stay for the history. They give up their connections while the file is larger than `_ROOM` bytes.
+#: Ended windows stay for the history. The latest keep their connections, within `_ENDED_ROOM` bytes of JSON.
 ENDED_KEPT: Final = 100
-_ROOM: Final = 256 * 1024
+_ENDED_ROOM: Final = 1 << 20
+#: The bytes of the windows in the file. More JSON is packed, up to `_JSON_LIMIT`.
+_ROOM: Final = 380 * 1024
+_JSON_LIMIT: Final = 32 << 20
+#: Open windows have nearly the same connections. Unlike zlib, LZMA looks back far enough to store them once.
+_FILTERS: Final = ({"id": lzma.FILTER_LZMA2, "preset": 1, "dict_size": 4 << 20},)
 
 #: A node, its initiator port, and a target port without its IQN.
 Ends = tuple[str, str, str]
@@ -57,30 +63,50 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 
 
 class _File(Struct, frozen=True):
+    """`windows`: a list, or the base64 of an xz stream of its JSON."""
+
     version: int
-    windows: tuple[Window, ...] = ()
+    windows: tuple[Window, ...] | bytes = ()
 
 
 def decode(content: bytes | None, *, to_change: bool = False) -> tuple[Window, ...]:
     """Return the windows in the file, the oldest first. Raises Malformed."""
     try:
         found = msgspec.json.decode(content, type=_File) if content else _File(VERSION)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        stored = _unpacked(found.windows) if isinstance(found.windows, bytes) else found.windows
+    except (msgspec.DecodeError, lzma.LZMAError, UnicodeDecodeError, RecursionError) as error:
         raise Malformed(
             f"cannot read {FILE}, so parts may be in maintenance: {error}; `pathfleet store repair` moves it aside"
         ) from error
     if to_change and found.version > VERSION:
         raise Malformed(f"a later release of pathfleet wrote {FILE}: change it on a node with that release")
-    return found.windows
+    return stored
+
+
+def _unpacked(packed: bytes) -> tuple[Window, ...]:
+    text = lzma.LZMADecompressor(lzma.FORMAT_XZ, _JSON_LIMIT).decompress(packed, _JSON_LIMIT)
+    return msgspec.json.decode(text, type=tuple[Window, ...])
 
 
 def encode(windows: Iterable[Window], now: float) -> bytes:
-    """Return the file with all open windows and the latest ended ones."""
-    kept, room, ended = list[Window](), _ROOM, 0
-    for window in sorted(windows, key=lambda each: (each.ended is not None, -each.id)):
-        room -= len(msgspec.json.encode(window))
-        ended += window.ended is not None
-        is_spent = window.ended is not None and (room < 0 or now - window.ended > KEPT_SECONDS)
-        if ended <= ENDED_KEPT:
-            kept.append(replace(window, connections=(), taken="0") if is_spent else window)
-    return msgspec.json.encode(_File(VERSION, tuple(sorted(kept, key=lambda each: each.id))))
+    """Return the file with all open windows and the latest ended ones. Raises ValueTooBig."""
+    latest = sorted(windows, key=lambda each: -each.id)
+    for room in (_ENDED_ROOM, 0):
+        kept = tuple(_kept(latest, now, room))[::-1]
+        text = msgspec.json.encode(kept)
+        if len(text) <= _ROOM:
+            return msgspec.json.encode(_File(VERSION, kept))
+        if len(text) < _JSON_LIMIT and len(packed := lzma.compress(text, filters=_FILTERS)) <= _ROOM:
+            return msgspec.json.encode(_File(VERSION, packed))
+    raise ValueTooBig(f"the paths of all open windows do not fit into {FILE}: use one window for several parts")
+
+
+def _kept(latest: Iterable[Window], now: float, room: int) -> Iterator[Window]:
+    ended = 0
+    for window in latest:
+        if window.ended is None:
+            yield window
+        elif (ended := ended + 1) <= ENDED_KEPT:
+            room -= len(msgspec.json.encode(window))
+            is_spent = room < 0 or now - window.ended > KEPT_SECONDS
+            yield replace(window, connections=(), taken="0") if is_spent else window
