@@ -144,3 +144,18 @@ def test_a_bridge_has_no_link_while_its_hardware_is_turned_off(tmp_path: Path) -
     write(tmp_path, "class/net/eth0/operstate", "down")
     port = Connections(Sysfs(tmp_path), interfaces=dict).current(Initiator("br0", "iscsi"))
     assert (port.link, [each.name for each in port.physical or ()]) == (DOWN, ["eth0"])
+
+
+@pytest.mark.parametrize(("address", "slot"), [("0000:41:00", "2-1"), ("0000:41", "2-1"), ("0000:41:01", None)])
+def test_a_port_has_the_name_of_its_slot(tmp_path, address, slot):
+    host = "devices/pci0000:40/0000:40:01.1/0000:41:00.1/host1/fc_host/host1"
+    write(tmp_path, f"{host}/port_name", "0x1")
+    write(tmp_path, f"{host}/port_state", "Online")
+    for name, text in {"port_name": "0x2", "port_state": "Online", "roles": "FCP Target"}.items():
+        write(tmp_path, f"class/fc_remote_ports/rport-1:0-0/{name}", text)
+    (tmp_path / "class/fc_host").mkdir()
+    (tmp_path / "class/fc_host/host1").symlink_to(f"../../{host}")
+    write(tmp_path, "bus/pci/slots/2/address", "0000:42:00")
+    write(tmp_path, "bus/pci/slots/2-1/address", address)
+    (session,) = Connections(Sysfs(tmp_path), interfaces=dict).read()
+    assert (session.initiator.adapter, session.initiator.slot) == ("0000:41:00", slot)

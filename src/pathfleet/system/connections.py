@@ -138,7 +138,7 @@ class Connections:
         # lpfc also calls a port point-to-point while a switch refuses its login
         kind = self._slow("fc_host", host, "port_type") if self._states["fc_host"][host] == "Online" else None
         direct = _FC_DIRECT.get((kind or "").partition(" ")[0])
-        slot = self._slots.get(adapter or "")
+        slot = self._slot_name(adapter)
         if direct:
             return Initiator(name, "fc", link, adapter=adapter, direct=True, host=host, slot=slot)
         domain = _domain(self._slow("fc_host", host, "port_id"))
@@ -163,7 +163,7 @@ class Connections:
         link = _OFFLOAD_LINK.get(self._sysfs.attribute("iscsi_host", host, "port_state") or "")
         card = self._adapter(f"class/iscsi_host/{host}")  # software has a host for each session
         adapter = port.adapter or card
-        return replace(port, link=link, adapter=adapter, host=card and host, slot=self._slots.get(adapter or ""))
+        return replace(port, link=link, adapter=adapter, host=card and host, slot=self._slot_name(adapter))
 
     def _nvme(self) -> Iterator[Session]:
         for controller, word in self._states["nvme"].items():
@@ -193,7 +193,7 @@ class Connections:
         adapters = {each.adapter for each in physical}
         adapter = adapters.pop() if len(adapters) == 1 else None
         network = interface.network if interface else None
-        slot = self._slots.get(adapter or "")
+        slot = self._slot_name(adapter)
         return Initiator(name, transport, link, network, adapter=adapter, physical=physical or None, slot=slot)
 
     def _physical(self, interface: str, depth: int) -> Iterator[str]:
@@ -214,6 +214,10 @@ class Connections:
 
     def _adapter(self, path: str) -> str | None:
         return _slot(self._link(path))
+
+    def _slot_name(self, adapter: str | None) -> str | None:
+        # on POWER, the address of a slot can be only domain and bus: address_read_file in drivers/pci/slot.c
+        return adapter and (self._slots.get(adapter) or self._slots.get(adapter.rpartition(":")[0]))
 
     def _link(self, path: str) -> str | None:
         return self._keep(path, self._sysfs.real_path, path)
