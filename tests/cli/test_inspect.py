@@ -91,6 +91,8 @@ def test_json_has_everything_about_a_map(saved: Path) -> None:
         "marginal": False,
         "meaning": "the device does not respond to the path checker",
         "remedy": groups[0]["paths"][1]["remedy"],
+        "initiator-name": None,
+        "target-name": None,
     }
 
 

@@ -1,5 +1,7 @@
 """The users of LUNs in a sysfs and a /proc."""
 
+import shutil
+
 import pytest
 
 from pathfleet.core.report import users
@@ -9,6 +11,10 @@ from pathfleet.system.users import LunUsers
 MAP, NAMESPACE = "36001405" + "a" * 25, "eui." + "b" * 32
 LUNS = {MAP: "dm-0", NAMESPACE: "nvme0n1"}
 FILES = {
+    "sys/block/dm-0/dev": "252:0",
+    "run/udev/data/b252:0": f"S:mapper/prod\nS:disk/by-id/wwn-0x{MAP[1:]}\nE:DM_NAME=prod\n",
+    "run/udev/data/b259:1": f"S:disk/by-id/nvme-{NAMESPACE}-part1\nS:disk/by-partuuid/0a1b-01\n",
+    "sys/block/loop0/loop/backing_file": "/srv/my images/images/105/vm-105-disk-0.raw\n",
     "sys/block/dm-0/dm/name": "prod",
     "sys/block/dm-0/dm/uuid": f"mpath-{MAP}",
     "sys/block/dm-0/holders/dm-1": "",
@@ -24,12 +30,28 @@ ALWAYS = {("volume-group", "san-a", MAP), ("mount", "/srv/my images", NAMESPACE)
 LIBVIRT = ("/usr/bin/qemu-system-x86_64", "-name", "guest=a,,b,debug-threads=on")
 
 
+def host(root, arguments, files):
+    process = {"proc/77/comm": arguments[0].rpartition("/")[2][:15] + "\n", "proc/77/cmdline": "\0".join(arguments)}
+    for name, text in (FILES | process | files).items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+    return LunUsers(root / "sys")
+
+
+def found(reader):
+    published = users.decode(users.encode(reader.read(LUNS).users, 1))
+    return {(each.kind, each.name, *each.luns) for each in published.users}
+
+
 @pytest.mark.parametrize(
     ("arguments", "guest"),
     [
         (("/usr/bin/kvm", "-id", "104", "-name", "erp,debug-threads=on"), ("VM 104 (erp)", MAP)),
         (("/usr/bin/kvm", "-id", "10", "-name", "other"), None),
         (("/usr/bin/lxc-start", "-F", "-n", "104"), ("CT 104", MAP)),
+        (("/usr/bin/lxc-start", "-F", "-n", "105"), ("CT 105", NAMESPACE)),
+        (("/usr/bin/kvm", "-id", "9", "-blockdev", '{"file":{"file":{"filename":"/dev/dm-0"}}}'), ("VM 9", MAP)),
+        ((*LIBVIRT, "-drive", "file=/dev/disk/by-partuuid/0a1b-01"), ("VM a,b", NAMESPACE)),
         (("/usr/bin/grep", "-id", "104"), None),
         ((*LIBVIRT, "-blockdev", '{"driver":"host_device","filename":"/dev/mapper/prod"}'), ("VM a,b", MAP)),
         ((*LIBVIRT, "-drive", f"file=/dev/disk/by-id/wwn-0x{MAP[1:]},if=none"), ("VM a,b", MAP)),
@@ -39,18 +61,50 @@ LIBVIRT = ("/usr/bin/qemu-system-x86_64", "-name", "guest=a,,b,debug-threads=on"
     ],
 )
 def test_a_guest_is_found_on_its_lun_while_it_runs(tmp_path, arguments, guest):
-    process = {"proc/77/comm": arguments[0].rpartition("/")[2][:15] + "\n", "proc/77/cmdline": "\0".join(arguments)}
-    for name, text in (FILES | process).items():
-        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
-    reader = LunUsers(tmp_path / "sys")
+    reader = host(tmp_path, arguments, {})
+    assert found(reader) == ALWAYS | ({("guest", *guest)} if guest else set())
+    shutil.rmtree(tmp_path / "proc/77")
+    assert found(reader) == ALWAYS
 
-    def found():
-        return {(each.kind, each.name, *each.luns) for each in users.decode(users.encode(reader.read(LUNS), 1)).users}
 
-    assert found() == ALWAYS | ({("guest", *guest)} if guest else set())
-    (tmp_path / "proc/77/cmdline").unlink()
-    assert found() == ALWAYS
+def test_a_disk_that_libvirt_adds_later_is_found_by_its_io(tmp_path):
+    scope = r"machine.slice/machine-qemu\x2d1\x2dab.scope"
+    counters = f"sys/fs/cgroup/{scope}/io.stat"
+    files = {"proc/77/comm": "qemu:a,b\n", "proc/77/cgroup": f"0::/{scope}/libvirt/emulator\n", counters: "252:0 \n"}
+    reader = host(tmp_path, LIBVIRT, files)
+    assert found(reader) == ALWAYS
+    (tmp_path / counters).write_text("252:0 rbytes=4096 wbytes=0 rios=1 wios=0 dbytes=0 dios=0\n")
+    assert [found(reader) for _ in range(10)][-1] == ALWAYS | {("guest", "VM a,b", MAP)}
+
+
+@pytest.mark.parametrize(
+    ("arguments", "guest"),
+    [
+        (("/usr/bin/kvm", "-id", "200"), "VM 200"),
+        (("/usr/bin/lxc-start", "-F", "-n", "201"), "CT 201"),
+        ((*LIBVIRT, "-drive", "file=/dev/zvol/tank/data/web"), "VM a,b"),
+        ((*LIBVIRT, "-drive", "file=/tank/web.qcow2"), "VM a,b"),
+    ],
+)
+def test_a_zfs_pool_and_its_guests_are_found_where_it_is_imported(tmp_path, arguments, guest):
+    files = {
+        "run/udev/data/b252:0": "E:ID_FS_LABEL_ENC=tank\nE:ID_FS_UUID_ENC=42\nE:ID_FS_TYPE=zfs_member\n",
+        "sys/block/zd0/dev": "230:0",
+        "run/udev/data/b230:0": "S:zvol/tank/vm-200-disk-0\n",
+        "proc/1/mountinfo": FILES["proc/1/mountinfo"] + "5 1 0:51 / /tank rw - zfs tank rw\n"
+        "6 5 0:52 / /tank/subvol-201-disk-0 rw - zfs tank/subvol-201-disk-0 rw\n",
+    }
+    assert found(host(tmp_path, arguments, files)) == ALWAYS
+    assert found(host(tmp_path, arguments, files | {"proc/spl/kstat/zfs/tank/guid": "7\n"})) == ALWAYS
+    imported = host(tmp_path, arguments, files | {"proc/spl/kstat/zfs/tank/guid": "42\n"})
+    assert found(imported) == ALWAYS | {("zfs-pool", "tank", MAP), ("guest", guest, MAP)}
+
+
+def test_hidden_processes_are_reported(tmp_path):
+    reader = host(tmp_path, ["pathfleet"], {})
+    assert reader.read(LUNS).unseen is None
+    (tmp_path / "proc/1").rename(tmp_path / "proc/self")
+    assert (found(reader), reader.read(LUNS).unseen) == (ALWAYS, "hidepid")
 
 
 def test_guests_are_kept_when_the_value_is_full():

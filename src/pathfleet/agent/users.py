@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Final
 
 from pathfleet.core.report import node, users
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import User
+from pathfleet.core.report.users import Users
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 from pathfleet.system import waiting
 
 #: Returns the users of LUNs, which it gets by WWID with their devices.
-Reader = Callable[[Mapping[str, str]], Iterable[User]]
+Reader = Callable[[Mapping[str, str]], Users]
 
 READ_SECONDS: Final = 30.0
 
@@ -34,9 +34,9 @@ async def publish_users(store: Store, snapshot: Callable[[], Snapshot | None], r
                 await _publish(store, found)
 
 
-async def _publish(store: Store, found: Iterable[User]) -> None:
-    stored, found = await store.values(store.node or ""), [*found]
-    if node.KEY in stored and (found or users.KEY in stored):
-        value = users.encode(found, node.decode(stored[node.KEY]).start)
+async def _publish(store: Store, found: Users) -> None:
+    stored = await store.values(store.node or "")
+    if node.KEY in stored and (found != Users() or users.KEY in stored):
+        value = users.encode(found.users, node.decode(stored[node.KEY]).start, found.unseen)
         if value != stored.get(users.KEY):
             await store.put(users.KEY, value)

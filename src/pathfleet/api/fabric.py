@@ -10,7 +10,8 @@ from msgspec import Meta, Struct
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import fabric_notes
+from pathfleet.api.tasks import Executors
+from pathfleet.cluster import fabric_notes, in_use
 from pathfleet.cluster.access import Role
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.components import FabricDocument
@@ -18,6 +19,7 @@ from pathfleet.core.fabric.document import CausesDocument
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.impact import Impact
 from pathfleet.core.fabric.notes import NAME_LIMIT, Notes
+from pathfleet.errors import Forbidden
 
 
 class FabricQuery(Struct, frozen=True):
@@ -26,10 +28,14 @@ class FabricQuery(Struct, frozen=True):
     answers: bool = False
 
 
-class ImpactQuery(Struct, frozen=True):
-    """The parts to take out: ids of `GET …/fabric`, or names of ports. Repeat the parameter for several parts."""
+class ImpactQuery(Struct, frozen=True, rename="kebab"):
+    """The parts to take out: ids of `GET …/fabric`, or names of ports. Repeat the parameter for several parts.
+
+    `in-use`: query the executors of nodes among the parts. This needs the role operator.
+    """
 
     component: Annotated[list[str], Meta(min_length=1, max_length=100)]
+    in_use: bool = False
 
 
 class FabricLetter(Struct, frozen=True, forbid_unknown_fields=True):
@@ -88,7 +94,11 @@ async def causes(call: Call) -> CausesDocument:
 async def impact(call: Call, query: ImpactQuery) -> Impact:
     """Return whether the parts can be taken out together now, and which LUNs lose paths."""
     ready(call.service.live)
-    return call.service.live.fabric.impact(query.component)
+    if query.in_use and not call.principal.role.includes(Role.OPERATOR):
+        raise Forbidden(f"in-use needs the role operator, not {call.principal.role}")
+    san = call.service.live.fabric
+    found = san.impact(query.component)
+    return await in_use.with_use(found, san.names, Executors(call)) if query.in_use else found
 
 
 @operation(

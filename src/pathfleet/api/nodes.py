@@ -14,6 +14,7 @@ from pathfleet.cluster.luns import LunsSeen
 from pathfleet.core import typed
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.matrix import NodeRow
+from pathfleet.core.path_names import named_map
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.errors import NotFound, PathfleetError, Unreachable
@@ -54,9 +55,9 @@ async def nodes(call: Call) -> list[NodeEntry]:
 )
 async def maps(call: Call, node: str) -> list[MapRow]:
     """Return the maps of the node. The list is empty if it has none, and the status is 503 if they are unknown."""
-    if node != call.service.node:
-        return await forwarded(call, node, ("disks", "multipath"), list[MapRow])
-    return own_maps(call)
+    is_own = node == call.service.node
+    found = own_maps(call) if is_own else await forwarded(call, node, ("disks", "multipath"), list[MapRow])
+    return [named_map(row, node, call.service.live.fabric.stored_notes) for row in found]
 
 
 @operation(
@@ -68,14 +69,15 @@ async def maps(call: Call, node: str) -> list[MapRow]:
 )
 async def one_map(call: Call, node: str, wwid: str) -> MapRow:
     """Return the map with this WWID or alias."""
+    notes = call.service.live.fabric.stored_notes
     if node != call.service.node:
-        return await forwarded(call, node, ("disks", "multipath", wwid), MapRow)
+        return named_map(await forwarded(call, node, ("disks", "multipath", wwid), MapRow), node, notes)
     found = _readable(call, call.service.maps().maps)
     names = [(row.wwid, name) for row in found for name in (row.alias, row.device)]
     meant = typed.lun(wwid, names)
     for row in found:
         if row.wwid == meant:
-            return row
+            return named_map(row, node, notes)
     own_maps(call)  # namespaces are known without multipathd, but an absent map is not
     hint = typed.lun_hint(wwid, names)
     raise NotFound(f"node {node} has no map {wwid!r}{hint}; GET /nodes/{node}/disks/multipath lists all maps")

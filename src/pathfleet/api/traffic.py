@@ -13,6 +13,7 @@ from pathfleet.api.nodes import forwarded, own_maps
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role
 from pathfleet.core.config import effective
+from pathfleet.core.path_names import named_path
 from pathfleet.core.traffic.document import ClusterIo, NodeIo, combined
 from pathfleet.core.typed import in_order
 from pathfleet.errors import CannotTell, PathfleetError
@@ -76,7 +77,9 @@ async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
     if not luns:
         return found
     interval = await _polling_interval(call)
-    return replace(found, luns=await asyncio.to_thread(service.traffic.luns, node, interval))
+    notes, own = service.live.fabric.stored_notes, await asyncio.to_thread(service.traffic.luns, node, interval)
+    named = (replace(lun, paths=tuple(named_path(path, node, notes) for path in lun.paths)) for lun in own)
+    return replace(found, luns=tuple(named))
 
 
 async def _polling_interval(call: Call) -> int | None:

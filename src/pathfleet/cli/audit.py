@@ -79,7 +79,7 @@ def audit(
     if lists_parts:
         impact.print_parts(san, output)
     elif answer := found.impact:
-        render.show(answer, output, lambda: render.print_lines(impact.lines(answer, san, None)))
+        render.show(answer, output, lambda: render.print_lines(impact.lines(answer, san)))
         ctx.exit(impact.EXIT[answer.answer])
     else:
         render.show(found, output, lambda: render.print_lines(_page(found, None if everything else _ROWS)))

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator
 from pathfleet.cli import render
 from pathfleet.cluster import live
 from pathfleet.core import typed
+from pathfleet.core.fabric.notes import Notes, labeled
 from pathfleet.core.fabric.report import FabricReport, connections_of
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
@@ -25,20 +26,21 @@ _GROUP_SOURCE = "group: /sys/block/*/device/vpd_pg83"
 
 def show(current: Settings, name: str, output: str) -> None:
     """Print the connections of a node. Raises NotFound, StoreError."""
-    found = asyncio.run(_published(current, name))
-    render.show(found, output, lambda: _print(found))
+    found, node, notes = asyncio.run(_published(current, name))
+    render.show(found, output, lambda: _print(found, node, notes))
 
 
-async def _published(current: Settings, name: str) -> FabricReport:
+async def _published(current: Settings, name: str) -> tuple[FabricReport, str, Notes]:
     async with open_store(current.store_url) as store:
-        columns = (await live.look(store)).columns
+        seen = await live.look(store)
+    columns = seen.columns
     name = typed.node(name, columns)
     if name not in columns:
         raise unknown_node(name, columns)
     found = columns[name].published.fabric
     if found is None:
         raise NotFound(f"{name} does not publish its connections: its pathfleet is older, or its agent does not run")
-    return found
+    return found, name, seen.fabric.stored_notes
 
 
 def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
@@ -47,14 +49,16 @@ def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
     return NotFound(f"no node {name!r} in the store{typed.hint(name, nodes)}; its nodes: {known}")
 
 
-def _print(found: FabricReport) -> None:
+def _print(found: FabricReport, node: str, notes: Notes) -> None:
     rows = []
     for each in connections_of(found):
         near, far = each.initiator, each.target
         rows.append((
-            near.name, near.link or "?", "direct" if near.direct else _word(near.switch),
+            labeled(near.name, notes.initiator_name(node, near.name)),
+            near.link or "?", "direct" if near.direct else _word(near.switch),
             near.fabric or "-", near.adapter or "-",
-            far.name, far.node or "-", _word(far.group), _word(far.switch), each.session,
+            labeled(far.name, notes.target_name(far.name)),
+            far.node or "-", _word(far.group), _word(far.switch), each.session,
             f"{each.luns_usable}/{each.luns}",
         ))  # fmt: skip
     heads = (

@@ -14,7 +14,7 @@ from pathfleet.cluster import fabric_notes, live
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.graph import Graph
-from pathfleet.core.fabric.notes import Notes
+from pathfleet.core.fabric.notes import Notes, labeled
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.store import Store
 
@@ -96,5 +96,7 @@ def _print(found: FabricDocument) -> None:
     known = {each.id: filter(None, (found.names.get(each.id), *each.known_as)) for each in found.fabrics}
     rows = [(each.id, each.state, ", ".join(known[each.id]) or "-") for each in found.fabrics]
     rows += [(each.id, each.state, each.name) for each in found.arrays]
-    rows += [(each.id, each.state, ", ".join(each.joined)) for each in found.controllers if each.joined]
+    for each in found.controllers:
+        if others := [labeled(other, found.names.get(other)) for other in each.joined]:
+            rows.append((each.id, each.state, ", ".join(others)))
     render.print_table(None, ("COMPONENT", "STATE", "KNOWN AS"), rows)

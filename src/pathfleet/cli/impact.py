@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 import click
 from click.shell_completion import CompletionItem
@@ -13,7 +13,7 @@ from pathfleet.cli import local, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.causes import fabric
 from pathfleet.cli.render import Line
-from pathfleet.core.fabric.impact import Impact, Loss
+from pathfleet.core.fabric.impact import Impact
 from pathfleet.core.fabric.naming import Names, count, disk_use, listed
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.errors import PathfleetError
@@ -26,8 +26,6 @@ _ANSWERS = {
     "no": ("no", "bold red"),
     "cannot-tell": ("cannot tell", "magenta"),
 }
-#: The answer for a node does not depend on what uses its LUNs, so it waits no longer than this for the list.
-_USERS_SECONDS = 5.0
 
 
 def complete_component(ctx: click.Context, _parameter: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -69,7 +67,8 @@ def impact(
         time.sleep(1)
         found = asyncio.run(fabric(current))
         told, answer = answer.reason, found.impact(components)
-    render.show(answer, output, lambda: render.print_lines(lines(answer, found, current)))
+    answer = with_use(answer, found, current)
+    render.show(answer, output, lambda: render.print_lines(lines(answer, found)))
     ctx.exit(EXIT[answer.answer])
 
 
@@ -80,12 +79,12 @@ def print_parts(found: Fabric, output: str) -> None:
     render.show(found.document(), output, lambda: render.print_table(None, heads, rows))
 
 
-def lines(found: Impact, san: Fabric, current: Settings | None) -> Iterator[Line]:
-    """Yield an answer with all that it is based on. Without settings, no node is asked what uses its LUNs."""
+def lines(found: Impact, san: Fabric) -> Iterator[Line]:
+    """Yield an answer with all that it is based on."""
     yield [_ANSWERS[found.answer], (f": {found.reason}", "")]
     yield from _losses(found, san.names)
-    if found.leaving and current:
-        yield from ([(f"    {text}", "")] for text in asyncio.run(_users(found.leaving, san.names, current)))
+    if found.in_use is not None:
+        yield from ([(f"    {text}", "")] for text in found.in_use or ["nothing uses them"])
     for text in found.affected:
         yield from ([(f"  {line}", "")] for line in render.wrapped(text, render.terminal_width(), 2))
     yield from ([(f"  {disk_use(disk)}, without a map", "")] for disk in found.disks)
@@ -102,7 +101,11 @@ def lines(found: Impact, san: Fabric, current: Settings | None) -> Iterator[Line
         yield [(f"unknown: {listed(found.unknown)} {verb} not report", "magenta")]
     yield from ([(f"unknown: on {listed(doubt.nodes)}, {doubt.reason}", "magenta")] for doubt in found.doubts)
     parts = (san.parts[name] for name in found.components if name in san.parts)
-    fabrics = {f"Fabric {part.of or part.name} is {listed(names)}." for part in parts if (names := san.known_as(part))}
+    fabrics = {
+        f"Fabric {san.names.fabric(part.of or part.name)} is {listed(names)}."
+        for part in parts
+        if (names := san.known_as(part))
+    }
     for note in (*sorted(fabrics), *found.limits):
         yield from ([(line, "dim")] for line in render.wrapped(note, render.terminal_width(), 0))
 
@@ -124,19 +127,11 @@ def _losses(found: Impact, names: Names) -> Iterator[Line]:
                 yield [(f"    {listed(map(names.labeled, loss.through))}", "dim")]
 
 
-async def _users(leaving: Iterable[Loss], names: Names, current: Settings) -> list[str]:
-    """Return what uses the LUNs of nodes that are taken out, as their executors find it."""
+def with_use(found: Impact, san: Fabric, current: Settings) -> Impact:
+    """Return an answer with the users that executors find on the nodes that are taken out."""
+    if not found.leaving:
+        return found
     from pathfleet.cli.peers import Peers  # noqa: PLC0415 - only a question about a node needs them
-    from pathfleet.core.storage.tasks import Holders  # noqa: PLC0415
+    from pathfleet.cluster import in_use  # noqa: PLC0415
 
-    peers, found = Peers(current), list[str]()
-    try:
-        async with asyncio.timeout(_USERS_SECONDS):
-            for node, wwid in ((node, wwid) for loss in leaving for node in loss.nodes for wwid in loss.luns):
-                if users := (await peers.do(node, Holders(wwid))).users:
-                    found.append(
-                        f"{names.lun(wwid)} on {node}: {listed(f'{each.kind} {each.name}' for each in users)}"
-                    )
-    except (PathfleetError, TimeoutError) as error:
-        found.append(f"cannot list all that uses them: {str(error) or f'it takes more than {_USERS_SECONDS:g} s'}")
-    return found or ["nothing uses them"]
+    return asyncio.run(in_use.with_use(found, san.names, Peers(current)))

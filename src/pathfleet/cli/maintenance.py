@@ -89,7 +89,7 @@ def start(
     san = asyncio.run(causes.fabric(current))
     found = Started(san.impact(parts))
     if output == "table":
-        render.print_lines(impact.lines(found.impact, san, current))
+        render.print_lines(impact.lines(impact.with_use(found.impact, san, current), san))
 
     async def work(store: Store) -> Started:
         return await windows.start(store, Live(store), parts, seconds, reason, force=force)

@@ -11,9 +11,10 @@ from click.shell_completion import CompletionItem
 
 from pathfleet.cli import local, render
 from pathfleet.core import typed
+from pathfleet.core.fabric.notes import labeled
 from pathfleet.core.paths import glossary
 from pathfleet.core.paths.health import Flag, Health
-from pathfleet.core.paths.listing import Answer, MapRow
+from pathfleet.core.paths.listing import Answer, MapRow, PathRow
 from pathfleet.errors import PathfleetError
 
 _HEALTH_CODES = {Health.OPTIMAL: 0, Health.DEGRADED: 1, Health.FAILED: 2, Health.UNKNOWN: 3}
@@ -67,7 +68,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     Reads multipathd and the kernel directly, without the agent and without root.
 
     The flag below-expected compares with the paths that this node had. `paths-expected` in the cluster configuration
-    counts only in `pathfleet status` and `pathfleet node`.
+    counts only in `pathfleet status` and `pathfleet node`. The latter also shows the names that you gave to ports.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
@@ -142,13 +143,18 @@ def print_map(row: MapRow, node: str | None = None) -> None:
         render.print_table(
             title or f"path group {place}: {group.state}, priority {group.priority}",
             ("", *columns),
-            [(" ", *(getattr(path, field) or "?" for field in columns.values())) for path in group.paths],
+            [(" ", *(_cell(path, field) for field in columns.values())) for path in group.paths],
         )
     if advice := list(_advice(row)):
         render.put("")
         render.print_line(f"what to do on {node}:" if node else "what to do:")
         for line in advice:
             render.print_line(f"  - {line}")
+
+
+def _cell(path: PathRow, field: str) -> str:
+    name = {"initiator": path.initiator_name, "target": path.target_name}.get(field)
+    return labeled(getattr(path, field) or "?", name)
 
 
 def _advice(row: MapRow) -> Iterable[str]:

@@ -8,6 +8,7 @@ import shlex
 import click
 from click.shell_completion import CompletionItem
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cli import connections, local, render
 from pathfleet.cli.causes import lines as cause_lines
@@ -16,9 +17,11 @@ from pathfleet.cli.maps import print_map, print_maps
 from pathfleet.cli.remarks import daemon_of, number, short
 from pathfleet.core import typed
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.notes import NO_NOTES, Notes, labeled
 from pathfleet.core.fabric.report import ReportedConnection, connections_of
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell, NodeRow, State
+from pathfleet.core.path_names import named_map
 from pathfleet.core.paths.health import Health
 from pathfleet.core.paths.listing import Answer, MapRow
 from pathfleet.errors import PathfleetError, StoreError
@@ -66,6 +69,7 @@ class _Known(Struct, frozen=True):
     nodes: list[str] = []
     causes: list[CauseEntry] = []
     paths_expected: dict[str, int] = {}
+    notes: Notes = NO_NOTES
 
     def without(self, answer: Answer) -> list[ReportedMap] | None:
         """Return the reported LUNs that are not in the answer, None if there are none."""
@@ -104,19 +108,22 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
     if fabric:
         connections.show(local.settings(ctx), name, output)
         return
-    found = asyncio.run(_found(local.settings(ctx), name))
-    render.show(found, output, lambda: _print(found.node.node if found.node else name, found, paths=paths))
-
-
-async def _found(current: Settings, name: str) -> NodeAnswer:
-    known, trouble = _Known(), None
+    current, known, trouble = local.settings(ctx), _Known(), None
     try:
-        known = await _known(current, name)
+        known = asyncio.run(_known(current, name))
     except StoreError as error:
         trouble = str(error)
+    found = asyncio.run(_found(current, name, known, trouble))
+    render.show(
+        found, output, lambda: _print(found.node.node if found.node else name, found, known.notes, paths=paths)
+    )
+
+
+async def _found(current: Settings, name: str, known: _Known, trouble: str | None) -> NodeAnswer:
     name = typed.node(name, (current.node, *known.nodes))
     if name == current.node:
         answer = (await local.collector(current).collect()).answer(known.paths_expected)
+        answer = replace(answer, maps=[named_map(row, name, known.notes) for row in answer.maps])
         if known.row is None and answer.answer not in ("maps", "no-maps"):
             raise StoreError(f"{trouble or _NO_REPORT}; and its maps cannot be read: {answer.reason}")
         return NodeAnswer(known.row, "multipathd", trouble, answer, known.without(answer), causes=known.causes)
@@ -161,10 +168,12 @@ async def _known(current: Settings, name: str) -> _Known:
     published = found.columns[name].published.fabric
     failed = [each for each in connections_of(published) if each.fails] if published else []
     causes = [cause for cause in document.causes if name in cause.nodes]
-    return _Known(rows[name], reported, failed, [*rows], causes, paths_expected(found.expectations))
+    return _Known(
+        rows[name], reported, failed, [*rows], causes, paths_expected(found.expectations), found.fabric.stored_notes
+    )
 
 
-def _print(name: str, found: NodeAnswer, *, paths: bool) -> None:
+def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
     _print_head(name, found)
     if found.causes:
         render.put("")
@@ -176,7 +185,7 @@ def _print(name: str, found: NodeAnswer, *, paths: bool) -> None:
         by_proxmox = found.node is not None and found.node.by_proxmox
         render.print_line("reported by Proxmox VE:" if by_proxmox else "last report of the node:")
         _print_reported(found.reported or [], found.node)
-        _print_failed(found.failed_connections or [])
+        _print_failed(found.failed_connections or [], name, notes)
         return
     print_maps(found.answer)
     if found.reported:
@@ -243,13 +252,13 @@ def _print_reported(maps: list[ReportedMap], node: NodeRow | None) -> None:
     render.print_table(None, ("STATE", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "FLAGS", "REASON"), rows)
 
 
-def _print_failed(connections: list[ReportedConnection]) -> None:
+def _print_failed(connections: list[ReportedConnection], node: str, notes: Notes) -> None:
     if connections:
         rows = [
             (
-                each.initiator.name,
+                labeled(each.initiator.name, notes.initiator_name(node, each.initiator.name)),
                 each.initiator.link or "?",
-                each.target.name,
+                labeled(each.target.name, notes.target_name(each.target.name)),
                 each.session,
                 f"{each.luns_usable}/{each.luns}",
             )

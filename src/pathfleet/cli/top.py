@@ -91,7 +91,8 @@ def _paths(found: ClusterIo) -> list[Line]:
     rows = [_head("NODE", "LUN", "PATH", "INITIATOR", "TARGET", *_RATES, "PACE")]
     paths = ((lun, path) for lun in found.luns for path in lun.paths)
     for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
-        names = ((name or "-", "") for name in (lun.node, lun.name, path.device, path.initiator, path.target))
+        ports = path.initiator_name or path.initiator, path.target_name or path.target
+        names = ((name or "-", "") for name in (lun.node, lun.name, path.device, *ports))
         rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
     return render.columns(rows, right=range(5, 9))
 

@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.report.users import GROUP, GUEST, User, guest
+from pathfleet.core.report.users import GROUP, GUEST, User, Users, guest
 from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.errors import BadRequest
 from pathfleet.lab import devices
@@ -135,7 +135,7 @@ class Tools:
             return []
         return [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
 
-    def users(self, luns: Mapping[str, str]) -> list[User]:
+    def users(self, luns: Mapping[str, str]) -> Users:
         """Return the guests and active groups on these LUNs, even on those without a path."""
         found: dict[tuple[str, str], set[str]] = {}
         closed = {wwid for wwid, map_ in [*self._kernel.maps.items()] if not map_.open}
@@ -145,7 +145,7 @@ class Tools:
             guests = [(GUEST, guest("VM", each, _GUEST_NAMES[int(each) % len(_GUEST_NAMES)])) for each in numbers]
             for key in [(GROUP, group.name), *guests] if active else ():
                 found.setdefault(key, set()).update(group.disks.keys() & luns.keys() - closed)
-        return [User(*key, frozenset(wwids)) for key, wwids in found.items() if wwids]
+        return Users(users=tuple(User(*key, frozenset(wwids)) for key, wwids in found.items() if wwids))
 
     def _maps(self, group: Group) -> list[devices.Map | Head]:
         """Return the maps and namespaces of a group's LUNs that LVM can read."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
@@ -15,12 +15,14 @@ from msgspec import Struct
 from pathfleet.core.report import users
 from pathfleet.system.sysfs import Sysfs, cleaned
 
-_PROGRAMS: Final = (b"kvm\n", b"qemu-kvm", b"qemu-system", b"lxc-start")
+#: With libvirt's `set_process_name`, the process is `qemu:NAME`.
+_PROGRAMS: Final = (b"kvm\n", b"qemu-kvm", b"qemu-system", b"qemu:", b"lxc-start")
 #: People could pass any process off as a guest. Debian gives libvirt's user a number above this range.
 _PEOPLE: Final = range(1000, 60000)
 #: QEMU doubles a comma within a value.
 _VALUE: Final = r"(?:[^,]|,,)+"
 _FILE: Final = re.compile(rf'"filename": ?"(/[^"]+)"|(?:\A|[,.])file(?:name)?=(/{_VALUE})')
+_SCOPE: Final = re.compile(r"^0::/(.*?/machine-qemu[^/\n]*\.scope)", re.MULTILINE)
 
 
 class Guest(Struct, frozen=True):
@@ -31,16 +33,28 @@ class Guest(Struct, frozen=True):
     disks: frozenset[str] = frozenset()
 
 
-def guests(proc: Path) -> Iterator[Guest]:
-    """Yield the guests among the processes."""
+def guests(proc: Path, known: Mapping[str, Guest]) -> Iterator[tuple[str, Guest]]:
+    """Yield the guests with their process ids. The `known` ones are not read again."""
     files = Sysfs(proc)
     for pid in filter(str.isdecimal, files.names("") or ()):
+        if pid in known:
+            yield pid, known[pid]
         # only these, because a command line cannot be read while its process waits for a page from a failed disk
-        if (files.content(f"{pid}/comm") or b"").startswith(_PROGRAMS):
+        elif (files.content(f"{pid}/comm") or b"").startswith(_PROGRAMS):
             with suppress(OSError):
                 owner = (proc / pid).stat().st_uid
                 if owner not in _PEOPLE or owner == os.getuid():
-                    yield from _guest((proc / pid / "cmdline").read_text("utf-8", "replace").split("\0"))
+                    arguments = (proc / pid / "cmdline").read_text("utf-8", "replace").split("\0")
+                    yield from ((pid, each) for each in _guest(arguments))
+
+
+def used_devices(process: Path, cgroups: Path) -> list[str]:
+    """Return the numbers of the devices on which a guest of libvirt did I/O, which includes hot-plugged ones."""
+    with suppress(OSError):
+        if scope := _SCOPE.search((process / "cgroup").read_text("utf-8", "replace")):
+            # a device without I/O has only its number
+            return re.findall(r"([0-9]+:[0-9]+) rbytes=", (cgroups / scope[1] / "io.stat").read_text())
+    return []
 
 
 def _guest(arguments: Sequence[str]) -> Iterator[Guest]:

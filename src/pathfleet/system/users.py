@@ -1,4 +1,4 @@
-"""The guests, mounts and volume groups on all LUNs of this node. Needs no privilege, and touches no disk."""
+"""The guests, mounts, volume groups and ZFS pools on all LUNs of this node. Needs no privilege and no disk I/O."""
 
 from __future__ import annotations
 
@@ -9,20 +9,22 @@ from pathlib import Path, PurePosixPath
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from pathfleet.core import typed
 from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.report.users import GROUP, GUEST, MOUNT, User
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, MOUNT, POOL, User, Users
 from pathfleet.core.storage.volumes import volume_of_dm
-from pathfleet.errors import BadRequest
-from pathfleet.system.guests import Guest, guests
+from pathfleet.system.guests import Guest, guests, used_devices
 from pathfleet.system.lun import MountEntry, mount_entries
 from pathfleet.system.sysfs import Sysfs
 
 _DEPTH: Final = 8
 #: Proxmox VE names a volume after its guest, which also finds the disks that were added or moved after the start.
-_OF_GUEST: Final = re.compile(r"/vm-([0-9]+)-")
-#: A renamed or moved volume changes no list, so all devices are read again after this number of calls.
+_OF_GUEST: Final = re.compile(r"/(?:vm|subvol)-([0-9]+)-")
+_LINK: Final = re.compile(r"^S:(.+)", re.MULTILINE)
+#: While a map has no path, udev keeps only this form of its label.
+_LABEL: Final = re.compile(r"^E:ID_FS_LABEL_ENC=(.+)", re.MULTILINE)
+#: A renamed volume or a hot-plugged disk changes no list, so everything is read again after this number of calls.
 _CALLS: Final = 10
 
 
@@ -32,44 +34,73 @@ class _Device(Struct, frozen=True):
     names: tuple[str, ...]
     volume: str | None
     luns: set[str]
+    pool: str | None
 
 
 class LunUsers:
-    """Reads them again and again. `proc` is beside `sysfs`. Not for several threads at once."""
+    """Reads them again and again. `proc` and `run` are beside `sysfs`. Not for several threads at once."""
 
     def __init__(self, sysfs: Path) -> None:
         self._sysfs = Sysfs(sysfs)
         self._proc = sysfs.parent / "proc"
+        self._udev = Sysfs(sysfs.parent / "run/udev/data")
+        #: Has a directory for each imported pool.
+        self._zfs = Sysfs(self._proc / "spl/kstat/zfs")
+        self._cgroups = sysfs / "fs/cgroup"
+        self._running: dict[str, Guest] = {}
+        self._pools: tuple[str, ...] = ()
         self._calls = 0
         self._made_of: object = None
         self._found: tuple[User, ...] = ()
 
-    def read(self, luns: Mapping[str, str]) -> tuple[User, ...]:
+    def read(self, luns: Mapping[str, str]) -> Users:
         """Return the users of LUNs, which are given by WWID with their `dm-N` or `nvmeXnY`."""
         self._calls += 1
-        running, mounts = frozenset(guests(self._proc)), self._mounts()
-        made_of = luns, running, mounts, self._sysfs.names("block"), self._calls // _CALLS
+        self._running = dict(guests(self._proc, self._running if self._calls % _CALLS else {}))
+        self._pools = self._zfs.names("") or ()
+        # a service has mounts of its own, so those of process 1 come first
+        of_host, block = self._mounts("1"), self._sysfs.names("block") or ()
+        mounts = of_host or self._mounts("self")
+        made_of = luns, self._running, self._pools, mounts, block, self._calls // _CALLS
         if made_of != self._made_of:
             devices: dict[str, _Device] = {}
             for wwid, name in luns.items():
                 self._climb(f"block/{name}", wwid, devices, _DEPTH)
-            self._found, self._made_of = _users(devices.values(), mounts, running, luns), made_of
-        return self._found
+            images = self._images(block, has_pool=any(each.pool for each in devices.values()))
+            self._found, self._made_of = _users(devices.values(), mounts, self._guests(), images), made_of
+        return Users(users=self._found, unseen=HIDEPID if mounts and not of_host else None)
 
-    def _mounts(self) -> list[MountEntry]:
-        # a service has mounts of its own, so those of process 1 come first
-        for name in ("1", "self"):
-            try:
-                return [*mount_entries((self._proc / name / "mountinfo").read_text("utf-8", "replace").split("\n"))]
-            except OSError:
-                continue
-        return []
+    def _mounts(self, pid: str) -> list[MountEntry]:
+        try:
+            return [*mount_entries((self._proc / pid / "mountinfo").read_text("utf-8", "replace").split("\n"))]
+        except OSError:
+            return []
+
+    def _guests(self) -> Iterator[Guest]:
+        for pid, guest in self._running.items():
+            used = () if guest.number else used_devices(self._proc / pid, self._cgroups)
+            yield replace(guest, disks=guest.disks.union(used))
+
+    def _images(self, block: Iterable[str], *, has_pool: bool) -> Iterator[str]:
+        """Yield the paths of ZFS volumes, and of the files behind loop devices, which containers use."""
+        for name in block if self._running else ():
+            if name.startswith("loop"):
+                yield self._sysfs.text(f"block/{name}/loop/backing_file") or ""
+            elif has_pool and name.startswith("zd"):
+                yield from (f"/dev/{each}" for each in _LINK.findall(self._record(self._number(f"block/{name}"))))
+
+    def _number(self, directory: str) -> str:
+        return self._sysfs.text(f"{directory}/dev") or ""
+
+    def _record(self, number: str) -> str:
+        """Return udev's record of a device. The agent has a /dev of its own, so it cannot follow links."""
+        return (self._udev.content(f"b{number}") or b"").decode(errors="replace")
 
     def _climb(self, directory: str, wwid: str, devices: dict[str, _Device], depth: int) -> None:
         """Add a device and all on top of it."""
         name = directory.rpartition("/")[2]
         if name not in devices:
-            devices[name] = self._device(directory, name)
+            devices[name] = self._device(directory, name, is_lun=depth == _DEPTH)
         devices[name].luns.add(wwid)
         entries = () if name.startswith("dm-") else self._sysfs.names(directory) or ()
         above = [f"{directory}/{each}" for each in entries if each.startswith(name)]
@@ -77,50 +108,58 @@ class LunUsers:
         for each in above if depth else ():
             self._climb(each, wwid, devices, depth - 1)
 
-    def _device(self, directory: str, name: str) -> _Device:
-        number, mapped, uuid = (
-            self._sysfs.text(f"{directory}/{each}") or "" for each in ("dev", "dm/name", "dm/uuid")
-        )
-        volume = volume_of_dm(unmangled(mapped)) if uuid.startswith("LVM-") else None
-        links = [f"mapper/{mapped}", f"disk/by-id/dm-name-{mapped}", f"disk/by-id/dm-uuid-{uuid}"] if mapped else []
-        return _Device((number, *(f"/dev/{each}" for each in (name, volume, *links) if each)), volume, set())
+    def _device(self, directory: str, name: str, *, is_lun: bool) -> _Device:
+        number, mapped = self._number(directory), self._sysfs.text(f"{directory}/dm/name") or ""
+        is_volume = not is_lun and (self._sysfs.text(f"{directory}/dm/uuid") or "").startswith("LVM-")
+        volume = volume_of_dm(unmangled(mapped)) if is_volume else None
+        record = self._record(number) if self._running or self._pools else ""
+        paths = (name, volume, mapped and f"mapper/{mapped}", *_LINK.findall(record))
+        names = number, *(f"/dev/{each}" for each in paths if each)
+        return _Device(names, volume, set(), self._pool(record))
+
+    def _pool(self, record: str) -> str | None:
+        """Return the imported pool of a device. A guest can have a pool of the same name, but with another GUID."""
+        label = "E:ID_FS_TYPE=zfs_member\n" in record and _LABEL.search(record)
+        if not label or (pool := unmangled(label[1])) not in self._pools:
+            return None
+        guid = self._zfs.text(f"{pool}/guid")
+        return pool if guid is None or f"E:ID_FS_UUID_ENC={guid}\n" in record else None
 
 
 def _users(
-    devices: Iterable[_Device], mounts: Iterable[MountEntry], running: Iterable[Guest], wwids: Iterable[str]
+    devices: Iterable[_Device], mounts: Iterable[MountEntry], running: Iterable[Guest], images: Iterable[str]
 ) -> tuple[User, ...]:
     found: dict[tuple[str, str], set[str]] = defaultdict(set)
     of_guest: dict[str | None, set[str]] = defaultdict(set)
-    below: dict[str, set[str]] = {}
+    below: dict[str, set[str]] = {"/dev": set()}
+    volumes = [*images]
     for device in devices:
         below |= dict.fromkeys(filter(None, device.names), device.luns)
         if device.volume:
             found[GROUP, device.volume.partition("/")[0]] |= device.luns
-            if owner := _OF_GUEST.search(device.volume):
-                of_guest[owner[1]] |= device.luns
+            volumes.append(f"/dev/{device.volume}")
+        if device.pool:
+            found[POOL, device.pool] |= device.luns
+            below[f"/dev/zvol/{device.pool}"] = found[POOL, device.pool]
     seen = set[str]()
     for mount in mounts:
-        below[mount.place] = below.get(mount.number) or below.get(mount.source) or set()
-        if mount.number not in seen:  # the others are bind mounts
+        of_pool = found.get((POOL, mount.source.partition("/")[0]))
+        below[mount.place] = of_pool or below.get(mount.number) or below.get(mount.source) or set()
+        if of_pool:  # the pool stands for its datasets
+            volumes.append(mount.place)
+        elif mount.number not in seen:  # the others are bind mounts
             found[MOUNT, mount.place] |= below[mount.place]
         seen.add(mount.number)
-    below |= _linked({disk for guest in running for disk in guest.disks} - below.keys(), {*wwids})
+    for volume in volumes:
+        if owner := _OF_GUEST.search(volume):
+            of_guest[owner[1]] |= _luns_of(volume, below)
     for guest in running:
         found[GUEST, guest.title].update(of_guest[guest.number], *(_luns_of(disk, below) for disk in guest.disks))
     return tuple(User(kind, name, frozenset(luns)) for (kind, name), luns in found.items() if luns)
 
 
-def _linked(disks: set[str], wwids: set[str]) -> dict[str, set[str]]:
-    """Return the LUNs behind udev's links. The agent has a /dev of its own, so it cannot follow them."""
-    links = [disk for disk in disks if disk.startswith("/dev/disk/by-id/")]
-    try:
-        meant = typed.luns([re.sub(r"-part[0-9]+\Z", "", each) for each in links], dict.fromkeys(wwids).items())
-    except BadRequest:
-        return {}
-    return {link: {wwid} & wwids for link, wwid in zip(links, meant, strict=True)}
-
-
-def _luns_of(disk: str, below: Mapping[str, set[str]]) -> Iterator[str]:
-    """Yield the LUNs of a device, or of the file system that has a file."""
-    places = [disk] if disk.startswith("/dev/") else [disk, *map(str, PurePosixPath(disk).parents)]
-    yield from next((below[place] for place in places if place in below), ())
+def _luns_of(disk: str, below: Mapping[str, set[str]]) -> set[str]:
+    """Return the LUNs of a device, or of the file system or pool that has a path."""
+    if disk in below:
+        return below[disk]
+    return next((below[place] for place in map(str, PurePosixPath(disk).parents) if place in below), set())

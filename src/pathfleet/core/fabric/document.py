@@ -41,7 +41,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `disks` use the part without a map. `losses`: when a part that comes and goes was lost (epoch seconds).
     `slowness`: the evidence against a part that is slow or lossy. Its state is `unsteady`.
     `maintenance`: the window that explains it, which makes it `info`. `name`: what an admin called its part.
-    `users`: up to 200 guests, mounts and volume groups on its LUNs.
+    `users`: up to 200 guests, mounts and volume groups on its LUNs. `users_unknown`: nodes that cannot report all.
     """
 
     id: str
@@ -64,6 +64,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     name: str | None = None
     users: tuple[AffectedUser, ...] = ()
     slowness: Slowness | None = None
+    users_unknown: tuple[str, ...] = ()
 
 
 class Explained:
@@ -190,6 +191,7 @@ def _urgency(found: Affected) -> tuple[int, bool, bool, int]:
 def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names, *, settled: bool) -> CauseEntry:
     since = seen.since.get(cause.id)
     hit = users.affected_users(users.hits_of(found, graph, is_unsteady=cause.state == "unsteady"), names.users)
+    unknown = users.incomplete(found.nodes, names.users)
     place = place_of(cause.part, graph) if cause.part else ""
     return CauseEntry(
         cause.id,
@@ -198,7 +200,7 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         settled,
         _severity(found),
         texts.title(cause, graph, names),
-        " ".join((texts.effect(cause, found, names), *users.sentences(hit))),
+        " ".join((texts.effect(cause, found, names), *users.sentences(hit), *users.caveats(unknown, names.users))),
         texts.remedy(cause, seen.causes, graph, names) + (f" The port is {place}." if place else ""),
         int(since) if since is not None else None,
         texts.ports(cause.part, graph),
@@ -210,4 +212,5 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         cause.flapping.losses if cause.flapping else (),
         name=names.own.get(cause.part.id) if cause.part and not cause.luns else None,
         users=hit[: users.LISTED],
+        users_unknown=unknown,
     )

@@ -13,7 +13,7 @@ from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, LunGroup, Part, UsedDisk, members, union
 from pathfleet.core.fabric.naming import disk_use, gap_name, listed
 from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
-from pathfleet.core.fabric.users import LISTED, AffectedUser, Fate, affected_users, sentences
+from pathfleet.core.fabric.users import LISTED, AffectedUser, Fate, affected_users, caveats, incomplete, sentences
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 
@@ -59,6 +59,8 @@ class Impact(Struct, frozen=True, rename="kebab"):
     `returning`: the answer can improve within seconds, because paths are returning after a repair.
     `pause`: the longest time in seconds that I/O waits before it takes another path, null if none does or unknown.
     `users`: up to 200 guests, mounts and volume groups on the LUNs. `affected` has all of them in sentences.
+    `users_unknown`: nodes that cannot report all of them. `in_use`: the volumes, mounts and processes that root finds
+    on the `leaving` LUNs, as lines of text; null if that was not checked.
     """
 
     components: tuple[str, ...]
@@ -82,6 +84,8 @@ class Impact(Struct, frozen=True, rename="kebab"):
     pause: int | None = None
     users: tuple[AffectedUser, ...] = ()
     affected: tuple[str, ...] = ()
+    users_unknown: tuple[str, ...] = ()
+    in_use: tuple[str, ...] | None = None
 
     @property
     def is_safe(self) -> bool:
@@ -101,9 +105,9 @@ def with_users(found: Impact, known: Mapping[str, Users]) -> Impact:
     }
     hits = [(fate, node, loss.luns) for fate, each in losses.items() for loss in each for node in loss.nodes]
     users = affected_users(hits, known)
-    cut = in_order({node for _, node, _ in hits if node in known and known[node].cut})
-    more = [f"Further users on {listed(cut)} do not fit into the report."] if cut else []
-    return replace(found, users=users[:LISTED], affected=(*sentences(users, would=True), *more))
+    unknown = incomplete((node for _, node, _ in hits), known)
+    texts = *sentences(users, would=True), *caveats(unknown, known)
+    return replace(found, users=users[:LISTED], affected=texts, users_unknown=unknown)
 
 
 def needing(graph: Graph, parts: Sequence[Part]) -> int:

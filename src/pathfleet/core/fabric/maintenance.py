@@ -238,7 +238,8 @@ class Maintenance:
         beside = cause.part.maybe if cause.part and is_named else 0
         cut_off = {node for each in found.cells if each.effect == "no-path" for node in each.nodes}
         is_used = found.disks or any(each.effect == "no-path" and each.kind != GROUP for each in found.users)
-        is_harmless = found.severity != "error" or (cut_off and cut_off <= self._nodes.keys() and not is_used)
+        excused = self._nodes.keys() - found.users_unknown
+        is_harmless = found.severity != "error" or (cut_off and cut_off <= excused and not is_used)
         if cause.state == "unsteady" or cause.through & ~self._taken & ~beside or not is_harmless:
             return None
         return next((each for each in self._active if each.explains(cause)), None)

@@ -8,6 +8,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.fabric.graph import Graph, Part, UsedDisk
+from pathfleet.core.fabric.notes import labeled
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE
 from pathfleet.core.report.users import Users
@@ -56,7 +57,7 @@ class Names(Struct, frozen=True):
 
     def labeled(self, part: str) -> str:
         """Return the id of a part with its name."""
-        return f"{self.own[part]} ({part})" if part in self.own else part
+        return labeled(part, self.own.get(part))
 
     def lun(self, wwid: str) -> str:
         """Return the name of a LUN."""

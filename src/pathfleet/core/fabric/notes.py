@@ -8,6 +8,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.wire import Time
 from pathfleet.errors import Malformed
 
@@ -36,8 +37,21 @@ class Notes(Struct, frozen=True):
     names: Mapping[str, str] = {}
     controllers: tuple[tuple[str, ...], ...] = ()
 
+    def initiator_name(self, node: str, port: str | None) -> str | None:
+        """Return the name that an admin gave to an initiator port."""
+        return self.names.get(f"host-port:{node}/{port}")
+
+    def target_name(self, port: str | None) -> str | None:
+        """Return the name that an admin gave to a target port, which can have any IQN or none."""
+        return self.names.get(f"array-port:{self.ports.get(portal_of(port or ''), port)}")
+
 
 NO_NOTES: Final = Notes()
+
+
+def labeled(part: str, name: str | None) -> str:
+    """Return a port or an id with the name that an admin gave to it."""
+    return f"{name} ({part})" if name else part
 
 
 def decode(content: bytes | None) -> Notes:

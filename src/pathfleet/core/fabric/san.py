@@ -96,6 +96,11 @@ class Fabric:
         return [*self.planned.windows, *ended]
 
     @property
+    def stored_notes(self) -> Notes:
+        """The notes as the store has them."""
+        return self._notes
+
+    @property
     def own_names(self) -> Mapping[str, str]:
         """The names that admins gave to parts and to the cluster, by id."""
         return self._notes.names

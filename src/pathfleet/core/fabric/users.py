@@ -11,8 +11,8 @@ from msgspec import Struct
 from pathfleet.core.fabric.effects import Affected
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.naming import count, listed
-from pathfleet.core.report.users import GROUP, KINDS, Users
-from pathfleet.core.typed import natural
+from pathfleet.core.report.users import GROUP, HIDEPID, KINDS, OLD, POOL, Users
+from pathfleet.core.typed import in_order, natural
 
 Fate = Literal["no-path", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
 #: A fate, a node, and the LUNs that have it there.
@@ -31,11 +31,16 @@ _WORDS: Final[Mapping[Fate, tuple[str, str]]] = {
     "no-spare": ("depends on one part", "depend on one part"),
     "fewer-paths": ("runs on fewer paths", "run on fewer paths"),
 }
+_PREFIXES: Final = {GROUP: "volume group ", POOL: "ZFS pool "}
+_UNSEEN: Final = {
+    HIDEPID: "The guests on {} are unknown, because /proc has hidepid.",
+    OLD: "The guests and mounts on {} are unknown until pathfleet is upgraded there.",
+}
 _RANK: Final = {fate: rank for rank, fate in enumerate(_WORDS)}
 
 
 class AffectedUser(Struct, frozen=True):
-    """A `guest`, `mount` or `volume-group` on a node, with the worst `effect` on any of its LUNs."""
+    """A `guest`, `mount`, `volume-group` or `zfs-pool` on a node, with the worst `effect` on any of its LUNs."""
 
     node: str
     kind: str
@@ -80,15 +85,30 @@ def sentences(users: Sequence[AffectedUser], *, would: bool = False) -> Iterator
             yield text[0].upper() + text[1:]
 
 
+def incomplete(nodes: Iterable[str], known: Mapping[str, Users]) -> tuple[str, ...]:
+    """Return those nodes that cannot report all their users."""
+    return tuple(in_order({node for node in nodes if node in known and (known[node].unseen or known[node].cut)}))
+
+
+def caveats(nodes: Iterable[str], known: Mapping[str, Users]) -> Iterator[str]:
+    """Yield a sentence for each reason why these nodes are `incomplete`."""
+    alike: dict[str, list[str]] = defaultdict(list)
+    for node in nodes:
+        alike[_UNSEEN.get(known[node].unseen or "", "Further users on {} are not in the report.")].append(node)
+    return (text.format(listed(each)) for text, each in alike.items())
+
+
 def used_by(cells: Iterable[tuple[str, Collection[str]]], known: Mapping[str, Users]) -> str:
     """Return a clause with the users of LUNs, each given with a node. It is empty without any."""
-    names = _names(affected_users((("no-path", node, luns) for node, luns in cells), known))
-    return f"; in use by {listed(names, _NAMED)}" if names else ""
+    hits: list[Hit] = [("no-path", node, luns) for node, luns in cells]
+    names = listed(_names(affected_users(hits, known)), _NAMED)
+    unknown = listed(incomplete((node for _, node, _ in hits), known))
+    return (names and f"; in use by {names}") + (unknown and f"; not all users on {unknown} are known")
 
 
 def _names(users: Sequence[AffectedUser]) -> list[str]:
     """Return each user once, with its nodes."""
     nodes: dict[str, list[str]] = defaultdict(list)
     for each in users:
-        nodes[f"volume group {each.name}" if each.kind == GROUP else each.name].append(each.node)
+        nodes[_PREFIXES.get(each.kind, "") + each.name].append(each.node)
     return [f"{name} on {count(len(of), 'node') if of[1:] else of[0]}" for name, of in nodes.items()]

@@ -18,7 +18,7 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import proxmox
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport, Report
-from pathfleet.core.report.users import Users
+from pathfleet.core.report.users import OLD, Users
 from pathfleet.core.wire import STALE
 
 __all__ = ["NO_MAPS", "UNKNOWN", "Column", "Published", "Source", "again", "judge", "read", "reported_luns"]
@@ -265,7 +265,12 @@ def _wwids(*sources: Source) -> tuple[str, ...]:
 def reported_users(columns: Iterable[Column]) -> dict[str, Users]:
     """Return the users of LUNs by node, where an agent reports them now."""
     current = (column for column in columns if not (column.doubt or column.by_proxmox))
-    return {column.node: column.published.users for column in current if column.published.users}
+    return {column.node: users for column in current if (users := _users(column.published))}
+
+
+def _users(published: Published) -> Users | None:
+    is_old = published.info and (published.info.versions.pathfleet or "").startswith(("0.1.", "0.2."))
+    return published.users or (Users(unseen=OLD) if is_old else None)
 
 
 def reported_luns(columns: Iterable[Column]) -> tuple[tuple[proxmox.Lun, ...], ...]:

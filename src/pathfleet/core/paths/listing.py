@@ -28,6 +28,7 @@ class PathRow(Struct, frozen=True, rename="kebab"):
     """A path and what its states mean. `state` is usable, standby, down or unknown.
 
     For a path of an NVMe namespace, `device` is the state of its controller and `checker` its ANA state.
+    `initiator_name` and `target_name`: the names that admins gave to its ports.
     """
 
     path: str
@@ -42,6 +43,8 @@ class PathRow(Struct, frozen=True, rename="kebab"):
     marginal: bool
     meaning: str
     remedy: str | None
+    initiator_name: str | None = None
+    target_name: str | None = None
 
 
 class GroupRow(Struct, frozen=True, rename="kebab"):

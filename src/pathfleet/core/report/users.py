@@ -18,14 +18,16 @@ from pathfleet.errors import Malformed
 
 KEY: Final = "pathfleet-users"
 VERSION: Final = 1
-GUEST, MOUNT, GROUP = KINDS = ("guest", "mount", "volume-group")
+GUEST, MOUNT, POOL, GROUP = KINDS = ("guest", "mount", "zfs-pool", "volume-group")
+#: Reasons for unseen users: the agent sees no other processes, or its release reports no users.
+HIDEPID, OLD = "hidepid", "old-release"
 _NAME_LIMIT: Final = 100
 
 _Name = Annotated[str, Meta(max_length=_NAME_LIMIT)]
 
 
 class User(Struct, frozen=True):
-    """A guest, mount point or volume group with the WWIDs of its LUNs."""
+    """A guest, mount point, ZFS pool or volume group with the WWIDs of its LUNs."""
 
     kind: str
     name: str
@@ -33,11 +35,12 @@ class User(Struct, frozen=True):
 
 
 class Users(Struct, frozen=True):
-    """The users on a node. `cut`: the number of those without room in the value."""
+    """The users on a node. `cut`: the number of those without room in the value. `unseen`: why others are missing."""
 
     start: int = 0
     users: tuple[User, ...] = ()
     cut: int = 0
+    unseen: str | None = None
 
 
 class _Value(Struct, frozen=True):
@@ -46,6 +49,7 @@ class _Value(Struct, frozen=True):
     luns: tuple[str, ...]
     users: tuple[tuple[str, _Name, tuple[Count, ...]], ...]
     cut: Count = 0
+    unseen: str | None = None
 
 
 def guest(kind: str, number: str | None, name: str | None) -> str:
@@ -53,7 +57,7 @@ def guest(kind: str, number: str | None, name: str | None) -> str:
     return f"{kind} {number} ({name})" if number and name else f"{kind} {number or name}"
 
 
-def encode(users: Iterable[User], start: int) -> bytes:
+def encode(users: Iterable[User], start: int, unseen: str | None = None) -> bytes:
     """Return the value. Where room is short, guests are kept first."""
     kept = everyone = sorted(users, key=lambda user: (KINDS.index(user.kind), natural(user.name)))
     while True:
@@ -62,7 +66,7 @@ def encode(users: Iterable[User], start: int) -> bytes:
             (user.kind, user.name[:_NAME_LIMIT], tuple(sorted(places[w] for w in user.luns))) for user in kept
         )
         value = msgspec.json.encode(
-            _Value(VERSION, start, tuple(places), rows, len(everyone) - len(kept)), order="sorted"
+            _Value(VERSION, start, tuple(places), rows, len(everyone) - len(kept), unseen), order="sorted"
         )
         if len(value) < wire.VALUE_LIMIT:
             return value
@@ -78,4 +82,4 @@ def decode(value: bytes) -> Users:
     if any(place >= len(found.luns) for _, _, places in found.users for place in places):
         raise Malformed(f"`{KEY}` names a LUN that it does not have")
     users = (User(kind, name, frozenset(found.luns[each] for each in places)) for kind, name, places in found.users)
-    return Users(found.start, tuple(user for user in users if user.kind in KINDS), found.cut)
+    return Users(found.start, tuple(user for user in users if user.kind in KINDS), found.cut, found.unseen)

@@ -25,7 +25,7 @@ Pace = Literal["slow", "lossy", "partly-slow", "even", "not-measured"]
 Series = tuple[Rates | None, ...]
 
 
-class PathIo(Struct, frozen=True):
+class PathIo(Struct, frozen=True, rename="kebab"):
     """A path with its last rates, null if unknown. `pace` is that of its connection."""
 
     device: str
@@ -34,6 +34,8 @@ class PathIo(Struct, frozen=True):
     usable: bool
     rates: Rates | None
     pace: Pace
+    initiator_name: str | None = None
+    target_name: str | None = None
 
 
 class LunIo(Struct, frozen=True):

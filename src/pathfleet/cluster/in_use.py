@@ -1,0 +1,30 @@
+"""Query the executors of nodes that are taken out for the users of their LUNs, as `retire` does."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.nodes import Nodes
+from pathfleet.core.fabric.impact import Impact
+from pathfleet.core.fabric.naming import Names, listed
+from pathfleet.core.storage.tasks import Holders
+from pathfleet.errors import PathfleetError
+
+#: The answer does not depend on the list, so it waits no longer than this.
+_SECONDS: Final = 5.0
+
+
+async def with_use(found: Impact, names: Names, nodes: Nodes) -> Impact:
+    """Return an answer with its `in_use`. An error becomes the last line."""
+    lines = []
+    try:
+        async with asyncio.timeout(_SECONDS):
+            for node, wwid in ((node, wwid) for loss in found.leaving for node in loss.nodes for wwid in loss.luns):
+                if users := [f"{each.kind} {each.name}" for each in (await nodes.do(node, Holders(wwid))).users]:
+                    lines.append(f"{names.lun(wwid)} on {node}: {listed(users)}")
+    except (PathfleetError, TimeoutError) as error:
+        lines.append(f"cannot list all that uses them: {str(error) or f'it takes more than {_SECONDS:g} s'}")
+    return replace(found, in_use=tuple(lines))
