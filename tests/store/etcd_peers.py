@@ -16,7 +16,7 @@ from pathfleet.store.etcd_messages import Done, Nothing, putting
 from pathfleet.store.etcd_url import parse
 from tests.core.fabric.san import San
 
-_AT_ONCE = 20
+_AT_ONCE = 10
 
 
 def topology(hosts, luns):
@@ -28,6 +28,10 @@ arrays = [{{ name = "array", controllers = 2, ports = 2 }}]
 hosts = [{{ name = "real", count = {hosts} }}]
 luns = [{{ name = "lun", count = {luns}, size = "1G" }}]
 """
+
+
+def port_of(name, place):
+    return f"0x21aa000000{name[-4:]}{place:02}"
 
 
 class GeneratedPeers:
@@ -67,6 +71,13 @@ class GeneratedPeers:
         self._contents[applied.KEY] = applied.content(None, None, (), ())
         await self._write(self.names, self._values)
 
+    async def copy(self, values, api):
+        """Publish the values of a real node on all nodes, as far as they changed. All have their API at `api`."""
+        before, self._contents = self._contents, {key: json.loads(each) | {"time": 0} for key, each in values.items()}
+        self._contents[node.KEY]["api"] = api
+        if keys := [key for key, content in self._contents.items() if content != before.get(key)]:
+            await self._write(self.names, lambda name: self._values(name, keys))
+
     async def stop(self):
         """Take all nodes offline."""
         self.names = []
@@ -84,10 +95,11 @@ class GeneratedPeers:
         yield putting(f"{self._address.prefix}/member/{name}", b"{}")
         yield putting(f"{self._address.prefix}/alive/{name}", b"", lease=self._lease)
 
-    def _values(self, name):
+    def _values(self, name, keys=None):
         ports = enumerate(self._contents[fabric.KEY]["initiators"])
-        own = {"initiators": [port | {"name": f"0x21aa000000{name[-4:]}{place:02}"} for place, port in ports]}
-        for key, content in self._contents.items():
+        own = {"initiators": [port | {"name": port_of(name, place)} for place, port in ports]}
+        for key in keys or self._contents:
+            content = self._contents[key]
             value = wire.stamp(content | own if key == fabric.KEY else content, int(time.time()))
             yield putting(f"{self._address.prefix}/value/{name}/{key}", value)
 

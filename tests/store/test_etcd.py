@@ -267,7 +267,27 @@ class TestAlive:
                 assert await asyncio.wait_for(anext(changes), 30) == Change(nodes=frozenset({"a"}))
 
 
+async def test_a_blocked_process_does_not_blame_etcd(one: EtcdServers, prefix: str) -> None:
+    async with store(one, prefix, deadline_seconds=1.0) as a:
+        asked = asyncio.gather(a.alive(), a.members())
+        asyncio.get_running_loop().call_soon(time.sleep, 1.2)
+        assert (await asked)[1].quorate
+
+
 class TestChangesOfEtcd:
+    async def test_bring_their_values(self, one: EtcdServers, prefix: str) -> None:
+        async with store(one, prefix) as a, store(one, prefix, "b") as b:
+            await a.put("kept", b"1")
+            await a.put("cleared", b"2")
+            changes = b.changed_values()
+            assert await anext(changes) == (Change(), {"a": {"kept": b"1", "cleared": b"2"}})
+            await a.put("new", b"3")
+            await a.put("new", b"4")
+            await a.clear("cleared")
+            await until(lambda: anext(changes), lambda found: found[1] == {"a": {"kept": b"1", "new": b"4"}})
+            await b.forget("a")
+            assert await anext(changes) == (Change(frozenset("a")), {"a": {}})
+
     async def test_continue_if_etcd_compacted_their_start(self, one: EtcdServers, prefix: str) -> None:
         async with store(one, prefix) as a:
             for number in range(3):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import sys
 from pathlib import Path
 
 import click
@@ -37,6 +38,8 @@ def agent(ctx: click.Context, *, once: bool) -> None:
     if not once:
         local.refuse_others(Path(current.state_directory, "api.key"))
         local.refuse_others(current.api_socket_file)
+        # While a thread computes, the event loop waits this long after each system call. The default is 5 ms.
+        sys.setswitchinterval(0.0005)
         asyncio.run(_run(current))
         return
     snapshot, published = asyncio.run(_once(current))

@@ -136,7 +136,7 @@ class Live:
         """Read files and members now, because news of a change may still be on its way. Raises StoreError."""
         async with self._reading:
             await self._read_files()
-            self._join(await self._store.members())
+            self._join(await self._members())
             self._judge()
 
     async def run(self) -> None:
@@ -167,11 +167,11 @@ class Live:
                 await self._read_files()
             values = {node: await self._store.values(node) for node in sorted(change.nodes)}
             if not all(map(self.view.online.get, change.nodes)):  # one may have come online
-                self._join(await self._store.members())
+                self._join(await self._members())
             return self._take(values)
 
     async def _read_all(self) -> list[str]:
-        members, values = await self._store.members(), await self._store.all_values()
+        members, values = await self._members(), await self._store.all_values()
         await self._read_files()
         self._join(members)
         torn = self._take({node: values.get(node, {}) for node in sorted({*values, *self.view.matrix.columns})})
@@ -194,7 +194,7 @@ class Live:
         while True:
             await asyncio.sleep(_MEMBERS_SECONDS)
             async with self._reading:
-                self._join(await self._store.members())
+                self._join(await self._members())
                 self.review()
 
     async def _follow_damage(self) -> None:
@@ -216,6 +216,9 @@ class Live:
         while True:
             await asyncio.sleep(_JUDGE_SECONDS)
             self.review()
+
+    async def _members(self) -> Members:
+        return await self._store.members()
 
     def _join(self, members: Members) -> None:
         self._quorate, self.name = members.quorate, self.fabric.own_names.get(CLUSTER, members.name)

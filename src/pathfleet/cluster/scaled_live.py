@@ -11,16 +11,19 @@ from typing import Final
 from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.live import Live
 from pathfleet.core.cluster_files import FILES, ClusterFiles
+from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Values, View
 from pathfleet.errors import PathfleetError, StoreError
-from pathfleet.store import Change
+from pathfleet.store import Change, Members
 from pathfleet.store.large import LargeStore
 
 #: The pause between two readings of changed nodes, and between two updates.
 READ_SECONDS: Final = 0.5
 UPDATE_SECONDS: Final = 1.0
+#: While many nodes write, an update waits for up to so many readings. Half of a failure has hundreds of wrong causes.
+_BURST_READINGS: Final = 6
 #: Values of a node that still do not fit together after this time are damaged, and not being written.
 _WRITTEN_SECONDS: Final = 10.0
 
@@ -49,7 +52,7 @@ class ScaledLive(Live):
         self._values: dict[str, Mapping[str, bytes]] = {}
         self._files: Mapping[str, bytes] | None = None
         self._torn: dict[str, float] = {}
-        self._has_all = False
+        self._has_all = self._is_burst = False
         self._updating = asyncio.Lock()
 
     @property
@@ -121,6 +124,10 @@ class ScaledLive(Live):
         while True:
             await asyncio.sleep(UPDATE_SECONDS)
             self.review()
+            for _ in range(_BURST_READINGS):
+                if self._is_burst:
+                    self._is_burst = False
+                    await asyncio.sleep(READ_SECONDS * 1.2)
             await self._update()
 
     def _judge(self, nodes: Iterable[str] | None = None) -> None:
@@ -133,24 +140,41 @@ class ScaledLive(Live):
         else:
             await super()._read_files()
 
+    async def _members(self) -> Members:
+        found = await super()._members()
+        if self.pace is Pace.BATCHES and self._quorate and not found.quorate:  # etcd is slow while all nodes write
+            return await super()._members()
+        return found
+
+    async def _follow_changes(self, tasks: asyncio.TaskGroup) -> None:
+        if self.pace is not Pace.BATCHES:
+            await super()._follow_changes(tasks)
+        async for change, values in self._store.changed_values():
+            await self._gather(change, values)
+            await asyncio.sleep(READ_SECONDS)
+        raise StoreError("the store was closed while it was followed")
+
     async def _read(self, change: Change) -> list[str]:
         if self.pace is not Pace.BATCHES:
             return await super()._read(change)
+        await self._gather(Change(), await self._store.all_values())
+        return []
+
+    async def _gather(self, change: Change, values: Values) -> None:
+        """Keep values for the next update, and read the files and members that may have changed with them."""
         is_all = change == Change()
         async with self._reading:
             self.file_changes += bool(change.files) or is_all
             if is_all or not change.files.isdisjoint(FILES):
                 await self._read_files()
-            values = await (self._store.all_values() if is_all else self._store.values_of(change.nodes))
             if is_all or not all(map(self._view.online.get, change.nodes)):
-                self._join(await self._store.members())
+                self._join(await self._members())
             if is_all:
                 self._values = {node: {} for node in self._view.matrix.columns}
                 self._has_all, self.trouble = True, None
                 self._take_note()
             self._values |= values
-        await asyncio.sleep(READ_SECONDS)
-        return []
+            self._is_burst = len(change.nodes) > SMALL
 
     async def _update(self) -> None:
         """Apply what was read to a copy of the view in a thread. Until that is complete, the last one answers."""

@@ -14,8 +14,8 @@ from __future__ import annotations
 import asyncio
 import re
 import secrets
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Sequence
+from contextlib import aclosing, asynccontextmanager
 from types import TracebackType
 from typing import Any, Final, Self
 
@@ -43,6 +43,7 @@ from pathfleet.store.etcd_gateway import Answer, Gateway
 from pathfleet.store.etcd_locks import Locks, grant, new_lease, renew
 from pathfleet.store.etcd_messages import (
     Done,
+    Event,
     KeyValue,
     Range,
     Servers,
@@ -272,8 +273,33 @@ class EtcdStore(LargeStore):
     def file_changes(self) -> AsyncIterator[Change]:
         return self.changes(only="file/")
 
-    async def changes(self, *, only: str = "") -> AsyncIterator[Change]:
-        watch = Watch(self._gateway, self._root, check_seconds=self._deadline_seconds, only=only)
+    def changes(self, *, only: str = "") -> AsyncIterator[Change]:
+        return self._changes(only)
+
+    async def changed_values(self) -> AsyncIterator[tuple[Change, dict[str, dict[str, bytes]]]]:
+        events, prefix = dict[bytes, Event](), self._key("value", "")
+        values, revision = dict[str, dict[str, bytes]](), 0
+        async with aclosing(self._changes(events=events)) as changes:
+            async for change in changes:
+                if change == Change():
+                    events.clear()
+                    values, revision = await self._values_at_once(prefix)
+                    yield change, dict(values)
+                    continue
+                changed = {node: dict(values.pop(node, {})) for node in change.nodes}
+                for name, event in events.items():
+                    if name.startswith(prefix.encode()) and event.kv.mod_revision > revision:
+                        node, key = self._named(event.kv)
+                        if event.type == "DELETE":
+                            changed[node].pop(key, None)
+                        else:
+                            changed[node][key] = event.kv.value
+                events.clear()
+                values |= {node: each for node, each in changed.items() if each}
+                yield change, changed
+
+    async def _changes(self, only: str = "", events: dict[bytes, Event] | None = None) -> AsyncGenerator[Change]:
+        watch = Watch(self._gateway, self._root, check_seconds=self._deadline_seconds, only=only, events=events)
         self._watches.add(watch)
         try:
             await watch.start()
@@ -285,6 +311,10 @@ class EtcdStore(LargeStore):
             await watch.stop()
 
     async def _values(self, prefix: str) -> dict[str, dict[str, bytes]]:
+        return (await self._values_at_once(prefix))[0]
+
+    async def _values_at_once(self, prefix: str) -> tuple[dict[str, dict[str, bytes]], int]:
+        """Return the values with the revision at which etcd had them."""
         question = {**below(prefix), "limit": str(_PAGE)}
         pages = [await self._range(question)]
         while pages[-1].more and pages[-1].kvs:
@@ -292,15 +322,19 @@ class EtcdStore(LargeStore):
                 raise StoreUnavailable(f"store {self._name}: the values of the nodes exceed {_VALUES_BYTES} bytes")
             rest = {"key": pages[-1].kvs[-1].key + b"\0", "revision": str(pages[0].header.revision)}
             pages.append(await self._range(question | rest))
-        return self._by_node(kv for page in pages for kv in page.kvs)
+        return self._by_node(kv for page in pages for kv in page.kvs), pages[0].header.revision
 
     def _by_node(self, kvs: Iterable[KeyValue]) -> dict[str, dict[str, bytes]]:
-        skipped = len(self._key("value", ""))
         found: dict[str, dict[str, bytes]] = {}
         for kv in kvs:
-            node, _, key = kv.key.decode(errors="replace")[skipped:].rpartition("/")
+            node, key = self._named(kv)
             found.setdefault(node, {})[key] = kv.value
         return found
+
+    def _named(self, kv: KeyValue) -> tuple[str, str]:
+        """Return the node and the key of a value."""
+        node, _, key = kv.key.decode(errors="replace").removeprefix(self._key("value", "")).rpartition("/")
+        return node, key
 
     async def _members(self, until: float, *, serializable: bool) -> tuple[set[str], set[str]]:
         """Return the online nodes and all members."""

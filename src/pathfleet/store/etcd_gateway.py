@@ -33,6 +33,7 @@ from pathfleet.store.etcd_errors import (
     unavailable,
     unreadable,
 )
+from pathfleet.store.etcd_stalls import Stalls
 from pathfleet.store.etcd_url import Address
 
 T = TypeVar("T")
@@ -94,6 +95,7 @@ class Gateway:
         self._token: str | None = None
         self._first = 0
         self._last_seconds = 0.0
+        self._stalls = Stalls()
 
     @property
     def is_open(self) -> bool:
@@ -122,9 +124,14 @@ class Gateway:
 
         Raises StoreUnavailable, EtcdRefused.
         """
-        now = asyncio.get_running_loop().time
+        loop = asyncio.get_running_loop()
+        until = loop.time() + self._deadline_seconds if until is None else until
+        origin = min(loop.time(), until - self._deadline_seconds)  # several requests can share a deadline
+
+        def now() -> float:
+            return loop.time() - self._stalls.since(origin)
+
         started, content = now(), msgspec.json.encode(body)
-        until = started + self._deadline_seconds if until is None else until
         endpoints = self._in_turn() if only is None else (only,)
         share = min((until - started) * _SHARE, _ATTEMPT_SECONDS) if len(endpoints) > 1 else until - started
         troubles: dict[str, Trouble] = {}
@@ -136,7 +143,7 @@ class Gateway:
                     # A busy etcd may need longer than one attempt, so that each of them would be canceled.
                     limit = max(share * turn, self._last_seconds * 2)
                     try:
-                        async with asyncio.timeout_at(min(until, began + limit)):
+                        async with self._stalls.timeout(min(until - began, limit)):
                             found = await self._ask_one(endpoint, path, content, kind)
                         self._first = self._address.endpoints.index(endpoint)
                         self._last_seconds = now() - began
@@ -190,7 +197,7 @@ class Gateway:
         url, content = self._address.base(endpoint) + path, msgspec.json.encode(body)
         async with AsyncExitStack() as stack:
             try:
-                async with asyncio.timeout(self._deadline_seconds):
+                async with self._stalls.timeout(self._deadline_seconds):
                     asked = self._opened().stream("POST", url, content=content, headers=headers)
                     response = await stack.enter_async_context(asked)
             except TimeoutError as error:
@@ -201,10 +208,13 @@ class Gateway:
 
     async def _pieces(self, response: httpx2.Response, endpoint: str, kind: type[T]) -> AsyncIterator[T]:
         trouble = Trouble("it ended the stream")
-        rest = line = b""
+        rest, line = bytearray(), bytearray()
         try:
             async for chunk in response.aiter_bytes():
-                *lines, rest = (rest + chunk).split(b"\n")
+                rest += chunk
+                if b"\n" not in chunk:  # a line can have megabytes
+                    continue
+                *lines, rest = rest.split(b"\n")
                 for line in filter(None, lines):
                     piece = msgspec.json.decode(line, type=_Line)
                     if piece.error is not None:

@@ -20,10 +20,20 @@ _RETRY_SECONDS: Final = (0.2, 0.5, 1.0, 2.0)
 class Watch:
     """The changes below `prefix` ("…/"). After `check_seconds` without events, it checks the endpoint.
 
-    With `only`, etcd sends just the keys that continue with this text.
+    With `only`, etcd sends just the keys that continue with this text. With `events`, that dictionary gets the
+    last event of each key.
     """
 
-    def __init__(self, gateway: Gateway, prefix: str, *, check_seconds: float, only: str = "") -> None:
+    def __init__(
+        self,
+        gateway: Gateway,
+        prefix: str,
+        *,
+        check_seconds: float,
+        only: str = "",
+        events: dict[bytes, Event] | None = None,
+    ) -> None:
+        self._events = events
         self._gateway = gateway
         self._prefix = prefix
         self._keys = below(prefix + only)
@@ -102,6 +112,8 @@ class Watch:
                 raise StoreUnavailable(f"etcd ended the watch: {why}")
             told.set()
             self._failed = 0
+            if self._events is not None:
+                self._events |= {event.kv.key: event for event in piece.events}
             change = changed(piece.events, self._prefix)
             if change != Change():
                 self._add(change)

@@ -38,6 +38,13 @@ class LargeStore(Store, ABC):
         """Yield the changes of files, as `Store.changes` does."""
 
     @abstractmethod
+    def changed_values(self) -> AsyncIterator[tuple[Change, dict[str, dict[str, bytes]]]]:
+        """Yield what `Store.changes` does, with all values of the changed nodes, or of all nodes.
+
+        A value is transferred only once.
+        """
+
+    @abstractmethod
     async def seats(self) -> tuple[Seat, ...]:
         """Return the seats in the order in which they were taken."""
 

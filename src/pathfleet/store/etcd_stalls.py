@@ -1,0 +1,47 @@
+"""Deadlines that leave out the time in which this process did not listen, so that its own load is no fault of etcd."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Final
+
+#: The interval of a timer, and the delay of it that counts as a stall.
+_TICK_SECONDS: Final = 0.1
+
+
+class Stalls:
+    """The latest times in which the event loop was blocked, or had no processor, during a `timeout`."""
+
+    def __init__(self) -> None:
+        self._stalls = deque[tuple[float, float]](maxlen=256)
+
+    def since(self, moment: float) -> float:
+        """Return the seconds that were lost after a loop time."""
+        return sum(end - max(start, moment) for start, end in self._stalls if end > moment)
+
+    @asynccontextmanager
+    async def timeout(self, seconds: float) -> AsyncIterator[None]:
+        """Raise TimeoutError if the body takes longer than `seconds`, without stalls."""
+        loop = asyncio.get_running_loop()
+        began = loop.time()
+
+        def tick() -> None:
+            nonlocal timer
+            now = loop.time()
+            start = max(timer.when(), self._stalls[-1][1] if self._stalls else 0)
+            if now - start > _TICK_SECONDS:
+                self._stalls.append((start, now))
+            if (left := began + seconds + self.since(began) - now) > 0:
+                timer = loop.call_later(min(left, _TICK_SECONDS), tick)
+            else:
+                limit.reschedule(now)
+
+        async with asyncio.timeout(None) as limit:
+            timer = loop.call_later(max(0, min(seconds, _TICK_SECONDS)), tick)
+            try:
+                yield
+            finally:
+                timer.cancel()
