@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
@@ -63,25 +64,38 @@ def smallest(troubled: int, suspects: Iterable[Suspect]) -> list[Suspect]:
 def explained(trouble: int, suspects: Collection[Suspect]) -> Iterator[tuple[Suspect, tuple[Part, ...]]]:
     """Yield the smallest explanation, each suspect with its alternatives."""
     chosen = smallest(trouble, suspects) if trouble else []
+    once = twice = 0
     for each in chosen:
-        alone = each.covers & trouble & ~union(other.covers for other in chosen if other is not each)
-        others = [other for other in suspects if alone and not alone & ~other.covers and other not in chosen]
+        once, twice = once | each.covers, twice | once & each.covers
+    own = [each.covers & trouble & ~twice for each in chosen]
+    # an alternative covers the first of these connections too, which spares comparing all pairs
+    firsts, taken = union(alone & -alone for alone in own), {each.part.id for each in chosen}
+    at: dict[int, list[Suspect]] = defaultdict(list)
+    for other in suspects:
+        for number in members(other.covers & firsts) if other.part.id not in taken else ():
+            at[number].append(other)
+    for each, alone in zip(chosen, own, strict=True):
+        others = [other for other in at[next(members(alone), -1)] if not alone & ~other.covers]
         yield each, tuple(other.part for other in sorted(others, key=lambda one: one.order)[:_ALTERNATIVES])
 
 
 def _apart(troubled: int, suspects: Iterable[Suspect]) -> Iterator[tuple[int, list[Suspect]]]:
     """Yield groups of failures that share no suspect, each with its suspects."""
-    groups: list[tuple[int, list[Suspect]]] = []
-    for each in suspects:
-        covers = each.covers & troubled
-        if covers:
-            joined = [group for group in groups if group[0] & covers]
-            groups = [group for group in groups if not group[0] & covers]
-            members_ = [one for _, concerned in joined for one in concerned] + [each]
-            for trouble, _ in joined:
+    groups: dict[int, tuple[int, list[Suspect]]] = {}
+    group_of: dict[int, int] = {}
+    grouped = 0
+    for place, each in enumerate(suspects):
+        if covers := each.covers & troubled:
+            keys = {group_of[number] for number in members(covers & grouped)}
+            key = max(keys, key=lambda key: len(groups[key][1]), default=place)
+            before, concerned = groups.pop(key, (0, []))
+            for trouble, others in map(groups.pop, keys - {key}):
                 covers |= trouble
-            groups.append((covers, members_))
-    for trouble, concerned in groups:
+                concerned += others
+            concerned.append(each)
+            group_of |= dict.fromkeys(members(covers & ~before), key)
+            groups[key], grouped = (covers | before, concerned), grouped | covers
+    for trouble, concerned in groups.values():
         yield trouble, sorted(concerned, key=lambda each: each.order)
 
 

@@ -105,7 +105,7 @@ def _is_cut_off(gap: Gap, graph: Graph) -> bool:
 
 def _concerned(cause: Cause, graph: Graph) -> Iterator[tuple[LunGroup, frozenset[str]]]:
     own, down = frozenset(cause.luns), graph.down
-    for group in graph.luns:
+    for group in graph.groups_near(cause.through):
         paths = group.paths if cause.state == "unsteady" else group.paths & (down | ~group.usable)
         if paths & cause.through:
             alone = own and not paths & cause.through & down

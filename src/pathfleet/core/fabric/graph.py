@@ -153,6 +153,18 @@ class Graph(Struct, frozen=True, dict=True):
         """Return the first of some connections."""
         return self.connections[next(members(connections))]
 
+    def groups_near(self, connections: int) -> Iterator[LunGroup]:
+        """Yield the LUNs of the nodes that have any of these connections."""
+        for node in dict.fromkeys(self.connections[number].node for number in members(connections)):
+            yield from self._groups.get(node, ())
+
+    @cached_property
+    def _groups(self) -> Mapping[str, list[LunGroup]]:
+        found: dict[str, list[LunGroup]] = {}
+        for group in self.luns:
+            found.setdefault(group.node, []).append(group)
+        return found
+
     @cached_property
     def linked(self) -> int:
         """The connections whose initiator port has link."""
