@@ -211,6 +211,20 @@ async def test_a_mute_of_a_lun_or_node_does_not_cover_other_nodes_either(
     assert [each.finding.nodes for each in found.muted] == [("a",)]
 
 
+async def test_a_long_examination_blames_no_clock(memory: Memory, store: MemoryStore) -> None:
+    for name in "abc":
+        await report_of(memory, name, {})
+    now = int(time.time())
+
+    async def ask(name: str) -> NodeFacts:
+        nonlocal now
+        now += 40
+        return NodeFacts(name, now - 100 * (name == "b"))
+
+    found = await doctor.of_cluster(store, ask, lambda: now, await live.look(store))
+    assert [each.seen for each in found.findings if each.code == "clock-skew"] == ["its clock is 100 s behind"]
+
+
 async def test_a_new_mute_replaces_the_old_one_and_removes_those_that_have_ended(store: MemoryStore) -> None:
     for code, until, reason in (("single-path", 9, "old"), ("clock-skew", 2, "ended"), ("single-path", 9, "new")):
         await doctor.mute(store, Mute(code, until, reason), 1)

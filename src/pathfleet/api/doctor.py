@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
+from functools import partial
 from typing import Annotated
 
 from msgspec import Meta, Struct
@@ -15,6 +17,7 @@ from pathfleet.api.tasks import PEER_SECONDS, Executors
 from pathfleet.cluster import doctor
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.doctor import Diagnosis
+from pathfleet.cluster.live import Live
 from pathfleet.core.doctor.findings import SUBJECT_LIMIT
 from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
 from pathfleet.core.doctor.rules import BY_CODE
@@ -65,13 +68,23 @@ class MuteQuery(Struct, frozen=True):
     subject: Subject | None = None
 
 
+#: In a large cluster, clients share a running examination, because it takes a minute and much memory.
+_running: dict[Live, asyncio.Task[Diagnosis]] = {}
+
+
 @operation("GET", "/cluster/multipath/doctor", needs=Role.AUDITOR, summary="Findings for the cluster", tag="cluster")
 async def of_cluster(call: Call) -> Diagnosis:
     """Examine all online nodes. `unexamined` lists what could not be checked, and why."""
     live = call.service.live
     if live.trouble is None:
         ready(live)
-    return await doctor.of_cluster(call.service.store, Executors(call).facts, time.time, live)
+    examine = partial(doctor.of_cluster, call.service.store, Executors(call).facts, time.time, live)
+    if not (call.service.relay and call.service.relay.holders.is_large):
+        return await examine()
+    if live not in _running:
+        _running[live] = asyncio.create_task(examine())
+        _running[live].add_done_callback(lambda _: _running.pop(live))
+    return await asyncio.shield(_running[live])
 
 
 @operation("GET", "/nodes/{node}/doctor", needs=Role.AUDITOR, summary="Findings for one node", tag="nodes")

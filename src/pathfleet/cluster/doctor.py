@@ -5,9 +5,11 @@ It examines the reports of nodes, the files of the cluster, and the nodes themse
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
+from contextlib import suppress
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -21,10 +23,11 @@ from pathfleet.core.doctor import mutes, subjects
 from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Finding
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
-from pathfleet.core.facts import NodeFacts, Unexamined
+from pathfleet.core.facts import NodeFacts, Unexamined, sharing
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.wire import REFRESH
 from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.store.large import LargeStore
@@ -56,9 +59,20 @@ class Diagnosis(Struct, frozen=True, rename="kebab"):
 
 async def of_cluster(store: Store, ask: Ask, now: Callable[[], float], seen: Live) -> Diagnosis:
     """Return the diagnosis of the whole cluster, which was `seen` in the store. Does not raise StoreError."""
-    facts, unexamined = await _ask(ask, dict(seen.columns))
+    began, arrived, pool = now(), dict[str, int](), dict[object, object]()
+
+    async def timed(node: str) -> NodeFacts:
+        found, arrived[node] = sharing(await ask(node), pool), int(now())
+        return found
+
+    facts, unexamined = await _ask(timed, dict(seen.columns))
+    if store.node is None and now() - began > REFRESH:  # a command does not follow the reports, so they get stale
+        with suppress(StoreError):
+            await seen.read()
     examined, unread = await _stored(store, seen, now)
-    return _diagnosis(replace(examined, facts=facts), [*unexamined, *unread])
+    # the clock of a node went on while the others were asked
+    facts = {node: replace(each, time=each.time + examined.now - arrived[node]) for node, each in facts.items()}
+    return await asyncio.to_thread(_diagnosis, replace(examined, facts=facts), [*unexamined, *unread])
 
 
 async def of_node(

@@ -6,8 +6,10 @@ Other nodes send them too, so every field can be missing or wrong. `unexamined` 
 from __future__ import annotations
 
 import re
+from typing import Any
 
 from msgspec import Struct
+from msgspec.structs import astuple, replace
 
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.paths.nvme import SubsystemFacts
@@ -22,7 +24,7 @@ class Holder(Struct, frozen=True, rename="kebab"):
     uuid: str | None = None
 
 
-class Disk(Struct, frozen=True, rename="kebab"):
+class Disk(Struct, frozen=True, gc=False, rename="kebab"):
     """A path device or another disk. `map` is the WWID of the map that uses it, and `size` is in bytes.
 
     `holders` and `mounts` include those of its partitions.
@@ -41,7 +43,7 @@ class Disk(Struct, frozen=True, rename="kebab"):
     mounts: tuple[str, ...] = ()
 
 
-class MapFacts(Struct, frozen=True, rename="kebab"):
+class MapFacts(Struct, frozen=True, gc=False, rename="kebab"):
     """A map of multipathd, of the kernel, or of both. `listed` is null if multipathd is not responding.
 
     `slaves` are its path devices in the kernel. `queues`: without a path, it queues I/O indefinitely.
@@ -129,6 +131,26 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     unexamined: tuple[Unexamined, ...] = ()
     key_checksums: dict[str, str] = {}
     subsystems: tuple[SubsystemFacts, ...] = ()
+
+
+def sharing(facts: NodeFacts, pool: dict[Any, Any]) -> NodeFacts:
+    """Return equal facts whose texts come from `pool`. Nodes have the same LUNs, so this saves most of the memory."""
+
+    def shared(values: tuple[Any, ...]) -> tuple[Any, ...]:
+        return tuple(map(pool.setdefault, values, values))
+
+    def map_(each: MapFacts) -> MapFacts:
+        wwid, name, device, flags = shared((each.wwid, each.name, each.device, each.flags))
+        return replace(each, wwid=wwid, name=name, device=device, flags=flags, slaves=shared(each.slaves))
+
+    return replace(
+        facts,
+        maps=facts.maps and tuple(map(map_, facts.maps)),
+        disks=facts.disks and tuple(Disk(*shared(astuple(each))) for each in facts.disks),
+        files=shared(facts.files),
+        wwids=facts.wwids and shared(facts.wwids),
+        effective=pool.setdefault(facts.effective, facts.effective),
+    )
 
 
 #: The replacement for a reservation key.
