@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 #: The agent may need another node's response, which may need that node's multipathd.
 DEADLINE_SECONDS = 20.0
-_REPLY_LIMIT = 64 * 1024 * 1024
+_REPLY_LIMIT = 256 * 1024 * 1024
 
 
 class Client:

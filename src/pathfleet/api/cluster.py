@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-import gzip
 import time
+import zlib
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace
 from weakref import WeakKeyDictionary
 
 import msgspec
 from msgspec import Struct
-from starlette.responses import Response
+from starlette.responses import Response, StreamingResponse
 
 from pathfleet import __version__
 from pathfleet.api.envelope import JSONResponse, envelope, takes_gzip
@@ -26,6 +27,9 @@ from pathfleet.store import Member
 
 # The status can change every second, so speed counts more than size.
 _GZIP_LEVEL = 1
+_GZIP_FORMAT = 16 + zlib.MAX_WBITS
+#: The status of 1,000 nodes has 40 MB, so it is encoded and sent in pieces of about this number of cells.
+_PIECE_CELLS = 2000
 
 
 class VersionDocument(Struct, frozen=True):
@@ -108,9 +112,9 @@ async def status(call: Call, query: StatusQuery) -> Response | StatusDocument:
     call.version(f'W/"{live.journal.latest}"')
     call.headers["cache-control"] = "no-cache"
     matrix = await _matrices.setdefault(live, _Matrix(live)).current()
-    if query == StatusQuery():
-        return matrix.response(call)
-    return narrowed(matrix.document, query)
+    if query != StatusQuery():
+        matrix = await asyncio.to_thread(_encoded, narrowed(matrix.document, query))
+    return matrix.response(call)
 
 
 # The whole matrix is encoded only once for all clients, so the function returns a Response.
@@ -143,14 +147,38 @@ def narrowed(document: StatusDocument, query: StatusQuery) -> StatusDocument:
 
 class _Encoded(Struct, frozen=True):
     document: StatusDocument
-    plain: bytes
-    compressed: bytes
+    length: int
+    compressed: list[bytes]
 
     def response(self, call: Call) -> Response:
         call.headers["vary"] = "accept-encoding"
         if takes_gzip(call.request.headers.get("accept-encoding", "")):
-            return JSONResponse(self.compressed, headers={"content-encoding": "gzip"})
-        return JSONResponse(self.plain)
+            return JSONResponse(b"".join(self.compressed), headers={"content-encoding": "gzip"})
+        return StreamingResponse(self._plain(), 200, {"content-length": str(self.length)}, JSONResponse.media_type)
+
+    async def _plain(self) -> AsyncIterator[bytes]:
+        unpacking = zlib.decompressobj(_GZIP_FORMAT)
+        for piece in self.compressed:
+            yield unpacking.decompress(piece)
+            await asyncio.sleep(0)
+
+
+def _encoded(document: StatusDocument) -> _Encoded:
+    packing, length, compressed = zlib.compressobj(_GZIP_LEVEL, wbits=_GZIP_FORMAT), 0, []
+    for piece in _pieces(document):
+        length += len(piece)
+        compressed.append(packing.compress(piece) + packing.flush(zlib.Z_SYNC_FLUSH))
+    return _Encoded(document, length, [*compressed, packing.flush()])
+
+
+def _pieces(document: StatusDocument) -> Iterator[bytes]:
+    # the LUNs contain no booleans, so `envelope` need not search them
+    head, key, tail = envelope(msgspec.structs.replace(document, luns=[])).partition(b'"luns":[')
+    yield head + key
+    rows = 1 + _PIECE_CELLS // max(1, len(document.nodes))
+    for start in range(0, len(document.luns), rows):
+        yield (b"," if start else b"") + msgspec.json.encode(document.luns[start : start + rows])[1:-1]
+    yield tail
 
 
 class _Matrix:
@@ -168,16 +196,13 @@ class _Matrix:
             if self._encoded is None or wanted != self._made_for:
                 self._encoded = await self._make()
                 # making it can find changes, which it then has
-                self._made_for = self._encoded.document.event, wanted[1]
+                self._made_for = self._encoded.document.event, int(time.time())
             return self._encoded
 
     async def _make(self) -> _Encoded:
         found = self._live.document()
         document = StatusDocument(**msgspec.structs.asdict(found), event=self._live.journal.latest)
-        # the LUNs may have megabytes and contain no booleans, so `envelope` need not search them
-        rest = envelope(msgspec.structs.replace(document, luns=[]))
-        plain = rest.replace(b'"luns":[]', b'"luns":' + msgspec.json.encode(found.luns), 1)
-        return _Encoded(document, plain, await asyncio.to_thread(gzip.compress, plain, _GZIP_LEVEL, mtime=0))
+        return await asyncio.to_thread(_encoded, document)
 
 
 _matrices: WeakKeyDictionary[Live, _Matrix] = WeakKeyDictionary()
