@@ -6,6 +6,7 @@ import time
 from contextlib import AsyncExitStack, closing
 from functools import partial
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import httpx2
 import pytest
@@ -14,10 +15,12 @@ from pathfleet import member
 from pathfleet.agent import history, loop
 from pathfleet.api import relay
 from pathfleet.cli import local
-from pathfleet.cluster import alerts, holders, rollout_state, scaled_live
+from pathfleet.cluster import alert_outage, alerts, config_record, holders, rollout_state, scaled_live
 from pathfleet.cluster.access import Access, Role
 from pathfleet.cluster.scaled_live import Pace
+from pathfleet.core.alerts import follow, record
 from pathfleet.core.config import applied
+from pathfleet.core.fabric import watch
 from pathfleet.core.report import node
 from pathfleet.lab import san_file
 from pathfleet.lab.clock import Clock
@@ -41,9 +44,9 @@ class Cluster:
     """31 generated nodes, so that the second real node makes the cluster large."""
 
     def __init__(self, stack, directory):
-        self.stack, self.directory, self.sent = stack, directory, []
+        self.stack, self.directory, self.sent, self.alerts = stack, directory, [], []
         self.etcd = stack.enter_context(closing(EtcdServers(directory / "etcd", 1)))
-        self.url, shape = f"etcd://{self.etcd.endpoints[0]}/test", san_file.load(topology(3, 2))
+        self.url, shape = f"etcd://{self.etcd.endpoints[0]}/test", san_file.load(topology(4, 2))
         self.san = San(shape, sockets=lambda host: f"{directory}/{host}.s", files=directory / "files", clock=Clock())
         self.peers = GeneratedPeers(self.url, shape, 31)
         self.store = open_store(self.url, node="operator")
@@ -66,6 +69,7 @@ class Cluster:
         made = member.Member(
             settings, local.collector(settings, remembers=True), uevents=host.uevents, notifier=Notifier(None)
         )
+        self.alerts.append(made.agent._on_store["alerts"].args[0].__self__)
         await made.prepare()
         life = await self.stack.enter_async_context(AsyncExitStack())
         await life.enter_async_context(running(made.agent.serve))
@@ -165,6 +169,11 @@ async def test_a_relayed_request_keeps_its_client_and_role(cluster):
         assert await post(plain, f"Bearer {tokens[Role.ADMIN]}") == 200
     assert [each["author"] for each in await plain.data(f"{MULTIPATH}/doctor/mutes")] == ["the-admin"]
 
+    lun = {"wwid": "36" + "1" * 31, "force": True, "digest": (await plain.data(MULTIPATH))["digest"]}
+    added = await plain.api.post(f"{MULTIPATH}/wwid", json=lun)
+    assert added.is_success, added.text
+    assert [each.node for each in (await config_record.read(cluster.store)).changes][-1:] == ["real2"]
+
     storage = {"storage": "vms", "type": "lvm", "base": "36" + "0" * 31, "vgname": "vms"}
     assert "node real2 has no multipath storage" in (await plain.api.post("/storage", json=storage)).text
 
@@ -188,7 +197,9 @@ async def test_the_next_holder_continues_history_and_alerts(cluster, monkeypatch
     await until(lambda: _recording(holder))
     await cluster.peers.report(Fault("break", "array"))
     await until(partial(has, ["failed"], 1), seconds=90)
-    monkeypatch.setattr(holder.role._store, "sit", _refused)
+    sit = AsyncMock(return_value=False)
+    monkeypatch.setattr(holder.role._store, "sit", sit)
+    await until(lambda: sit.called)  # a renewal under way would take the seat again
     key = base64.b64encode(b"test/seat/0/lock").decode()
     assert cluster.etcd.ask(0, "kv/deleterange", {"key": key}, seconds=30)
     await until(lambda: plain.role.answers and holder.role.live.pace is Pace.NEVER)
@@ -200,8 +211,77 @@ async def test_the_next_holder_continues_history_and_alerts(cluster, monkeypatch
     assert (begin.event, end.event) == ("begin", "end")
 
 
-async def _refused(*_):
-    return False
+async def _three_holders(cluster, monkeypatch):
+    """Return three holders, the first to be asked and to send at the front, and a node without the view."""
+    monkeypatch.setattr(holders, "HOLDERS", 3)
+    async with open_store(cluster.url, node="real4") as store:
+        await store.alive()
+    nodes = []
+    for name in ("real1", "real2", "real3", "real4"):
+        nodes.append(await cluster.start(name))
+        await until(lambda: len(nodes[-1].role.names) == min(len(nodes), 3))
+    for each in nodes[:3]:
+        await until(partial(_recording, each))
+    route = {"name": "ops", "url": "json://127.0.0.1/"}
+    await until(lambda: nodes[3].api.post(f"{MULTIPATH}/alerts/routes", json=route), lambda found: found.is_success)
+    return nodes
+
+
+def _fast_alerts(monkeypatch, times):
+    began = time.time()
+
+    def clock():
+        return began + (time.time() - began) * times
+
+    monkeypatch.setattr(member, "Alerts", partial(alerts.Alerts, clock=clock, wall_clock=clock))
+
+
+async def test_holders_fail_one_after_the_other(cluster, monkeypatch):
+    _fast_alerts(monkeypatch, 30)
+    monkeypatch.setattr(holders, "SEAT_SECONDS", 600)
+    monkeypatch.setattr(watch, "SETTLE_SECONDS", 1)
+    first, second, third, plain = await _three_holders(cluster, monkeypatch)
+
+    async def recorded():
+        entries = (await plain.data(f"{MULTIPATH}/history?node=peer0003"))["entries"]
+        return [each["after"] for each in entries if each["kind"] == "lun"]
+
+    async def told():
+        is_written = not record.decode((await cluster.store.read(record.FILE)).content).messages
+        return is_written and [each.event for each in cluster.sent if any("peer0003" in e.nodes for e in each.alerts)]
+
+    await cluster.peers.report(Fault("break", "array"))
+    for stopped, next_ in ((first, second), (second, third)):
+        await stopped.stop()
+        event = (await plain.data(f"{MULTIPATH}/status"))["event"]
+        assert next_.role.live.journal.since(event) is not None
+        assert await until(recorded) == ["failed"]
+        assert await until(told, ignoring=AttributeError) == ["begin"]
+    assert plain.role.live.pace is Pace.NEVER
+
+    async with open_store(cluster.url, node="real1") as last_renewal:
+        assert await last_renewal.sit(0, 1)
+    await until(partial(_recording, plain))
+    await third.stop()
+    await cluster.peers.report()
+    assert await until(recorded, lambda found: found != ["failed"]) == ["optimal", "failed"]
+    assert await until(told, lambda found: found and "end" in found) == ["begin", "end"]
+
+
+async def test_three_holders_report_a_failed_store_once(cluster, monkeypatch):
+    monkeypatch.setattr(alert_outage, "OUTAGE_SECONDS", 1)
+    monkeypatch.setattr(alert_outage, "TURN_SECONDS", 2)
+    monkeypatch.setattr(follow, "OVER_SECONDS", 1)
+    monkeypatch.setattr(loop, "ALIVE_SECONDS", 0.5)
+    *three, plain = await _three_holders(cluster, monkeypatch)
+    await until(lambda: all(each.routes for each in cluster.alerts[:3]))
+    cluster.etcd.kill()
+    await until(lambda: all(each.outage.accepted for each in cluster.alerts[:3]), seconds=60)
+    assert "store-unavailable" in [each["code"] for each in (await plain.data(f"{MULTIPATH}/status"))["problems"]]
+    cluster.etcd.start()
+    await until(lambda: cluster.sent[1:], seconds=60)
+    assert [(each.event, each.alerts[0].id) for each in cluster.sent] == [("begin", "store"), ("end", "store")]
+    assert all(each.role.on_duty.value for each in three)
 
 
 async def _recording(one):

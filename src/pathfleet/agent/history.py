@@ -8,7 +8,7 @@ import sqlite3
 import time
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from sqlite3 import Connection
 from typing import Final, TypeVar
@@ -51,6 +51,7 @@ ALIVE_SECONDS: Final = 600.0
 #: A failed write is tried again after this number of quiet times.
 _AGAIN: Final = 6
 _DEADLINE_SECONDS: Final = 10.0
+_COPYING: Final = "changes are missing while this node copies the history from another; try again in a moment"
 _DAMAGED: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 
 #: Returns a page of another node's history after a time. Raises PathfleetError.
@@ -89,6 +90,7 @@ class Recorder:
         self._moved: str | None = None
         #: False until the first write, and while writes fail: the next one records a gap.
         self._is_recording = False
+        self._is_copying = False
         #: The changes since the last write. If `whole`, some are missing, and the whole state is compared.
         self._changes: list[tuple[int, Change]] = []
         self._whole = True
@@ -119,9 +121,9 @@ class Recorder:
 
     async def find(self, query: Query) -> History:
         """Return recorded changes. Raises StoreError."""
-        now = int(self._clock())
+        now, copying = int(self._clock()), _COPYING if self._is_copying else None
         entries, since = await self._do(lambda: self._file.read(lambda db: tables.find(db, query, now)))
-        return History(entries=entries, since=since, trouble=self._trouble or self._moved)
+        return History(entries=entries, since=since, trouble=self._trouble or copying or self._moved)
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
@@ -170,13 +172,14 @@ class Recorder:
             await self._write(record)
 
     async def _follow(self, sources: Callable[[], Iterable[Source]]) -> None:
-        journal = self._live.journal
+        journal, self._is_copying = self._live.journal, any(sources())
         while not self._live.ready:
             await journal.wait(journal.latest, 1.0)
         self._allow_time()
         for source in sources():
             if await self._catch_up(source):
                 break
+        self._is_copying = False
         last: str | None = None
         while True:
             news, last = journal.since(last), journal.latest
@@ -330,8 +333,7 @@ def _is_damage(error: Exception) -> bool:
 
 
 def _all(document: Document, now: int) -> list[Seen]:
-    facts = cache(of_cell)  # most cells are alike
-    cells = ((now, lun.wwid, node, facts(cell)) for lun in document.luns for node, cell in lun.nodes.items())
+    cells = ((now, lun.wwid, node, of_cell(cell)) for lun in document.luns for node, cell in lun.nodes.items())
     return [*((now, "", node.node, of_head(node)) for node in document.nodes), *cells]
 
 

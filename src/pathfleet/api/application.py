@@ -72,7 +72,7 @@ class Resource:
                 )
             if method != "GET":
                 log.info("api-asked by=%s method=%s path=%s", client.name, method, request.scope["raw_path"].decode())
-        with written_by(_author(client) if client else None):
+        with written_by(_author(client) if client else None, node=client.via if client else None):
             call, relay = Call(self._service, client, request), self._service.relay
             if relay and client and not operation.local and not relay.holders.answers:
                 return await self._without_view(relay, operation, call)

@@ -90,7 +90,8 @@ class Relay:
     ) -> httpx2.Response | None:
         reads = method in ("GET", "HEAD")
         timeout = httpx2.Timeout(_READ_SECONDS if reads else _WRITE_SECONDS, connect=_CONNECT_SECONDS)
-        for name in self.holders.names:
+        # one that hangs would delay each request
+        for name in sorted(self.holders.names, key=lambda name: self._failed.get(name, -math.inf)):
             if name == self.holders.node or time.monotonic() - self._failed.get(name, -math.inf) < AVOID_SECONDS:
                 continue
             info = await (self.holders.info(name, 0) if name in self._failed else self.holders.info(name))

@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 #: Longer names and comments are cut.
 NAME_LIMIT = 128
@@ -16,10 +15,14 @@ COMMENT_LIMIT = 500
 
 
 class Author(Struct, frozen=True):
-    """The token or user that makes a change, None if unknown, and a comment on the change."""
+    """The token or user that makes a change, None if unknown, and a comment on the change.
+
+    `node` got the request, if it relayed it to this one.
+    """
 
     name: str | None = None
     comment: str | None = None
+    node: str | None = None
 
 
 _UNKNOWN = Author()
@@ -40,11 +43,11 @@ def name_of_user(number: int) -> str:
 
 
 @contextmanager
-def written_by(name: str | None = None, *, comment: str | None = None) -> Iterator[None]:
+def written_by(name: str | None = None, *, comment: str | None = None, node: str | None = None) -> Iterator[None]:
     """Set the author or the comment of all changes in the body. A value that is not given stays."""
     before = _current.get()
     name, comment = name and name[:NAME_LIMIT], (comment or "").strip()[:COMMENT_LIMIT] or None
-    token = _current.set(replace(before, name=name or before.name, comment=comment or before.comment))
+    token = _current.set(Author(name or before.name, comment or before.comment, node or before.node))
     try:
         yield
     finally:

@@ -91,7 +91,7 @@ async def files(store: Store) -> Files:
 
 
 async def _add(store: Store, before: Files, after: Files, comment: str | None, summary: str | None = None) -> int:
-    change = Change(0, int(time.time()), "", "", author().name, store.node, comment, summary)
+    change = Change(0, int(time.time()), "", "", author().name, author().node or store.node, comment, summary)
     return (await _change(store, lambda found: record.added(found, change, before, after))).changes[-1].id
 
 

@@ -153,6 +153,7 @@ _FOLLOWING = frozenset((Flag.SINGLE_DOMAIN, Flag.BELOW_EXPECTED))
 _ONLINE = {True: "online", False: "offline", None: "unknown"}
 
 
+@lru_cache(maxsize=4096)  # most cells are alike
 def of_cell(cell: Cell | None) -> bytes | None:
     """Return the facts that the history keeps of a LUN on a node."""
     if cell is None:
