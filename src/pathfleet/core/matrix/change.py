@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import repeat
 from types import MappingProxyType
 from typing import ClassVar
 
@@ -177,9 +178,9 @@ class Matrix:
                 new[wwid] = before
             else:
                 changed[wwid] = before
-        for wwid in changed:
+        for wwid, cell in [(wwid, new[wwid]) for wwid in changed] if old else new.items():
             row = rows.get(wwid) or rows.setdefault(wwid, _Row({}))
-            row.cells[node] = new[wwid]
+            row.cells[node] = cell
         for wwid in old.keys() - new.keys() if old else ():
             changed[wwid] = rows[wwid].cells.pop(node)
         touched.rows.update(changed)
@@ -197,10 +198,8 @@ class Matrix:
         }
         for node, changed in touched.cells.items():
             now = self._cells.get(node, {})
-            changes += [
-                CellChange(wwid, node, now.get(wwid), before.state if before else None, states[wwid])
-                for wwid, before in changed.items()
-            ]
+            before = [cell.state if cell else None for cell in changed.values()]
+            changes += map(CellChange, changed, repeat(node), map(now.get, changed), before, map(states.get, changed))
         return changes
 
     def _settle_rows(self, touched: _Touched) -> list[LunChange]:
@@ -257,12 +256,14 @@ def _is_refresh(old: Column, new: Column) -> bool:
 def _luns_with_new_facts(old: Column, new: Column) -> frozenset[str]:
     """Return the LUNs whose size, transport, array or name changed on the node."""
     luns = {*old.maps, *old.had, *new.maps, *new.had}
-    return frozenset(wwid for wwid in luns if _facts(old, wwid) != _facts(new, wwid))
+    found = {wwid for wwid in luns if _facts(old, wwid) != _facts(new, wwid)}
+    suspects = luns if _arrays(old) != _arrays(new) else {*old.had, *new.had}
+    return frozenset(found | {wwid for wwid in suspects if old.array_of(wwid) != new.array_of(wwid)})
 
 
 def _facts(column: Column, wwid: str) -> object:
-    map_ = column.map_of(wwid) or column.had.get(wwid)
-    return map_ and (map_.size, map_.transport, column.array_of(wwid), column.name_of(wwid))
+    map_ = column.maps.get(wwid) or column.had.get(wwid)
+    return map_ and (map_.size, map_.transport, column.name_of(wwid))
 
 
 def _arrays(column: Column) -> dict[str, str]:

@@ -34,6 +34,8 @@ UNACCEPTED = "the store does not accept this node's reports; `pathfleet maps` on
 UNREAD_STATE = "lost LUNs and paths may not be shown"
 
 T = TypeVar("T")
+#: Vendor and product by WWID prefix.
+Arrays = Mapping[str, str]
 
 _WORDS = frozenset(word.value for word in Daemon)
 
@@ -188,9 +190,9 @@ class Column(Struct, frozen=True, dict=True):
         return self.maps.get(wwid)
 
     @cached_property
-    def has_arrays(self) -> bool:
-        """Whether the node may report vendor and product of a LUN."""
-        return bool(self.had or (self.published.info and self.published.info.arrays))
+    def tables(self) -> tuple[Mapping[str, MapReport], Mapping[str, MapReport], Mapping[str, MapDetail], Arrays]:
+        """`maps`, `had`, `details` and the published arrays at once, for a loop over all cells."""
+        return self.maps, self.had, self.details, self.published.info.arrays if self.published.info else {}
 
     def array_of(self, wwid: str) -> str | None:
         """Return vendor and product of a LUN as the node reports them, None if it does not."""

@@ -10,6 +10,7 @@ from msgspec import Struct
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.paths.arrays import prefixes
 from pathfleet.core.typed import in_order
 
 V = TypeVar("V", int, str)
@@ -37,12 +38,14 @@ def lun_facts(wwid: str, nodes: Iterable[str], columns: Mapping[str, Column]) ->
     sure, doubted = LunFacts({}, {}, {}, {}), LunFacts({}, {}, {}, {})
     alike: dict[tuple[bool, int | None, str | None, str | None], list[str]] = {}
     last, run = None, list[str]()
+    prefix, other_prefix = prefixes(wwid)
     for node in nodes:
         column = columns[node]
-        if (map_ := column.maps.get(wwid)) is not None:
-            name = column.details[wwid].name if wwid in column.details else None
+        maps, had, details, arrays = column.tables
+        if (map_ := maps.get(wwid)) is not None:
+            name = details[wwid].name if wwid in details else None
             said = not column.doubt, map_.size, map_.transport, name
-        elif map_ := column.had.get(wwid):
+        elif map_ := had.get(wwid):
             said = False, map_.size, map_.transport, map_.name
         else:
             continue
@@ -51,8 +54,9 @@ def lun_facts(wwid: str, nodes: Iterable[str], columns: Mapping[str, Column]) ->
         run.append(node)
         # the first one is enough, because a LUN has one array and there may be 64,000 cells
         if (
-            not sure.arrays
-            and column.has_arrays
+            (arrays or had)
+            and not sure.arrays
+            and (prefix in arrays or other_prefix in arrays or wwid in had)
             and (said[0] or not doubted.arrays)
             and (array := column.array_of(wwid))
         ):

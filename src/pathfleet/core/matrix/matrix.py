@@ -212,7 +212,11 @@ def document(rows: Iterable[tuple[LunHead, Mapping[str, Cell]]], columns: Mappin
     """Return rows and columns with their ages at `now`."""
     ages = {name: age(column, now) for name, column in columns.items()}
     made: dict[str, dict[int, AgedCell]] = {name: {} for name in columns}
-    luns = [lun(head, row, ages, made) for head, row in rows]
+    luns: list[Lun] = []
+    last = None
+    for head, row in rows:  # most have the same cells as the one before
+        luns.append(Lun(**asdict(head), nodes=luns[-1].nodes.copy()) if row == last else lun(head, row, ages, made))
+        last = row
     luns.sort(key=lambda lun: (health.rank(lun.cluster_state), lun.alias or lun.wwid, lun.wwid))
     return Document(luns, [NodeRow(**asdict(node_head(columns[name])), age=ages[name]) for name in in_order(columns)])
 

@@ -43,7 +43,13 @@ def array_of_map(map_: Map) -> str | None:
 
 def array_of(wwid: str, told: Mapping[str, str]) -> str | None:
     """Return vendor and product of a LUN from the published ones, None if unknown."""
-    return told.get(_prefix(wwid)) or told.get(wwid[:_PREFIX])
+    first, second = prefixes(wwid)
+    return told.get(first) or told.get(second)
+
+
+def prefixes(wwid: str) -> tuple[str, str]:
+    """Return the prefixes under which a node may publish the array of a LUN."""
+    return _prefix(wwid), wwid[:_PREFIX]
 
 
 def _prefix(wwid: str) -> str:
