@@ -1,28 +1,33 @@
-"""Run the benchmarks and print one table for each: `python -m bench [NAME...]`. No result makes it fail."""
+"""Run the benchmarks and print one table for each: `python -m bench [NAME...]`. A missed target is no error."""
 
 from __future__ import annotations
 
 import argparse
-import importlib
+import compileall
 import json
 import os
 import platform
 import re
-from collections.abc import Callable, Iterator
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 
 import msgspec
 
+from bench import run
 from bench.row import Row, table
 
 _HERE = Path(__file__).parent
+#: These watch idle agents for more than a minute, so they run at the same time.
+_TOGETHER = ("agent_idle", "io_sampling", "nvme_idle")
 
 
-def benches() -> dict[str, Callable[[], Iterator[Row]]]:
-    """Return the benchmarks by name: the modules here that have `rows`."""
-    names = sorted(file.stem for file in _HERE.glob("*.py") if file.stem != "__main__")
-    modules = {name: importlib.import_module(f"bench.{name}") for name in names}
-    return {name: module.rows for name, module in modules.items() if hasattr(module, "rows")}
+def benches() -> list[str]:
+    """Return the names of the benchmarks: the modules here that have `rows`."""
+    return sorted(file.stem for file in _HERE.glob("*.py") if "\ndef rows(" in file.read_text("utf-8"))
 
 
 def machine() -> dict[str, object]:
@@ -39,14 +44,25 @@ def machine() -> dict[str, object]:
 
 
 def _write(name: str, rows: list[Row]) -> None:
-    """Replace the first table in the section of a benchmark, or add one."""
+    """Replace the first table in the section of a benchmark. Add what is missing."""
     page = _HERE.parent / "docs/benchmarks.md"
-    lines = "".join(f"{line}\n" for line in table(f"at load {os.getloadavg()[0]:.0f}", rows))
+    lines = "".join(f"{line}\n" for line in table("measurement", rows))
     section = re.compile(rf"^(## {name}:.*\n(?:\n*[^|#\n].*\n)*)(?:\n(?:\|.*\n)+)?", re.MULTILINE)
     text, count = section.subn(lambda found: f"{found[1]}\n{lines}", page.read_text("utf-8"))
-    if not count:
-        raise SystemExit(f"{page} has no section `## {name}: ...`")
-    page.write_text(text, "utf-8")
+    page.write_text(text if count else f"{text}\n## {name}:\n\n{lines}", "utf-8")
+
+
+def _results(names: list[str]) -> Iterator[tuple[str, list[Row], float]]:
+    """Yield the rows and the seconds of each benchmark that succeeds."""
+    together = [name for name in names if name in _TOGETHER]
+    for group in (together, *([name] for name in names if name not in together)):
+        with ExitStack() as stack:
+            began = time.monotonic()
+            for name, result in [(name, stack.enter_context(run.started(name))) for name in group]:
+                try:
+                    yield name, result(), time.monotonic() - began
+                except subprocess.SubprocessError as error:
+                    print(f"{name} failed: {error}", file=sys.stderr)
 
 
 def main() -> None:
@@ -56,22 +72,25 @@ def main() -> None:
     parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(known))
     parser.add_argument("--json", action="store_true", help="print one JSON document instead of tables")
     parser.add_argument("--write", action="store_true", help="also replace the tables in docs/benchmarks.md")
+    parser.add_argument("--skip", action="append", default=[], metavar="NAME", help="leave this one out")
     chosen = parser.parse_args()
-    if unknown := [name for name in chosen.names if name not in known]:
+    if unknown := [name for name in chosen.names + chosen.skip if name not in known]:
         parser.error(f"no bench {unknown[0]!r}; there are {', '.join(known)}")
-    names = chosen.names or list(known)
+    names = [name for name in chosen.names or known if name not in chosen.skip]
+    compileall.compile_dir(_HERE.parent / "src", quiet=2)  # as installed; compiling would count as time and memory
     document = {"machine": machine()}
     if not chosen.json:
         print(", ".join(f"{key} {value}" for key, value in document["machine"].items()))
-    for name in names:
-        rows = list(known[name]())
+    for name, rows, seconds in _results(names):
         document[name] = msgspec.to_builtins(rows)
         if chosen.write:
             _write(name, rows)
         if not chosen.json:
-            print("", *table(name, rows), sep="\n", flush=True)
+            print("", *table(f"{name} ({seconds:.0f} s)", rows), sep="\n", flush=True)
     if chosen.json:
         print(json.dumps(document, indent=2))
+    if failed := [name for name in names if name not in document]:
+        raise SystemExit(f"failed, without a new table: {' '.join(failed)}")
 
 
 if __name__ == "__main__":

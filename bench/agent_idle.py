@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
-from pathlib import Path
 
 from msgspec import Struct
 
-from bench import node, san
+from bench import node, process, san
 from bench.node import Node
 from bench.row import Row
 from pathfleet.core.report import report
@@ -21,13 +19,12 @@ _COUNTS = (12, 1_000)
 _WARM_UP_SECONDS = 15  # past the first poll after the start
 _SECONDS = 60  # six polls, and one update of unchanged values
 _DEADLINE_SECONDS = 30
-_MEGABYTE = 1 << 20
 
 
 class _Cost(Struct, frozen=True):
     cpu_seconds: float
-    rss_bytes: int
-    pss_bytes: int
+    rss_mib: float
+    pss_mib: float
 
 
 def rows() -> Iterator[Row]:
@@ -36,8 +33,8 @@ def rows() -> Iterator[Row]:
     for count, cost in zip(_COUNTS, found, strict=True):
         what = f"{count:,} maps{'' if node.sees_sysfs() else ' (without sysfs: not root)'}, {{}}".format
         yield Row(what("CPU"), cost.cpu_seconds * 100, unit="% of a core", at_most=0.5)
-        yield Row(what("RSS"), cost.rss_bytes / _MEGABYTE, unit="MiB", at_most=60)
-        yield Row(what("PSS"), cost.pss_bytes / _MEGABYTE, unit="MiB")
+        yield Row(what("RSS"), cost.rss_mib, unit="MiB", at_most=60)
+        yield Row(what("PSS"), cost.pss_mib, unit="MiB")
 
 
 def costs(nodes: dict[Node, str]) -> list[_Cost]:
@@ -51,7 +48,7 @@ def costs(nodes: dict[Node, str]) -> list[_Cost]:
         time.sleep(_SECONDS)
         seconds, after = time.monotonic() - began, [_cost(one.pid) for one in nodes]
     return [
-        _Cost((new.cpu_seconds - old.cpu_seconds) / seconds, new.rss_bytes, new.pss_bytes)
+        _Cost((new.cpu_seconds - old.cpu_seconds) / seconds, new.rss_mib, new.pss_mib)
         for old, new in zip(before, after, strict=True)
     ]
 
@@ -67,8 +64,4 @@ async def _published(one: Node, key: str) -> None:
 
 
 def _cost(pid: int) -> _Cost:
-    process = Path("/proc", str(pid))
-    fields = (process / "stat").read_text("ascii").rpartition(")")[2].split()
-    ticks = int(fields[11]) + int(fields[12])  # utime and stime, proc(5)
-    sizes = dict(line.split()[:2] for line in (process / "smaps_rollup").read_text("ascii").splitlines()[1:])
-    return _Cost(ticks / os.sysconf("SC_CLK_TCK"), int(sizes["Rss:"]) * 1024, int(sizes["Pss:"]) * 1024)
+    return _Cost(process.cpu_seconds(pid), *(process.mib(pid, field, "smaps_rollup") for field in ("Rss", "Pss")))

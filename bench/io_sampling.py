@@ -38,6 +38,6 @@ def rows() -> Iterator[Row]:
         without, sampling = agent_idle.costs(dict.fromkeys(nodes, report.KEY))
     for name, cost in (("without sampling", without), ("with sampling", sampling)):
         yield Row(f"{name}, CPU", cost.cpu_seconds * 100, unit="% of a core")
-        yield Row(f"{name}, RSS", cost.rss_bytes / (1 << 20), unit="MiB")
+        yield Row(f"{name}, RSS", cost.rss_mib, unit="MiB")
     yield Row("with / without, CPU", sampling.cpu_seconds / without.cpu_seconds, unit="times", at_most=1.3)
-    yield Row("with / without, RSS", sampling.rss_bytes / without.rss_bytes, unit="times", at_most=1.3)
+    yield Row("with / without, RSS", sampling.rss_mib / without.rss_mib, unit="times", at_most=1.3)

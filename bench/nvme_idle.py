@@ -22,9 +22,9 @@ def rows() -> Iterator[Row]:
         maps, namespaces = agent_idle.costs({one: report.KEY, other: nvme.KEY})
     for name, cost in (("maps", maps), ("namespaces", namespaces)):
         yield Row(f"{_COUNT:,} {name}, CPU", cost.cpu_seconds * 100, unit="% of a core")
-        yield Row(f"{_COUNT:,} {name}, RSS", cost.rss_bytes / (1 << 20), unit="MiB")
+        yield Row(f"{_COUNT:,} {name}, RSS", cost.rss_mib, unit="MiB")
     yield Row("namespaces / maps, CPU", namespaces.cpu_seconds / maps.cpu_seconds, unit="times", at_most=2)
-    yield Row("namespaces / maps, RSS", namespaces.rss_bytes / maps.rss_bytes, unit="times", at_most=1.2)
+    yield Row("namespaces / maps, RSS", namespaces.rss_mib / maps.rss_mib, unit="times", at_most=1.2)
 
 
 def _write_sysfs(root: Path) -> None:

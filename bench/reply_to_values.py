@@ -10,7 +10,8 @@ from pathlib import Path
 
 from bench import node, san
 from bench.row import Row
-from bench.unit import in_units
+from bench.timing import here
+from bench.unit import compared, in_units
 from pathfleet.agent.baseline import Baseline
 from pathfleet.agent.collect import Collector
 from pathfleet.agent.connections import Connections
@@ -41,6 +42,7 @@ class _Multipathd:
 
 def rows() -> Iterator[Row]:
     made = san.make(1_000)
+    yield in_units("all maps are new: report, flags and packing", partial(_first_values, made), at_most=_TARGET)
     texts = made.reply.split(b'"name"')
     cases = {
         "one path changed": made.reply.replace(san.READY, san.FAULTY, 1),
@@ -52,8 +54,13 @@ def rows() -> Iterator[Row]:
             agent = _cycles(runner, one.directory, _Multipathd(made.reply, reply))
             if (next(agent) == next(agent)) != (reply == made.reply):
                 raise AssertionError(f"{what}: the values do not follow the reply")
-            yield in_units(what, partial(next, agent), at_most=_TARGET)
-    yield in_units("all maps are new, without connections", partial(_first_values, made), at_most=_TARGET)
+            yield compared(f"the agent, {what}", partial(_both_ways, agent), rounds=21, at_most=_TARGET)
+
+
+def _both_ways(agent: Iterator[object], repeats: int) -> float:
+    """Return the mean time of a failure and its repair. The best of single runs would always be a repair."""
+    run = here(partial(next, agent))
+    return (run(repeats) + run(repeats)) / 2
 
 
 def _cycles(runner: asyncio.Runner, directory: Path, multipathd: _Multipathd) -> Iterator[dict[str, bytes]]:

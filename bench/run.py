@@ -1,0 +1,48 @@
+"""Run a benchmark in a process of its own, so that its memory, errors and hangs do not affect the others."""
+
+from __future__ import annotations
+
+import importlib
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import msgspec
+
+from bench.row import Row
+
+_SECONDS = 300
+_LONGER = {"cluster_scale": 3600, "lab_scale": 600, "vm_event": 1800}
+_STOP_SECONDS = 20
+
+
+@contextmanager
+def started(name: str) -> Iterator[Callable[[], list[Row]]]:
+    """Start a benchmark. Yield a function that waits for its rows, or raises SubprocessError."""
+    deadline = time.monotonic() + _LONGER.get(name, _SECONDS)
+    with tempfile.NamedTemporaryFile() as file:
+        command = [sys.executable, "-m", "bench.run", name, file.name]
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, start_new_session=True)
+
+        def result() -> list[Row]:
+            if process.wait(deadline - time.monotonic()):
+                raise subprocess.CalledProcessError(process.returncode, name)
+            return msgspec.json.decode(file.read(), type=list[Row])
+
+        try:
+            yield result
+        finally:
+            for number in (signal.SIGINT, signal.SIGKILL):  # the first lets it print its stack and remove its files
+                with suppress(ProcessLookupError, subprocess.TimeoutExpired):
+                    os.killpg(process.pid, number)
+                    process.wait(_STOP_SECONDS)
+
+
+if __name__ == "__main__":
+    Path(sys.argv[2]).write_bytes(msgspec.json.encode([*importlib.import_module(f"bench.{sys.argv[1]}").rows()]))
