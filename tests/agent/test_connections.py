@@ -15,7 +15,10 @@ from pathfleet.core.paths.health import Facts, Verdict, judge
 from pathfleet.core.paths.ports import Port
 from pathfleet.core.report.report import MapReport
 from pathfleet.errors import SettingsError
+from pathfleet.system.connections import Connections as SysfsConnections
+from pathfleet.system.sysfs import Sysfs
 from tests.replies import group, map_, path, reply
+from tests.system.test_connections import write
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
 PORTS = {"sda": Port("fc", "0x1", "0x8"), "sdb": Port("fc", "0x2", "0x9")}
@@ -163,3 +166,15 @@ def test_a_usable_path_whose_ports_have_no_name_is_counted(reader: Reader) -> No
     connections = Connections(reader)
     assert connections.content(seen("sda", "sdb"), FIRST, {})["omitted"] == [Omission(UNNAMED, 1)]
     assert "omitted" not in connections.content(seen("sda", failed="sdb"), FIRST, {})
+
+
+@pytest.mark.parametrize(("failed", "seconds"), [(2, 1), (400, 7)])
+def test_a_new_alua_state_of_a_failed_path_is_news(failed: int, seconds: int, tmp_path: Path) -> None:
+    now = 0
+    connections = Connections(SysfsConnections(Sysfs(tmp_path)), clock=lambda: now)
+    verdicts = seen(failed=" ".join(f"sd{number}" for number in range(failed)))
+    write(tmp_path, "block/sd0/device/state", "running")
+    assert [connections.look(verdicts), connections.look(verdicts)] == [True, False]
+    write(tmp_path, "block/sd0/device/access_state", "standby")
+    now += seconds
+    assert connections.look(verdicts)

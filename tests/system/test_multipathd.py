@@ -311,3 +311,15 @@ class TestADaemonIsAlive:
     def test_not_when_another_process_has_its_pid(self, pid_file: Path) -> None:
         pid_file.write_text(str(os.getpid()))
         assert not daemon_alive(pid_file)
+
+
+async def test_replies_of_one_length_are_told_apart(tmp_path: Path) -> None:
+    address = tmp_path / "multipathd.socket"
+    client = Multipathd(str(address))
+    for odd in (0, 0, 150, 299):
+        names = ["b" if number == odd else "a" for number in range(300)]
+        text = reply(*(map_(WWID, group(path("sda")), name=name) for name in names))
+        assert len(text) > 2 << 16
+        address.unlink(missing_ok=True)
+        async with FakeDaemon(str(address), text):
+            assert [each.name for each in await client.maps()] == names

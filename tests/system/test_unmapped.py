@@ -70,3 +70,16 @@ def test_a_path_of_a_namespace_that_nothing_describes_is_counted(tmp_path: Path)
     host = Host(tmp_path, "virtual/nvme-fabrics/ctl/nvme1", "nvme1c1n1")
     write(host.sys, "block/nvme1c1n1/device/transport", "tcp")
     assert [host.uses(), host.uses("nvme1c1n1")] == [[NAMESPACES], []]
+
+
+def test_a_new_disk_is_found_after_its_uevent_and_a_mount_without_one(tmp_path: Path) -> None:
+    host = Host(tmp_path)
+    write(host.sys, "kernel/uevent_seqnum", "7")
+    write(host.sys, "block/vda/dev", "254:0")
+    hidden = (host.sys / "block/sda").rename(tmp_path / "sda")
+    assert host.uses() == []
+    hidden.rename(host.sys / "block/sda")
+    write(host.sys, "kernel/uevent_seqnum", "8")
+    assert host.uses() == []
+    write(tmp_path, "proc/self/mountinfo", "30 1 8:0 / /mnt rw - ext4 /dev/sda rw")
+    assert [host.uses(), host.uses("sda"), host.uses()] == [[("/mnt",)], [], [("/mnt",)]]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -27,6 +28,10 @@ from pathfleet.store import VALUE_LIMIT
 from pathfleet.system.state_file import StateFile, written
 
 log = logging.getLogger(__name__)
+
+#: While maps and sessions stay, ALUA states are read again after one second for this many failed paths, up to a limit.
+_FAILED_A_SECOND = 16
+_ACCESS_SECONDS = 7
 
 
 class Reader(Protocol):
@@ -91,6 +96,7 @@ class Connections:
         self._devices = _Devices()
         #: The maps of the last look, their path devices, and the failed ones.
         self._paths: tuple[object, frozenset[str], list[str]] = ((), frozenset(), [])
+        self._access_at = -math.inf
         self._log = Log(int(clock()))
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
@@ -141,7 +147,8 @@ class Connections:
         reader = self._device_reader
         if reader is None:
             return self._devices
-        if verdicts is not self._paths[0]:
+        is_new = verdicts is not self._paths[0]
+        if is_new:
             devices = [path.dev for each in verdicts for group in each.map.path_groups for path in group.paths]
             groups = [group for each in verdicts if each.active < each.total for group in each.map.path_groups]
             failed = [
@@ -149,11 +156,16 @@ class Connections:
             ]
             self._paths = verdicts, frozenset(devices + [each.map.sysfs for each in verdicts]), failed
         _, mapped, failed = self._paths
+        access, now = self._devices.access, self._clock()
+        pause = min(len(failed) // _FAILED_A_SECOND, _ACCESS_SECONDS)
+        if is_new or sessions != self._sessions or abs(now - self._access_at) >= pause:
+            access = {device: state for device in failed if (state := reader.access_state(device))}
+            self._access_at = now
         busy = {session.initiator.name for session in sessions}
         unmapped = reader.unmapped(mapped, self._devices.unmapped)
         return _Devices(
             tuple(reader.current(port) for name, port in self._known.initiators.items() if name not in busy),
-            {device: state for device in failed if (state := reader.access_state(device))},
+            access,
             unmapped,
             tuple(reader.attachment(disk.device) for disk in unmapped),
         )

@@ -40,6 +40,10 @@ class LabSysfs(Sysfs):
         directory, _, name = path.rpartition("/")
         return self._directory(directory).get(name, "").encode() or None
 
+    def contents(self, directory: str, paths: Iterable[str]) -> list[bytes | None]:
+        """Return the bytes of files below a directory."""
+        return [self.content(f"{directory}/{path}") for path in paths]
+
     def _directory(self, path: str) -> dict[str, str]:
         if (current := self._kernel.nvme.devices) is not self._nvme[0]:
             self._nvme = current, nvme.directories(current)

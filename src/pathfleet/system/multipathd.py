@@ -138,7 +138,7 @@ class Multipathd:
                     if not self._address:
                         _check_owner(connection)
                     reached.connected = True
-                    return await _exchange(connection, command, reached)
+                    return await _exchange(connection, command, reached, self._replies.last)
         except TimeoutError:
             raise CannotTell(reached.hung(seconds), passing=False) from None
         except OSError as error:
@@ -230,37 +230,38 @@ async def _connect(name: str) -> socket.socket:
         raise
 
 
-async def _exchange(connection: socket.socket, command: str, reached: _Progress) -> bytes:
+async def _exchange(connection: socket.socket, command: str, reached: _Progress, likely: bytes) -> bytes:
     question = command.encode() + b"\0"
     await asyncio.get_running_loop().sock_sendall(connection, _LENGTH.pack(len(question)) + question)
-    (length,) = _LENGTH.unpack((await _read(connection, _LENGTH.size, None)).getvalue())
+    (length,) = _LENGTH.unpack(await _read(connection, _LENGTH.size, None))
     if not 0 < length <= _REPLY_LIMIT:
         raise CannotTell(
             f"multipathd announced a reply of {length} bytes, but 1 to {_REPLY_LIMIT} are possible; "
             "does another program listen on its socket?"
         )
     reached.announced = length
-    reply = await _read(connection, length, reached)
-    if reply.getvalue().endswith(b"\0"):
-        reply.truncate(length - 1)
-    return reply.getvalue()
+    reply = await _read(connection, length - 1, reached, likely)
+    return reply + (await _read(connection, 1, reached)).removesuffix(b"\0")
 
 
-async def _read(connection: socket.socket, length: int, reached: _Progress | None) -> io.BytesIO:
+async def _read(connection: socket.socket, length: int, reached: _Progress | None, likely: bytes = b"") -> bytes:
+    """Return the next bytes. If they are the `likely` ones, their megabytes need no new memory."""
     loop = asyncio.get_running_loop()
-    buffer = io.BytesIO(bytes(length))  # unlike a bytearray, it gives its megabytes as bytes without a copy
+    likely = likely if len(likely) == length else b""
+    buffer = io.BytesIO(likely or bytes(length))  # it copies them at the first write, and returns them without a copy
     received = 0
     while received < length:
-        count = buffer.write(await loop.sock_recv(connection, min(length - received, 1 << 16)))
-        if not count:
-            part = (
-                f"after {received} of {length} bytes of its reply" if reached else "without a reply; is it stopping?"
-            )
-            raise CannotTell(f"multipathd closed the connection {part}")
-        received += count
+        piece = await loop.sock_recv(connection, min(length - received, 1 << 16))
+        if not piece:
+            part = reached and f"after {reached.received} of {reached.announced} bytes of its reply"
+            raise CannotTell(f"multipathd closed the connection {part or 'without a reply; is it stopping?'}")
+        if not likely.startswith(piece, received):
+            buffer.seek(received)
+            buffer.write(piece)
+        received += len(piece)
         if reached:
-            reached.received = received
-    return buffer
+            reached.received += len(piece)
+    return buffer.getvalue()
 
 
 def daemon_alive(pid_file: Path = PID_FILE, proc: Path = PROC) -> bool:

@@ -148,7 +148,7 @@ class Namespaces:
         if entries is None:
             entries = tuple(each for each in self._sysfs.names("block") or () if f"c{name[4:]}n" in each)
         known = before.paths if before else {}
-        paths = {each: self._ana_state(name, each) for each in entries if each in known or _PATH.fullmatch(each)}
+        paths = self._ana_states(name, [each for each in entries if each in known or _PATH.fullmatch(each)])
         subsystem = _PATH.sub(r"nvme-subsys\1", next(iter(paths), ""))
         return _Listed(
             Controller(name, association, text("ctrl_loss_tmo") or None, text("fast_io_fail_tmo") or None),
@@ -159,10 +159,15 @@ class Namespaces:
             paths,
         )
 
-    def _ana_state(self, controller: str, path: str) -> str | None:
-        directory = f"class/nvme/{controller}/{path}"
-        if content := self._sysfs.content(f"{directory}/ana_state"):
-            return _word(content)
+    def _ana_states(self, controller: str, paths: Sequence[str]) -> dict[str, str | None]:
+        directory = f"class/nvme/{controller}"
+        contents = self._sysfs.contents(directory, [f"{path}/ana_state" for path in paths])
+        return {
+            path: _word(content) if content else self._without_state(f"{directory}/{path}")
+            for path, content in zip(paths, contents, strict=True)
+        }
+
+    def _without_state(self, directory: str) -> str | None:
         entries = self._sysfs.names(directory)
         return NO_ANA if entries and "ana_state" not in entries and "ana_grpid" not in entries else None
 

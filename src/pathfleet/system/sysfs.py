@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable
@@ -20,6 +21,7 @@ from pathfleet.core.paths.ports import Port
 from pathfleet.system.ports import by_parent, completed, endpoint, ip_address, is_complete, nvme_port, pci_function
 
 _SECTOR_BYTES = 512  # the unit of every `size` in sysfs, independent of the device's sectors
+_READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK
 _READ_LIMIT = 4096
 _TEXT_LIMIT = 256
 # sysfs does not report changes. While a device link stays the same, only an iSCSI session's local address changes, and
@@ -256,7 +258,7 @@ class Sysfs:
     def attribute(self, kind: str, name: str, attribute: str) -> str | None:
         """Return `/sys/class/KIND/NAME/ATTRIBUTE`, None if it is unreadable or unknown to the kernel."""
         text = self.text(f"class/{kind}/{name}/{attribute}") if name else None
-        return None if text in _NOTHING else text
+        return None if text is None or text in _NOTHING else sys.intern(text)  # thousands of paths share a few ports
 
     def _block(self, device: str, attribute: str) -> str | None:
         return self.text(f"block/{device}/{attribute}") if _is_name(device) else None
@@ -268,14 +270,16 @@ class Sysfs:
 
     def content(self, path: str) -> bytes | None:
         """Return the bytes of a file, None if it cannot be read."""
+        return _content(f"{self._root}/{path}")
+
+    def contents(self, directory: str, paths: Iterable[str]) -> list[bytes | None]:
+        """Return the bytes of many files below a directory, which the kernel then looks up only once."""
         try:
-            descriptor = os.open(f"{self._root}/{path}", os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
-        except (OSError, ValueError):
-            return None
+            descriptor = os.open(f"{self._root}/{directory}", os.O_PATH | os.O_DIRECTORY)
+        except (OSError, ValueError):  # a subclass without a root has only `content`
+            return [self.content(f"{directory}/{path}") for path in paths]
         try:
-            return os.read(descriptor, _READ_LIMIT)
-        except OSError:
-            return None
+            return [_content(path, descriptor) for path in paths]
         finally:
             os.close(descriptor)
 
@@ -290,6 +294,19 @@ class Sysfs:
             return tuple(sorted(os.listdir(f"{self._root}/{path}")))  # noqa: PTH208 - as above
         except (OSError, ValueError):
             return None
+
+
+def _content(path: str, directory: int | None = None) -> bytes | None:
+    try:
+        descriptor = os.open(path, _READING, dir_fd=directory)
+    except (OSError, ValueError):
+        return None
+    try:
+        return os.read(descriptor, _READ_LIMIT)
+    except OSError:
+        return None
+    finally:
+        os.close(descriptor)
 
 
 def cleaned(content: bytes) -> str | None:

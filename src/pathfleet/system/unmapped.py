@@ -47,22 +47,35 @@ class UnmappedDisks:
         self._writes: dict[str, _Writes] = {}
         self._mapped: frozenset[str] = frozenset()
         self._read_again = -math.inf
+        #: The block devices that are not mapped, and the number of the last uevent before they were listed.
+        self._others: set[str] = set()
+        self._listed_at: str | None = None
 
     def read(self, mapped: frozenset[str], before: Iterable[Unmapped] = ()) -> tuple[Unmapped, ...]:
         """Return the disks in use, other than the path devices in `mapped`.
 
         `before` has what sysfs no longer tells of a disk whose connection failed before this process started.
         """
-        if self._clock() >= self._read_again or (mapped is not self._mapped and mapped != self._mapped):
+        if mapped is not self._mapped and mapped != self._mapped:
+            self._read_again, self._listed_at = -math.inf, None
+        if self._clock() >= self._read_again:
             last = {disk.device: disk for disk in (*before, *self._found)}
             self._found = tuple(sorted(self._disks(mapped, last), key=lambda disk: disk.device))
             self._read_again = self._clock() + _KEEP_SECONDS
         self._mapped = mapped
         return self._found
 
+    def _list(self, mapped: frozenset[str]) -> set[str]:
+        """Return the other block devices. Listing thousands takes long, and no disk is added without a uevent."""
+        latest = self._sysfs.text("kernel/uevent_seqnum")
+        if latest is None or latest != self._listed_at:
+            names = self._sysfs.names("block")
+            self._others, self._listed_at = {*(names or ())} - mapped, latest if names else None
+        return self._others
+
     def _disks(self, mapped: frozenset[str], last: dict[str, Unmapped]) -> Iterator[Unmapped]:
-        names = {*(self._sysfs.names("block") or ())}
-        ports = {name: port for name in names - mapped if (port := self._san_port(name))}
+        ports = {name: port for name in self._list(mapped) if (port := self._san_port(name))}
+        names = ports.keys() if last.keys() <= ports.keys() else {*(self._sysfs.names("block") or ())}
         removed = [disk for name, disk in last.items() if name not in names and disk.users]
         self._writes = {name: writes for name, writes in self._writes.items() if name in ports}
         if not ports and not removed:

@@ -32,7 +32,7 @@ from pathfleet.core.fabric.report import (
 )
 from pathfleet.core.fabric.report import Pair as Pair  # noqa: PLC0414 - importable from here too
 from pathfleet.core.paths import nvme
-from pathfleet.core.paths.health import Verdict, initiator_of, target_of, usable
+from pathfleet.core.paths.health import Verdict, ends_of, usable
 from pathfleet.core.paths.maps import Path
 from pathfleet.core.paths.ports import Port
 from pathfleet.core.reuse import Reused, by_object
@@ -295,11 +295,12 @@ Ways = tuple[tuple[str | None, str | None, str | None], ...]
 
 def ways(verdict: Verdict, ports: Mapping[str, Port], access: Mapping[str, str | None]) -> Ways:
     """Return the ways of a map's paths, which are equal for most maps."""
-    return tuple(
-        (initiator_of(path, ports), target_of(path, ports), None if nvme.is_unknown(path) else _letter(path, access))
-        for group in verdict.map.path_groups
-        for path in group.paths
-    )
+    found = []
+    for group in verdict.map.path_groups:
+        for path in group.paths:
+            initiator, target = ends_of(path, ports)
+            found.append((initiator, target, _letter(path, access)))
+    return tuple(found)
 
 
 def paths_of(
@@ -363,8 +364,10 @@ def letters(verdicts: Iterable[Verdict], ports: Mapping[str, Port]) -> dict[str,
     return paths_of(verdicts, ports, Portals(), {}).letters
 
 
-def _letter(path: Path, access: Mapping[str, str | None]) -> str:
+def _letter(path: Path, access: Mapping[str, str | None]) -> str | None:
     if not usable(path):
+        if nvme.is_unknown(path):
+            return None
         state = nvme.REFUSING.get(path.chk_st) if path.dev_st == nvme.LIVE else access.get(path.dev)
         return _LETTER_OF.get(state or "", "d")
     if path.marginal_st == "marginal":

@@ -49,6 +49,8 @@ class Flag(StrEnum):
     READ_ONLY = "read-only"
 
 
+#: Faster than the enumerations.
+_FLAGS, _OPTIMAL = tuple(Flag), Health.OPTIMAL
 #: A map with one of these flags is not optimal. Those of a stall count only if it lasts.
 _DEGRADING = frozenset((Flag.BELOW_EXPECTED, Flag.DUPLICATE_WWID))
 STALLING = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY))
@@ -122,6 +124,14 @@ def target_of(path: Path, ports: Mapping[str, Port]) -> str | None:
     return (port and port.target) or known(path.target_wwpn)
 
 
+def ends_of(path: Path, ports: Mapping[str, Port]) -> tuple[str | None, str | None]:
+    """Return the initiator port and the target port of a path."""
+    port = ports.get(path.dev)
+    if port is not None and port.initiator and port.target:
+        return port.initiator, port.target
+    return initiator_of(path, ports), target_of(path, ports)
+
+
 def judge(map_: Map, facts: Facts) -> Verdict:
     """Return the health of one map."""
     active = total = standby = 0
@@ -129,24 +139,22 @@ def judge(map_: Map, facts: Facts) -> Verdict:
         for path in group.paths:
             total += 1
             # the same as `usable`, but a call for each path would double the time
-            if path.dm_st == "active" and (path.chk_st == "ready" or path.chk_st in _USABLE):
-                active += 1
-                if path.chk_st == "ghost":
-                    standby += 1
+            if path.dm_st == "active":
+                if path.chk_st == "ready":
+                    active += 1
+                elif path.chk_st in _USABLE:
+                    active += 1
+                    standby += path.chk_st == "ghost"
+    size, transport = facts.sizes.get(map_.sysfs), _transport(map_, facts)
+    if active:
+        health = _OPTIMAL if active == total else Health.DEGRADED
+        return Verdict(map_, health, active, total, standby, None, size, transport)
     kernel = None if total else facts.kernel.get(map_.uuid)
     if kernel and kernel.count:
         return _judge_unmanaged(map_, kernel, facts)
-    is_unknown = not active and any(nvme.is_unknown(path) for group in map_.path_groups for path in group.paths)
-    return Verdict(
-        map_,
-        Health.UNKNOWN if is_unknown else health_of(active, total),
-        active,
-        total,
-        standby,
-        None if active or is_unknown else _waiting(map_),
-        facts.sizes.get(map_.sysfs),
-        _transport(map_, facts),
-    )
+    if any(nvme.is_unknown(path) for group in map_.path_groups for path in group.paths):
+        return Verdict(map_, Health.UNKNOWN, 0, total, size=size, transport=transport)
+    return Verdict(map_, Health.FAILED, 0, total, queueing=_waiting(map_), size=size, transport=transport)
 
 
 def judge_all(maps: Iterable[Map], facts: Facts, before: Iterable[Verdict] = ()) -> tuple[Verdict, ...]:
@@ -212,8 +220,6 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
     """Return the flags of a map."""
     map_ = verdict.map
     ports = facts.ports
-    initiators: set[str | None] = set()
-    targets: set[str | None] = set()
     is_marginal = is_mixed = False
     # The priorities of the active group and of the best one, both with usable paths. The kernel leaves a group without
     # any automatically, and avoids a group of marginal paths on purpose.
@@ -222,11 +228,8 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
         priority = 0
         for path in group.paths:
             is_marginal = is_marginal or path.marginal_st == "marginal"
-            if not usable(path):
+            if path.dm_st != "active" or (path.chk_st != "ready" and path.chk_st not in _USABLE):
                 continue
-            if len(initiators) < 2 or len(targets) < 2:
-                initiators.add(initiator_of(path, ports))
-                targets.add(target_of(path, ports))
             if path.pri != priority and path.pri > 0:
                 is_mixed, priority = is_mixed or priority > 0, path.pri
             if in_use is None and group.dm_st == "active":
@@ -238,7 +241,7 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
         map_.dm_st == "suspend",
         is_marginal,
         verdict.total < facts.baseline.get(map_.uuid, 0),
-        _is_one_port(initiators) or _is_one_port(targets),
+        _is_single_domain(map_, ports),
         in_use is not None and best is not None and best > in_use,
         verdict.unmanaged,
         has_two_luns(map_, ports),
@@ -246,11 +249,13 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
         is_mixed,
         map_.write_prot == "ro",
     )
-    return tuple(compress(Flag, holds)) if any(holds) else ()
+    return tuple(compress(_FLAGS, holds)) if any(holds) else ()
 
 
 def has_two_luns(map_: Map, ports: Mapping[str, Port]) -> bool:
     """Return whether one port presents the map under two LUN numbers, or one NVMe controller under two namespaces."""
+    if _has_one_number(map_, ports):
+        return False
     numbers: dict[str, str] = {}
     for group in map_.path_groups:
         for path in group.paths:
@@ -264,5 +269,31 @@ def has_two_luns(map_: Map, ports: Mapping[str, Port]) -> bool:
     return False
 
 
-def _is_one_port(ports: Collection[str | None]) -> bool:
-    return len(ports) == 1 and None not in ports
+def _has_one_number(map_: Map, ports: Mapping[str, Port]) -> bool:
+    """Return whether all paths have the same LUN number. That is usual, and quick to see."""
+    end = ""
+    for group in map_.path_groups:
+        for path in group.paths:
+            port = ports.get(path.dev)
+            if port is None or not port.hctl:
+                return False
+            if not end:
+                end = ":" + port.hctl.rpartition(":")[2]
+            elif not port.hctl.endswith(end):
+                return False
+    return True
+
+
+def _is_single_domain(map_: Map, ports: Mapping[str, Port]) -> bool:
+    """Return whether all usable paths share a known initiator port or target port."""
+    initiator = target = None
+    for group in map_.path_groups:
+        for path in group.paths:
+            if usable(path):
+                near, far = ends_of(path, ports)
+                if initiator or target:
+                    near, far = near if near == initiator else None, far if far == target else None
+                if not (near or far):
+                    return False
+                initiator, target = near, far
+    return bool(initiator or target)

@@ -7,6 +7,7 @@ default that does not change the health. Unused fields are skipped, because each
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from enum import StrEnum
 
 import msgspec
@@ -117,38 +118,43 @@ class Replies:
     """Decodes one reply after the other. A map whose text did not change is the same object as before."""
 
     def __init__(self) -> None:
-        self._texts: list[bytes] = []
+        #: The last valid reply, and the length of each map's text in it.
+        self.last = b""
+        self._lengths: list[int] = []
         self._maps: tuple[Map, ...] = ()
 
     def decode(self, reply: bytes) -> tuple[Map, ...]:
         """Return the maps, as the same tuple if the reply is the same. Raises CannotTell."""
+        if reply and reply == self.last:
+            return self._maps
         changed = self._changed(reply)
         if changed and (maps := self._with(changed)):
             self._maps = maps
             for number, text in changed.items():
-                self._texts[number] = text
-        elif changed != {}:
-            self._maps, self._texts = decode(reply), reply.split(_NEXT_MAP)
+                self._lengths[number] = len(text)
+        else:
+            self._maps, self._lengths = decode(reply), [*_lengths(reply)]
+        self.last = reply
         return self._maps
 
     def _changed(self, reply: bytes) -> dict[int, bytes] | None:
         """Return the new texts by their place. None if they are many, because `decode` is faster then."""
-        changed, start, last = dict[int, bytes](), 0, len(self._texts) - 1
-        for number, text in enumerate(self._texts):
-            end = start + len(text)
-            ends_there = reply.startswith(_NEXT_MAP, end) if number < last else end == len(reply)
-            if not (ends_there and reply.startswith(text, start)):
+        changed, start, last = dict[int, bytes](), 0, len(self._lengths) - 1
+        old, old_start = memoryview(self.last), 0
+        for number, length in enumerate(self._lengths):
+            end, old_end = start + length, old_start + length + len(_NEXT_MAP)
+            if not reply.startswith(old[old_start:old_end], start) or (number == last and end != len(reply)):
                 end = reply.find(_NEXT_MAP, start) if number < last else len(reply)
                 changed[number] = reply[start:end]
-                if end < 0 or len(changed) * 2 > len(self._texts):
+                if end < 0 or len(changed) * 2 > len(self._lengths):
                     return None
-            start = end + len(_NEXT_MAP)
-        return changed if self._texts else None
+            start, old_start = end + len(_NEXT_MAP), old_end
+        return changed
 
     def _with(self, changed: dict[int, bytes]) -> tuple[Map, ...]:
         """Return the maps with these new texts, nothing unless each text is one map."""
         maps = list(self._maps)
-        if len(maps) != len(self._texts):
+        if len(maps) != len(self._lengths):
             return ()
         for number, text in changed.items():
             head = b'{"maps": [{\n"name"' if number else b""
@@ -158,6 +164,14 @@ class Replies:
             except (CannotTell, ValueError):
                 return ()
         return tuple(maps)
+
+
+def _lengths(reply: bytes) -> Iterator[int]:
+    start = 0
+    while (end := reply.find(_NEXT_MAP, start)) >= 0:
+        yield end - start
+        start = end + len(_NEXT_MAP)
+    yield len(reply) - start
 
 
 def _decode_odd(text: bytes, error: Exception) -> tuple[Map, ...]:

@@ -53,7 +53,7 @@ def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
     """Return the detail of one map."""
     wwid, found = verdict.map.uuid, flags(verdict, facts)
     if not found:
-        return MapDetail((), verdict.map.alias)
+        return _NOTHING if verdict.map.name == wwid else MapDetail((), verdict.map.name)
     return MapDetail(
         tuple(_STORED_FLAGS.get(flag, flag.value) for flag in found),
         verdict.map.alias,

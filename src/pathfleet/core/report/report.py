@@ -37,6 +37,7 @@ T = TypeVar("T")
 _WORDS = {health: health.value for health in Health}
 _CHUNK = re.compile(r"(.+)\.[1-9][0-9]{0,2}")
 _TIME_BYTES = len(',"time":') + 12
+_LEAST_BYTES = len('"":{"state":"","paths-active":0,"paths-total":0}')
 _ENVELOPE_BYTES = 100 + _TIME_BYTES
 #: A report with more maps is not read, so that one node cannot slow down all others.
 MAPS_LIMIT = 5000
@@ -100,7 +101,7 @@ def contents(maps: Mapping[str, MapReport], *, key: str = KEY, limit: int) -> di
     Write them in this order: the first chunk comes last, because it refers to the others.
     """
     body: Content = {"maps": maps}
-    if len(msgspec.json.encode(body)) + _TIME_BYTES < limit:
+    if len(maps) * _LEAST_BYTES < limit and len(msgspec.json.encode(body)) + _TIME_BYTES < limit:
         return {key: body}
     packed = pack(maps)
     digest = _digest(packed)
