@@ -17,6 +17,7 @@ from pathfleet.errors import StoreError
 from pathfleet.member import Member
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
+from pathfleet.system import memory
 from pathfleet.system.executor import Executor
 from pathfleet.system.notify import Notifier
 from pathfleet.system.uevents import Uevents
@@ -40,6 +41,7 @@ def agent(ctx: click.Context, *, once: bool) -> None:
         local.refuse_others(current.api_socket_file)
         # While a thread computes, the event loop waits this long after each system call. The default is 5 ms.
         sys.setswitchinterval(0.0005)
+        memory.return_when_freed()
         asyncio.run(_run(current))
         return
     snapshot, published = asyncio.run(_once(current))
