@@ -174,6 +174,17 @@ async def test_a_window_ends_only_when_all_paths_are_back_and_steady(site):
     assert site.live.fabric.impact(["fabric:B"]).is_safe
 
 
+@in_lab((NVME,))
+async def test_a_window_tells_when_waiting_does_not_help(site):
+    await site.start("fabric:A")
+    await site.breaks("switch-a")
+    assert "nvme connect" not in site.live.fabric.planned.windows[0].summary
+    await site.passes(700, 1)
+    await site.repairs("switch-a")
+    with pytest.raises(Busy, match="NVMe paths need a new `nvme connect`"):
+        await site.end()
+
+
 @in_lab()
 async def test_a_node_in_a_window_may_be_silent_but_no_other(site):
     await site.start("pve3")

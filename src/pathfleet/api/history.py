@@ -165,7 +165,7 @@ class _Meant:
         parts = self._live.fabric.parts
         ports = {part.id: part.name for part in parts.values() if part.kind.endswith("-port")}
         known = dict.fromkeys((*parts, *ports.values(), *self._recorded))
-        found = typed.parts(text, known)
+        found = self._live.fabric.stored_notes.owners(text) or typed.parts(text, known)
         if parts.keys().isdisjoint(found):
             with suppress(NotFound):  # a portal, or the former id of a part
                 found += [ports.get(part.id, part.id) for part in self._live.fabric.named(text)]

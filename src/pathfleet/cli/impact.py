@@ -88,10 +88,10 @@ def lines(found: Impact, san: Fabric) -> Iterator[Line]:
     for text in found.affected:
         yield from ([(f"  {line}", "")] for line in render.wrapped(text, render.terminal_width(), 2))
     yield from ([(f"  {disk_use(disk)}, without a map", "")] for disk in found.disks)
-    for each in san.planned.windows:
-        yield [(f"in maintenance: {each.subject}, window {each.id}: {each.purpose}", "cyan")]
     if found.pause is not None:
         yield [(f"  I/O pauses for up to about {found.pause} s before it takes another path", "")]
+    for each in san.planned.windows:
+        yield [(f"in maintenance: {each.subject}, window {each.id}: {each.purpose}", "cyan")]
     if found.repair_first:
         yield [(f"repair first: {listed(map(san.names.labeled, found.repair_first))}", "yellow")]
         causes = (each for each in san.causes(time.time()).causes if each.id in found.repair_first)

@@ -59,7 +59,7 @@ async def start(
     def opened(san: Fabric, now: int) -> list[Window]:
         impact = san.impact(components)
         for other in san.planned.windows:
-            if same := [name for name in impact.components if name in other.components]:
+            if same := [san.names.labeled(name) for name in impact.components if name in other.components]:
                 raise Busy(
                     f"{listed(same)} is in maintenance already: {other.purpose}; for more time, run"
                     f" `pathfleet maintenance extend {other.id} --for 1h`"

@@ -25,7 +25,7 @@ _OF_NODE: Final = ("report:", "daemon:")
 def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = ()) -> list[Entry]:
     """Return single changes as incidents, both with the newest first. Other changes that repeat are one entry."""
     causes = _paired(each for each in reversed(changes) if each.kind == "cause")
-    planned = [_of_window(each) for each in windows]
+    planned = [*windows]
     spans = [(each.time - _NEAR_SECONDS, _end(each) + _NEAR_SECONDS, each) for each in causes if each.after]
     rest = [
         each
@@ -34,7 +34,7 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
         and not any(start <= each.time <= end and _explains(cause, each) for start, end, cause in spans)
     ]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
-    return sorted((*_merged(rest, 1), *_merged(unplanned, _APART), *planned), key=lambda each: -each.time)
+    return sorted((*_merged(rest, 1), *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time)
 
 
 def _paired(changes: Iterable[Entry]) -> list[Entry]:
@@ -63,8 +63,10 @@ def _end(entry: Entry) -> float:
     return math.inf if entry.seconds is None else entry.time + entry.seconds
 
 
-def _includes(window: Entry, cause: Entry) -> bool:
-    is_within = window.time - _NEAR_SECONDS <= cause.time and _end(cause) <= _end(window) + _NEAR_SECONDS
+def _includes(window: MaintenanceWindow, cause: Entry) -> bool:
+    """Return whether a cause is planned from start to end. One that outlasts the expiry is an incident."""
+    end = math.inf if window.state == "active" else min(window.until, window.ended or math.inf)
+    is_within = window.start - _NEAR_SECONDS <= cause.time and _end(cause) <= end + _NEAR_SECONDS
     return is_within and cause.text.startswith(PLANNED)
 
 

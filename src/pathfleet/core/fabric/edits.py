@@ -13,7 +13,7 @@ from pathfleet.core import typed
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.flapping import KEPT_SECONDS
 from pathfleet.core.fabric.graph import Graph, Part, controller_id
-from pathfleet.core.fabric.lookup import find, owners
+from pathfleet.core.fabric.lookup import find
 from pathfleet.core.fabric.notes import CLUSTER, NAME_LIMIT, Notes
 from pathfleet.core.fabric.parts import DIRECT_CABLES, KINDS
 from pathfleet.core.wire import STALE
@@ -88,7 +88,7 @@ def named(graph: Graph, component: str, text: str) -> Notes:
         raise BadRequest({"name": f"{name!r} looks like an id or an option: choose another name"})
     if kind == "fabric" and _LETTER.fullmatch(name.upper()):
         raise BadRequest({"name": f"{name!r} is a letter: set it with `pathfleet fabric letter`"})
-    former = owners(graph, name)
+    former = graph.notes.owners(name)
     others = {CLUSTER}.intersection(former)
     with suppress(NotFound):
         others |= {each.id for each in find(graph, name)}
@@ -102,12 +102,12 @@ def named(graph: Graph, component: str, text: str) -> Notes:
 def unnamed(graph: Graph, component: str) -> Notes:
     """Remove the name of the cluster or a part, even of one that is gone. Raises BadRequest, NotFound."""
     names = graph.notes.names
-    parts = [component] if component in names else owners(graph, component) or [_owner(graph, component)]
+    parts = [component] if component in names else graph.notes.owners(component) or [_owner(graph, component)]
     return replace(graph.notes, names={each: own for each, own in names.items() if each not in parts})
 
 
 def _owner(graph: Graph, component: str) -> str:
-    is_cluster = component.strip().lower() == CLUSTER or CLUSTER in owners(graph, component)
+    is_cluster = component.strip().lower() == CLUSTER or CLUSTER in graph.notes.owners(component)
     return CLUSTER if is_cluster else _part(graph, component).id
 
 

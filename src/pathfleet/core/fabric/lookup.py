@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import unicodedata
 from collections.abc import Collection
 from typing import Final
 
@@ -24,7 +23,7 @@ def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
     names = {part.id: part.name if part.kind in _NAMED else None for part in parts.values()}
     text = name.strip()
     node = typed.node(text.removeprefix("node:"), nodes)
-    ids = (_current_id(graph, each) for each in (text, f"node:{node}", f"array:{text}", *owners(graph, text)))
+    ids = (_current_id(graph, each) for each in (text, f"node:{node}", f"array:{text}", *graph.notes.owners(text)))
     for spelling in (name, *ids):
         found = typed.parts(spelling, names)
         if len(found) > 1:
@@ -39,16 +38,6 @@ def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
         return [parts[each] for each in found]
     hint = typed.hint(name, (*names, *names.values(), *graph.notes.names.values()))
     raise NotFound(f"the SAN has no part {name!r}{hint}: `pathfleet impact` lists all parts")
-
-
-def owners(graph: Graph, name: str) -> list[str]:
-    """Return the ids to which an admin gave this name, which can follow the kind of the part and a colon."""
-    wanted = unicodedata.normalize("NFC", " ".join(name.split())).casefold()
-    return [
-        part
-        for part, own in graph.notes.names.items()
-        if wanted in (own.casefold(), f"{part.partition(':')[0]}:{own.casefold()}")
-    ]
 
 
 def _current_id(graph: Graph, former: str) -> str:

@@ -15,8 +15,8 @@ from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
 from pathfleet.core.fabric.graph import Graph, Outage, Part, members, union
 from pathfleet.core.fabric.impact import needing
-from pathfleet.core.fabric.naming import UNPLACED, Names, count, listed
-from pathfleet.core.fabric.report import NO_ROOM, UP, portal_of
+from pathfleet.core.fabric.naming import UNPLACED, Names, count, listed, part_name
+from pathfleet.core.fabric.report import GONE, NO_ROOM, UP, portal_of
 from pathfleet.core.fabric.windows import Ends, Window
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.typed import in_order, natural
@@ -26,12 +26,14 @@ STEADY_SECONDS: Final = 30
 #: Begins the title of a cause that a window explains.
 PLANNED: Final = "Maintenance: "
 _MISSING_NAMED: Final = 3
+_RECONNECT: Final = "; NVMe paths need a new `nvme connect`, see `pathfleet doctor`"
 
 
 class MissingPaths(Struct, frozen=True):
     """The paths over one connection that worked before a window, and do not now. `text` says this in words.
 
     Without a `target`, an interface has no link. Without an `initiator` too, the node does not report its paths.
+    `reconnect`: the kernel gave up the NVMe controller, so that waiting does not help.
     """
 
     node: str
@@ -39,6 +41,7 @@ class MissingPaths(Struct, frozen=True):
     initiator: str | None = None
     target: str | None = None
     paths: int = 0
+    reconnect: bool = False
 
 
 class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
@@ -76,7 +79,8 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     def summary(self) -> str:
         """The number of working paths, and the nodes that lack some."""
         nodes = listed(dict.fromkeys(each.node for each in self.missing))
-        return f"{self.paths_back:,} of {self.paths:,} paths work" + (f", incomplete on {nodes}" if nodes else "")
+        text = f"{self.paths_back:,} of {self.paths:,} paths work" + (f", incomplete on {nodes}" if nodes else "")
+        return text + _RECONNECT * any(each.reconnect for each in self.missing)
 
     @property
     def progress(self) -> str:
@@ -266,12 +270,14 @@ class Maintenance:
             awaited |= placed.bits[place]
             if not is_back:
                 lost[place] += luns
-        missing = tuple(self._missing(window, lost, names, silent))
+        missing = tuple(self._missing(placed, lost, names, silent))
         outages = [each for each in graph.outages if each.end >= window.start]
         restarts = [time for node in window.nodes if (time := graph.watched.get(node, (0,))[0]) > window.start]
         returns = [each.end for each in outages if each.over & awaited and each.end != math.inf]
+        subjects = [part_name(part, graph, names) for part in placed.parts]
         return replace(
             entry(window),
+            subject=listed(subjects) if len(subjects) == len(window.parts) else window.subject,
             state="overdue" if missing and placed not in self._active else "active",
             paths=paths,
             paths_back=paths - sum(map(len, lost.values())),
@@ -307,9 +313,15 @@ class Maintenance:
                     works, shared = group.usable & ~graph.down & ~group.marginal, luns.intersection(group.luns)
                     yield from ((place, shared, bool(placed.bits[place] & works)) for place in own if shared)
 
+    def _is_given_up(self, bit: int) -> bool:
+        if not bit or (found := self._graph.first_of(bit)).session != GONE:
+            return False
+        return self._graph.initiators[found.node, found.initiator].transport in ("nvme-tcp", "nvme-rdma")
+
     def _missing(
-        self, window: Window, lost: dict[int, list[str]], names: Names, silent: set[str]
+        self, placed: _Placed, lost: dict[int, list[str]], names: Names, silent: set[str]
     ) -> Iterable[MissingPaths]:
+        window = placed.window
         unheard = silent & {*window.nodes, *(window.connections[place][0] for place in lost)}
         found = [MissingPaths(node, f"{node} does not report all its paths") for node in in_order(unheard)]
         for place, luns in lost.items():
@@ -319,7 +331,8 @@ class Maintenance:
                     f"from {names.host_port(node, near)} to {names.array_port(self._graph.notes.ports.get(far, far))}"
                 )
                 some = names.luns(luns) if len(luns) <= _MISSING_NAMED else count(len(luns), "LUN")
-                found.append(MissingPaths(node, f"{node} lacks the path {ends} for {some}", near, far, len(luns)))
+                text = f"{node} lacks the path {ends} for {some}"
+                found.append(MissingPaths(node, text, near, far, len(luns), self._is_given_up(placed.bits[place])))
         links, named = _links(self._graph), {each.node for each in found}
         for node, name in window.links:
             if node not in named and (node in silent or links.get((node, name), UP) != UP):

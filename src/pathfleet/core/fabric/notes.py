@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import unicodedata
 from collections.abc import Mapping
 from typing import Final
 
@@ -36,6 +37,15 @@ class Notes(Struct, frozen=True):
     replaced: Mapping[str, Time] = {}
     names: Mapping[str, str] = {}
     controllers: tuple[tuple[str, ...], ...] = ()
+
+    def owners(self, name: str) -> list[str]:
+        """Return the ids to which an admin gave this name, which can follow the kind of the part and a colon."""
+        wanted = unicodedata.normalize("NFC", " ".join(name.split())).casefold()
+        return [
+            part
+            for part, own in self.names.items()
+            if wanted in (own.casefold(), f"{part.partition(':')[0]}:{own.casefold()}")
+        ]
 
     def initiator_name(self, node: str, port: str | None) -> str | None:
         """Return the name that an admin gave to an initiator port."""
