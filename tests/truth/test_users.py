@@ -9,6 +9,7 @@ import msgspec
 from pathfleet.cluster import live, maintenance
 from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.core.report import node, users
+from pathfleet.lab import san_file
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict
 from pathfleet.store import open_store
@@ -68,3 +69,16 @@ async def test_the_guests_of_an_old_release_are_unknown(site):
     info = msgspec.json.decode((await site.store.values("pve1"))[node.KEY])
     await site.store.put(node.KEY, msgspec.json.encode(info | {"versions": {"pathfleet": "0.2.0"}}))
     assert (await live.look(site.store)).fabric.impact(["fabric:A"]).users_unknown == ("pve1",)
+
+
+def test_the_demo_has_guests_on_a_namespace():
+    async def names(directory):
+        shipped = san_file.load(Path(san_file.__file__).with_name("topologies").joinpath("nvme.toml").read_text())
+        async with Demo.prepared(shipped, directory).running():
+            await asyncio.sleep(10)
+            async with open_store(f"sqlite://{directory}/store/cluster.db") as store:
+                san = (await live.look(store)).fabric
+        return {each.name for each in san.impact(each for each in san.parts if each.startswith("array:nqn")).users}
+
+    with tempfile.TemporaryDirectory() as directory:
+        assert {"VM 101 (web)", "ns3"} <= timelapse.run(names(Path(directory)))

@@ -127,6 +127,8 @@ class Demo:
             self.link.token = await Access(store).add("demo", Role.ADMIN)
             if self._is_small:
                 await store.swap(storagecfg.FILE, self.groups.add_storages(self.san.topology).encode(), None)
+                heads = [head for node in self.san.nodes.values() for head in node.kernel.nvme.heads.values()]
+                self.groups.add_nvme_guests(self.san.topology, heads)
 
     def _fill(self) -> None:
         self._store.with_suffix(".kept").mkdir()

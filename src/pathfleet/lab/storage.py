@@ -89,6 +89,14 @@ class Groups:
                 self._add_guests(topology, lun, name)
         return text
 
+    def add_nvme_guests(self, topology: Topology, heads: Sequence[Head]) -> None:
+        """Start guests on the third namespace that all hosts use. The first two stay free for new storages."""
+        native = {head.wwid for head in heads}
+        for lun in [lun for lun in topology.luns if lun.wwid in native and lun.in_use and not lun.hosts][2:3]:
+            self._add_guests(topology, lun, lun.name)
+            for head in heads:
+                head.open |= head.wwid == lun.wwid
+
     def _add_guests(self, topology: Topology, lun: Lun, name: str) -> None:
         """Create a group on a LUN with the disk of a running guest for each host, and one that no guest uses."""
         group = self.add(name, lun.wwid, lun.size)
@@ -139,6 +147,7 @@ class Tools:
         """Return the guests and active groups on these LUNs, even on those without a path."""
         found: dict[tuple[str, str], set[str]] = {}
         closed = {wwid for wwid, map_ in [*self._kernel.maps.items()] if not map_.open}
+        closed |= {head.wwid for head in [*self._kernel.nvme.heads.values()] if not head.open}
         for group in [*self._groups.by_name.values()]:
             active = [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
             numbers = [volume.tags[0].removeprefix("pve-vm-") for volume in active if volume.guest]
