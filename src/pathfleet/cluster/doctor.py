@@ -216,7 +216,10 @@ async def unmute(store: Store, code: str, subject: str | None) -> None:
     """Remove a mute. Raises NotFound, Malformed, StoreError."""
     stored = [each.subject for each in await muted(store) if each.code == mutes.mute_code(code)]
     if subject is not None and subject not in stored:
-        subject, _ = subjects.meant(subject, code, (await live.look(store)).view.examined(int(time.time())))
+        seen = await live.look(store)
+        parts = seen.fabric.stored_notes.owners(subject)  # its cause may have ended
+        named = (each for each in stored if each and (each in parts or each.partition(":")[2] in parts))
+        subject = next(named, None) or subjects.meant(subject, code, seen.view.examined(int(time.time())))[0]
 
     def change(known: tuple[Mute, ...]) -> tuple[Mute, ...]:
         changed = tuple(each for each in known if (each.code, each.subject) != (mutes.mute_code(code), subject))

@@ -34,7 +34,9 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
         and not any(start <= each.time <= end and _explains(cause, each) for start, end, cause in spans)
     ]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
-    return sorted((*_merged(rest, 1), *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time)
+    return sorted(
+        (*_merged(rest, 1), *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time
+    )
 
 
 def _paired(changes: Iterable[Entry]) -> list[Entry]:
