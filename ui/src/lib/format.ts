@@ -1,4 +1,6 @@
 /** Numbers and times for people. */
+import { texts } from "./texts";
+
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 
 /** 107374182400 -> "100 GiB"; null -> "". */
@@ -42,7 +44,7 @@ export function sharing(pairs: readonly (readonly [name: string, text: string])[
 export function range(names: readonly string[]): string {
   const split = names.map((name) => /^(.*?)(\d*)$/.exec(name)!);
   const stem = split[0]?.[1];
-  if (names.length < 2 || split.some(([, text, digits]) => text !== stem || !digits)) return names.join(", ");
+  if (names.length < 2 || split.some(([, text, digits]) => text !== stem || !digits)) return texts.some(names);
   const runs: [string, string][] = [];
   for (const [, , digits = ""] of split) {
     const last = runs.at(-1);

@@ -128,6 +128,8 @@ class Status {
   known = $state(false);
   /** Changes when rows need sorting or filtering again. */
   version = $state(0);
+  /** Copies of cells that are not drawn yet. Events that arrive together share one for each row. */
+  readonly #fresh = new Set<Cells>();
 
   /** Return the causes that list a LUN on a node among their cells. */
   causesAt(wwid: string, node: string): Cause[] {
@@ -176,8 +178,11 @@ class Status {
 
   #cell({ wwid, node, cell, "cluster-state": state }: CellChange): void {
     const row = this.rows.get(wwid) ?? this.#made(wwid);
-    const { [node]: _, ...cells } = row.cells;
-    row.cells = cell ? { ...cells, [node]: cell } : cells;
+    if (!this.#fresh.size) queueMicrotask(() => this.#fresh.clear());
+    const cells: Record<string, Cell> = this.#fresh.has(row.cells) ? row.cells : { ...row.cells };
+    if (cell) cells[node] = cell;
+    else delete cells[node];
+    this.#fresh.add((row.cells = cells));
     if (state === null) this.#lun({ wwid, lun: null });
     else if (state !== row.head["cluster-state"]) row.head = { ...row.head, "cluster-state": state };
   }

@@ -1,7 +1,14 @@
 /** All texts of the web UI. State words are those of the API, the command line and the metrics. */
 import type { State } from "./status.svelte";
 
+/** A list has up to this number of names. */
+export const NAMED = 16;
+const andMore = (count: number) => (count > NAMED ? ` and ${count - NAMED} more` : "");
+const some = (names: readonly string[]) => names.slice(0, NAMED).join(", ") + andMore(names.length);
+
 export const texts = {
+  andMore,
+  some,
   product: "pathfleet",
   skip: "Skip to the content",
   loading: "Reading…",
@@ -490,13 +497,14 @@ export const texts = {
       noneSeen: "All LUNs that nodes see are allowed.",
       noneMatches: "No LUN matches the search.",
       again: "Refresh list",
+      unasked: "LUNs without a map are not listed yet. “Refresh list” reads the disks of all nodes.",
       scan: "Find new LUNs",
       scanning: "Scanning all nodes…",
       unscanned: "Some nodes could not be scanned",
       asking: "Reading all nodes…",
       unread: "Cannot read the LUNs of the nodes",
-      silent: (nodes: readonly string[]) => `Cannot read the disks of ${nodes.join(", ")}`,
-      unreported: (nodes: readonly string[]) => `Not all maps of ${nodes.join(", ")} are known`,
+      silent: (nodes: readonly string[]) => `Cannot read the disks of ${some(nodes)}`,
+      unreported: (nodes: readonly string[]) => `Not all maps of ${some(nodes)} are known`,
       unreportedWhy: "There is no complete report of them.",
       mapless: "no map",
       mapUnknown: "map unknown",

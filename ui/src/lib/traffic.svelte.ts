@@ -13,14 +13,18 @@ export class Traffic {
     $effect(() => {
       const [asked, asking] = [query(), new AbortController()];
       if (!asked) return;
+      let timer: ReturnType<typeof setTimeout>;
+      // The pause begins after the response, which takes seconds for 1,000 nodes.
+      const later = () => {
+        if (!asking.signal.aborted) timer = setTimeout(() => (document.hidden ? later() : void read()), REFRESH_MS);
+      };
       const read = () =>
-        get("/cluster/multipath/io", { query: asked, signal: asking.signal }).then(
+        get("/cluster/multipath/io", { query: asked, seconds: 150, signal: asking.signal }).then(
           (answer) => ([this.found, this.why] = [answer, ""]),
           (error: unknown) => !asking.signal.aborted && ([this.found, this.why] = [null, error instanceof Error ? error.message : String(error)]),
-        );
+        ).finally(later);
       void read();
-      const timer = setInterval(() => document.hidden || void read(), REFRESH_MS);
-      return () => (clearInterval(timer), asking.abort());
+      return () => (clearTimeout(timer), asking.abort());
     });
   }
 }

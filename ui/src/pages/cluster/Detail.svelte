@@ -103,6 +103,8 @@
     color: var(--degraded);
   }
   .nodes {
+    max-height: 30vh;
+    overflow-y: auto;
     list-style: none;
     margin-top: var(--space-3);
   }

@@ -3,16 +3,20 @@
   import Button from "../../components/Button.svelte";
   import Glyph from "../../components/Glyph.svelte";
   import Notice from "../../components/Notice.svelte";
-  import { get } from "../../lib/api";
+  import { get, type Schema } from "../../lib/api";
   import { link } from "../../lib/route.svelte";
   import { Question } from "../../lib/question.svelte";
-  import { texts } from "../../lib/texts";
+  import { NAMED, texts } from "../../lib/texts";
 
   const t = texts.configuration.drift;
   const SIGNS = { applied: "optimal", drifted: "degraded", pending: "degraded", failed: "failed", unknown: "unknown" } as const;
-  const question = new Question(() => get("/cluster/multipath/drift", { seconds: 30 }));
+  const question = new Question(() => get("/cluster/multipath/drift", { seconds: 180 }));
   const { ask } = question;
   const { found, why, asking } = $derived(question);
+
+  /** In a long list, the nodes with a problem come first. */
+  const rowsOf = (nodes: Schema["NodeDrift"][]) =>
+    nodes.length > NAMED ? nodes.toSorted((a, b) => Number(a.state === "applied") - Number(b.state === "applied")) : nodes;
 
   $effect(() => void ask());
 </script>
@@ -32,7 +36,7 @@
           <th scope="col">{t.keyword}</th><th scope="col">{t.wanted}</th><th scope="col">{t.effective}</th>
         </tr>
       </thead>
-      {#each found.nodes as { node, state, differences, error, reason } (node)}
+      {#each rowsOf(found.nodes) as { node, state, differences, error, reason } (node)}
         {@const rows = differences ?? []}
         <tbody>
           {#each rows.length ? rows : [null] as row, at (at)}

@@ -13,7 +13,7 @@
 
   let { text, may, onallow }: { text: string; may: boolean; onallow: (wanted: { wwid: string; alias: string }) => void } = $props();
   const t = texts.configuration.luns;
-  const question = new Question(() => get("/cluster/multipath/luns", { seconds: 30 }));
+  const question = new Question(() => get("/cluster/multipath/luns", { seconds: 180 }));
   const { ask } = question;
   const { found, why, asking } = $derived(question);
   /** Scans the adapters of all nodes, and then reads the list again. */
@@ -22,6 +22,9 @@
   type Row = { wwid: string; name: string; alias: string; array: string; size: number | null; mapped: boolean | null; nodes: string[]; holds: string[] };
   /** The number of visible rows. The search finds the others. */
   const DRAWN = 200;
+  /** The disks of more nodes are read only on request. */
+  const QUICK = 100;
+  const isQuick = $derived(status.known && status.columns.size <= QUICK);
 
   const mapped = $derived(
     [...status.rows.values()].filter(({ wwid }) => current.lun(wwid) === null).map(({ wwid, name, head, cells }): Row => {
@@ -56,7 +59,7 @@
   });
 
   const count = $derived(found?.nodes.length ?? status.columns.size);
-  const where = (nodes: string[]) => (nodes.length > 1 && nodes.length === count ? t.everywhere : nodes.join(", "));
+  const where = (nodes: string[]) => (nodes.length > 1 && nodes.length === count ? t.everywhere : texts.some(nodes.toSorted(natural)));
 
   function held(nodes: Schema["LunSeen"]["nodes"]): string[] {
     const contents = Object.entries(nodes).map(([node, { holds }]) => [node, holds.join(", ")] as const);
@@ -68,7 +71,7 @@
     const all = new Map(disks.map((row) => [row.wwid, row]));
     for (const row of mapped) {
       const disk = all.get(row.wwid);
-      const nodes = [...new Set([...row.nodes, ...(disk?.nodes ?? [])])].sort(natural);
+      const nodes = [...new Set([...row.nodes, ...(disk?.nodes ?? [])])];
       all.set(row.wwid, {
         ...row, nodes, size: row.size ?? disk?.size ?? null, array: disk?.array ?? "", holds: disk?.holds ?? [],
         mapped: row.mapped || (disk?.mapped ?? false),
@@ -77,7 +80,7 @@
     return all;
   }
 
-  $effect(() => void ask());
+  $effect(() => void (isQuick && ask()));
 </script>
 
 <div class="head">
@@ -89,6 +92,7 @@
 </div>
 {#if scan.why}<Notice kind="error" title={t.unscanned}>{scan.why}</Notice>{/if}
 {#if about}<p class="dim">{about}</p>{/if}
+{#if status.known && !isQuick && !found && !asking}<p class="dim">{t.unasked}</p>{/if}
 {#if why}<Notice kind="error" title={t.unread}>{why}</Notice>{/if}
 {#each silent as [reason, nodes] (reason)}<Notice kind="warning" title={t.silent(nodes)}>{reason}</Notice>{/each}
 {#if found?.unreported.length}<Notice kind="warning" title={t.unreported(found.unreported)}>{t.unreportedWhy}</Notice>{/if}

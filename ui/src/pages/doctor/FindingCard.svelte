@@ -4,7 +4,7 @@
   import Commands from "../../components/Commands.svelte";
   import Problem from "../../components/Problem.svelte";
   import { link } from "../../lib/route.svelte";
-  import { texts } from "../../lib/texts";
+  import { NAMED, texts } from "../../lib/texts";
   import { date, type Finding, type Mute } from "./diagnosis";
 
   interface Props {
@@ -46,7 +46,7 @@
   <dl>
     {#if finding.nodes.length && finding.kind !== "node"}
       <dt>{t.nodes}</dt>
-      <dd>{#each finding.nodes as node, at (at)}{at ? ", " : ""}<a href={link(["nodes", node])}>{node}</a>{/each}</dd>
+      <dd>{#each finding.nodes.slice(0, NAMED) as node, at (at)}{at ? ", " : ""}<a href={link(["nodes", node])}>{node}</a>{/each}{texts.andMore(finding.nodes.length)}</dd>
     {/if}
     <dt>{t.meaning}</dt>
     <dd>{finding.meaning}</dd>

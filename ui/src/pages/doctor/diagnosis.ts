@@ -14,7 +14,7 @@ export const DAY_SECONDS = 86_400;
 
 export const SEVERITIES: Severity[] = ["error", "warning", "info"];
 /** The request waits for all nodes, and LVM can be slow. */
-const SECONDS = 90;
+const SECONDS = 180;
 
 export function diagnosis(signal: AbortSignal): Promise<Diagnosis> {
   return get("/cluster/multipath/doctor", { seconds: SECONDS, signal });
