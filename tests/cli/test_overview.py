@@ -35,6 +35,15 @@ def unicode(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(io.BytesIO(), "utf-8"))
 
 
+def test_the_page_of_a_thousand_nodes_stays_small_in_a_pipe() -> None:
+    nodes = [node(f"n{number}", online=number >= 300) for number in range(1000)]
+    half = lun("1", "half", **{each.node: cell("degraded", 2) for each in nodes[300:]})
+    lines = page(document(half, nodes=nodes), width=None)
+    assert row(lines, "half")[:4] == ["half", "degraded", "!2/4", "?"]
+    assert "270 more nodes with problems; to show them: `pathfleet status --problems`" in lines
+    assert len(lines) < 60
+
+
 class TestACell:
     @pytest.mark.parametrize(
         ("name", "drawn"),

@@ -13,7 +13,7 @@ import pytest
 
 from pathfleet import member
 from pathfleet.agent import history, loop
-from pathfleet.api import relay
+from pathfleet.api import relay, traffic
 from pathfleet.cli import local
 from pathfleet.cluster import alert_outage, alerts, config_record, holders, rollout_state, scaled_live
 from pathfleet.cluster.access import Access, Role
@@ -126,7 +126,7 @@ async def cluster(tmp_path, monkeypatch):
         yield made
 
 
-async def test_a_node_without_the_view_answers_every_route(cluster):
+async def test_a_node_without_the_view_answers_every_route(cluster, monkeypatch):
     holder, plain = await cluster.pair()
     for operation in member.OPERATIONS:
         for path in {operation.path.replace("{node}", name) for name in ("real1", "real2")}:
@@ -139,6 +139,9 @@ async def test_a_node_without_the_view_answers_every_route(cluster):
         [line for line in lines if line.startswith(("#", "pathfleet_lun", "pathfleet_store"))] for lines in scrapes
     )
     assert here == there
+    monkeypatch.setattr(traffic, "_CELLS_LIMIT", 10)
+    assert "name some nodes" in (await plain.api.get(f"{MULTIPATH}/io?luns=1")).text
+    assert await plain.data(f"{MULTIPATH}/io?luns=1&component=real1")
 
     status = await plain.data(f"{MULTIPATH}/status")
     assert len(status["luns"][0]["nodes"]) == 33

@@ -200,8 +200,8 @@ class Recorder:
             await self._follow_clock()
 
     def _allow_time(self) -> None:
-        """Give the file more time for each hundred nodes, because one write can have all their cells."""
-        seconds = _DEADLINE_SECONDS * max(1, len(self._live.view.online) / 100)
+        """Give the file more time in a large cluster, because one write can have all their cells."""
+        seconds = _DEADLINE_SECONDS * max(1, len(self._live.view.online) / 25)
         self._worker.deadline_seconds, self._file.patience_seconds = seconds, seconds / 2
 
     def _patience(self) -> float:

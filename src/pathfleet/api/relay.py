@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import math
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -20,6 +21,8 @@ from pathfleet.api.node_proof import Proofs
 from pathfleet.cluster.access import Principal
 from pathfleet.cluster.holders import Holders
 from pathfleet.errors import PathfleetError, Unreachable
+
+log = logging.getLogger(__name__)
 
 #: A holder that failed is left out for this time.
 AVOID_SECONDS: Final = 5.0
@@ -102,6 +105,7 @@ class Relay:
             }
             headers = {"accept-encoding": b"identity", **asked, **{key: text.encode() for key, text in own.items()}}
             self._starting.discard(name)
+            why = "no API address"
             try:
                 if info and info.api:
                     base, tls = trusted(name, info, info.api)
@@ -113,15 +117,19 @@ class Relay:
                     if response.status_code not in _UNTOUCHED:
                         self._failed.pop(name, None)
                         return response
+                    why = f"status {response.status_code}"
                     if response.status_code == NotHolder.status or time.monotonic() - self._began < _NEW_SECONDS:
                         self._starting.add(name)
-            except (PathfleetError, httpx2.ConnectError, httpx2.ConnectTimeout):
-                pass
+            except (PathfleetError, httpx2.ConnectError, httpx2.ConnectTimeout) as error:
+                why = repr(error)
             except _ERRORS as error:
+                why = repr(error)
                 if not reads:
                     raise Unreachable(
                         f"lost the connection to node {name}, which may have made the change; check the result"
                     ) from error
+            if name not in self._failed:
+                log.warning("holder-not-reached node=%s error=%s", name, why)
             self._failed[name] = time.monotonic()
         return None
 

@@ -16,9 +16,13 @@ from pathfleet.core.config import effective
 from pathfleet.core.path_names import named_path
 from pathfleet.core.traffic.document import ClusterIo, NodeIo, combined
 from pathfleet.core.typed import in_order
-from pathfleet.errors import CannotTell, PathfleetError
+from pathfleet.errors import BadRequest, CannotTell, PathfleetError
 
 _NODE_SECONDS: Final = 8.0
+#: With more requests at a time, this node would be too slow for their deadline.
+_AT_ONCE: Final = 64
+#: The paths of a LUN on a node take about 750 bytes of the response.
+_CELLS_LIMIT: Final = 64_000
 
 
 class IoQuery(Struct, frozen=True):
@@ -36,15 +40,19 @@ async def io_of_cluster(call: Call, query: IoQuery) -> ClusterIo:
     parts = [part for name in query.component for part in live.fabric.named(name)]
     whole = {part.name for part in parts if part.kind == "node"} if parts else {*live.columns}
     wanted = live.fabric.connections(parts or live.fabric.parts.values())
+    nodes, gate = whole | {each.node for each in wanted}, asyncio.Semaphore(_AT_ONCE)
+    if query.luns and sum(len(each.maps) for node, each in live.columns.items() if node in nodes) > _CELLS_LIMIT:
+        raise BadRequest({"component": f"these nodes have more than {_CELLS_LIMIT:,} maps; name some nodes or ports"})
     found, silent = dict[str, NodeIo](), dict[str, str]()
 
     async def ask(node: str) -> None:
         try:
-            found[node] = await _of_node(call, node, luns=query.luns)
+            async with gate:
+                found[node] = await _of_node(call, node, luns=query.luns)
         except PathfleetError as error:
             silent[node] = str(error)
 
-    await asyncio.gather(*map(ask, whole | {each.node for each in wanted}))
+    await asyncio.gather(*map(ask, nodes))
     all_ = await asyncio.to_thread(combined, found, wanted, whole, {node: silent[node] for node in in_order(silent)})
     own = live.fabric.names.own
     return replace(all_, ports=tuple(replace(port, name=own.get(port.id)) for port in all_.ports))

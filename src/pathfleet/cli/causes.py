@@ -11,7 +11,9 @@ import click
 from pathfleet.cli import local, render
 from pathfleet.cli.render import Line
 from pathfleet.cluster import live
+from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument
+from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.errors import StoreError
 from pathfleet.settings import Settings
@@ -78,4 +80,5 @@ def _end(found: CausesDocument) -> Iterator[Line]:
     if not found.causes:
         yield [("nothing is broken" + (" as far as is known" if found.unknown else ""), "")]
     if found.unknown:
-        yield [("unknown ", "magenta"), (f"no report of the connections of {', '.join(found.unknown)}", "")]
+        nodes = listed(found.unknown) if found.unknown[SMALL:] else ", ".join(found.unknown)
+        yield [("unknown ", "magenta"), (f"no report of the connections of {nodes}", "")]

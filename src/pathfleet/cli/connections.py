@@ -8,6 +8,8 @@ from collections.abc import Collection, Iterator
 from pathfleet.cli import render
 from pathfleet.cluster import live
 from pathfleet.core import typed
+from pathfleet.core.cluster_size import SMALL
+from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.notes import Notes, labeled
 from pathfleet.core.fabric.report import FabricReport, connections_of
 from pathfleet.errors import NotFound
@@ -45,7 +47,7 @@ async def _published(current: Settings, name: str) -> tuple[FabricReport, str, N
 
 def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
     """Return the error for a name that none of the nodes has."""
-    known = ", ".join(typed.in_order(nodes)) or "none"
+    known = (listed if len(nodes) > SMALL else ", ".join)(typed.in_order(nodes)) or "none"
     return NotFound(f"no node {name!r} in the store{typed.hint(name, nodes)}; its nodes: {known}")
 
 

@@ -17,6 +17,8 @@ from pathfleet.core.paths.nvme import is_namespace
 #: On a terminal, a LUN's name is cut to this width, which a WWID fits.
 _NAME_COLUMNS = 34
 _TAIL = 10
+#: Without a terminal, a page has a column for each node up to this number, which release 0.2 could have.
+_NODE_COLUMNS = 420
 
 #: A sign for each state, so that the color is not the only difference.
 _SIGNS = {State.OPTIMAL: " ", State.DEGRADED: "!", State.FAILED: "✗", State.MISSING: "—", State.UNKNOWN: "?"}
@@ -43,7 +45,7 @@ def grid(luns: Sequence[Lun], document: Document, width: int | None, most: int |
     What fares alike is shown once where it would not fit.
     """
     nodes = document.nodes
-    for columns in _columns(luns, document, width):
+    for columns in _columns(luns, document, 0 if most and len(nodes) > _NODE_COLUMNS else width):
         rows = _rows(luns, columns, most)
         names = _names(rows, width)
         lines = render.columns(

@@ -64,7 +64,7 @@ def impact(
     while wait and not answer.is_safe and time.monotonic() < deadline:
         if answer.reason != told:
             click.echo(render.clean(f"waiting: {answer.reason}"), err=True)
-        time.sleep(1)
+        time.sleep(max(1, len(found.parts) / 1000))  # a reading of 1,000 nodes loads the store for seconds
         found = asyncio.run(fabric(current))
         told, answer = answer.reason, found.impact(components)
     answer = with_use(answer, found, current)

@@ -82,7 +82,7 @@ def complete_node(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
 
     async def known(current: Settings) -> list[str]:
         async with asyncio.timeout(_COMPLETION_SECONDS), open_store(current.store_url) as store:
-            return typed.in_order({*(await store.members()).nodes, *await store.all_values()})
+            return typed.in_order((await store.members()).nodes)
 
     try:
         names = asyncio.run(known(local.settings(ctx)))

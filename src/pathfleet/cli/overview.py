@@ -120,12 +120,16 @@ def _chosen(luns: Sequence[Lun], choice: Choice) -> list[Lun]:
 
 def _nodes(document: Status, choice: Choice) -> Iterator[Line]:
     shown = nodes = document.nodes
+    most = None if choice.everything or choice.problems else _ROWS
     if choice.problems or (len(nodes) > _ROWS and not choice.everything):
         named = {each.subject for each in document.problems if each.kind == "node"}
         shown = [node for node in nodes if node.node in named or needs_attention(node)]
     if shown:
         heads = ("NODE", "ONLINE", "MULTIPATHD", "AGE", "APPLIED", "TOOLS", "PATHFLEET")
-        yield from render.columns([[(head, "bold") for head in heads], *map(_node_row, shown)], right=[3])
+        yield from render.columns([[(head, "bold") for head in heads], *map(_node_row, shown[:most])], right=[3])
+    if most and shown[most:]:
+        more = number(len(shown) - most, "more node")
+        yield _plain(f"{more} with problems; to show them: `pathfleet status --problems`", "dim")
     if rest := len(nodes) - len(shown):
         yield _plain(f"{number(rest, 'more node' if shown else 'node')} online and reporting", "dim")
 

@@ -22,6 +22,9 @@ from pathfleet.errors import PathfleetError
 _RATES = ("IO/S", "READ MB/S", "WRITE MB/S", "MS")
 _STYLES = {"slow": "bold yellow", "lossy": "bold yellow", "partly-slow": "yellow", "not-measured": "dim"}
 _BAD = ("slow", "lossy", "partly-slow")
+#: The agent asks all nodes.
+_DEADLINE_SECONDS = 150
+_SILENT_SHOWN = 5
 
 _Table = Callable[[ClusterIo], list[Line]]
 
@@ -45,7 +48,7 @@ def top(
     """
     if paths and stalls:
         raise click.UsageError("use either --paths or --stalls")
-    client = Client(local.settings(ctx).api_socket_file)
+    client = Client(local.settings(ctx).api_socket_file, deadline_seconds=_DEADLINE_SECONDS)
     query = {"component": components, "luns": str(int(paths or stalls))}
     table = _stalls if stalls else _paths if paths else _ports
 
@@ -74,7 +77,9 @@ def _follow(first: ClusterIo, read: Callable[[], ClusterIo], table: _Table) -> N
 
 
 def _page(found: ClusterIo, table: _Table) -> Iterator[Line]:
-    yield from ([(f"unknown: {node}: {why}", "magenta")] for node, why in found.silent.items())
+    yield from ([(f"unknown: {node}: {why}", "magenta")] for node, why in [*found.silent.items()][:_SILENT_SHOWN])
+    if more := [*found.silent][_SILENT_SHOWN:]:
+        yield [(f"unknown too: {listed(more)}", "magenta")]
     yield from table(found)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from enum import StrEnum
@@ -25,6 +24,7 @@ from pathfleet.core.report import proxmox
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Store
+from pathfleet.store.large import LargeStore
 from pathfleet.system.multipathd import Multipathd
 
 
@@ -77,7 +77,10 @@ Ask = Callable[[str], Awaitable[Effective]]
 async def look(store: Store, ask: Ask | None = None) -> ClusterDrift:
     """Return the state of all nodes. With `ask`, also compare their effective values. Raises StoreError."""
     current, known = await config.read(store), await rollout_state.read(store)
-    members, values = await asyncio.gather(store.members(), store.all_values())
+    members = await store.members()
+    values = await (
+        store.values_of(members.nodes, applied.KEY) if isinstance(store, LargeStore) else store.all_values()
+    )
     now, digest = int(time.time()), current.wanted_digest
     changed = await _changed_at(store) if current.by_proxmox else 0
 

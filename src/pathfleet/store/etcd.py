@@ -66,7 +66,7 @@ PATIENCE_SECONDS: Final = 30.0
 #: The part of the deadline that `members` reserves for a second query without quorum.
 _RESERVE: Final = 0.4
 #: The keys in one response, and the nodes in one transaction (etcd's default limit is 128 operations).
-_PAGE: Final = 400
+_PAGE: Final = 200
 _BATCH: Final = 50
 _VALUES_BYTES: Final = 256 * 1024 * 1024
 

@@ -27,6 +27,7 @@ class Stalls:
         """Raise TimeoutError if the body takes longer than `seconds`, without stalls."""
         loop = asyncio.get_running_loop()
         began = loop.time()
+        timer: asyncio.TimerHandle
 
         def tick() -> None:
             nonlocal timer
