@@ -154,7 +154,7 @@ class Connections:
             failed = [
                 path.dev for group in groups for path in group.paths if not usable(path) and path.dev_st == "running"
             ]
-            self._paths = verdicts, frozenset(devices + [each.map.sysfs for each in verdicts]), failed
+            self._paths = verdicts, frozenset({*devices, *(each.map.sysfs for each in verdicts)}), failed
         _, mapped, failed = self._paths
         access, now = self._devices.access, self._clock()
         pause = min(len(failed) // _FAILED_A_SECOND, _ACCESS_SECONDS)

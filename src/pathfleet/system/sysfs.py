@@ -47,8 +47,8 @@ class MapDevice(Struct, frozen=True):
     slaves: tuple[str, ...] | None
 
 
-class _Known(Struct, frozen=True):
-    link: str
+class _Known(Struct, frozen=True, gc=False):
+    link_hash: int
     port: Port
     read_again: float
     moves: int
@@ -153,12 +153,12 @@ class Sysfs:
 
     def _current(self, device: str, link: str, now: float) -> _Known:
         before, moves = self._known.get(device), self._moves
-        if before is not None and (before.link, before.moves) == (link, moves) and now < before.read_again:
+        if before is not None and (before.link_hash, before.moves) == (hash(link), moves) and now < before.read_again:
             return before
         port = self._port(device, link)
-        if before is not None and before.link == link:
+        if before is not None and before.link_hash == hash(link):
             port = completed(port, before.port)
-        return _Known(link, port, now + (_KEEP_SECONDS if is_complete(port) else _RETRY_SECONDS), moves)
+        return _Known(hash(link), port, now + (_KEEP_SECONDS if is_complete(port) else _RETRY_SECONDS), moves)
 
     def _port(self, device: str, link: str) -> Port:
         if _NVME.fullmatch(device):

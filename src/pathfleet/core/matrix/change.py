@@ -220,6 +220,8 @@ class Matrix:
         moved: set[str] = set()
         for wwid, each in said.items():
             row, new = self._rows[wwid], frozenset(each.names)
+            if new == row.aliases:
+                continue
             for alias in row.aliases - new:
                 self._aliases[alias].discard(wwid)
             for alias in new - row.aliases:

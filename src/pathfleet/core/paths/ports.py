@@ -24,7 +24,7 @@ Transport = Literal[
 ]
 
 
-class Port(Struct, frozen=True):
+class Port(Struct, frozen=True, gc=False):
     """The ports of one path, None if unknown.
 
     The form depends on the transport: a WWPN (`0x…`) for Fibre Channel, the local address and `IQN@ADDRESS:PORT` for
