@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Iterable
+import time
+from collections.abc import Iterable, Mapping
+from contextlib import AsyncExitStack
 
 from bench import san
 from pathfleet.core import wire
@@ -31,13 +33,27 @@ def values(reported: dict[str, MapReport], now: int) -> dict[str, bytes]:
     return {key: wire.stamp(content, now) for key, content in contents.items()}
 
 
+async def publish(url: str, name: str, reported: dict[str, MapReport]) -> None:
+    """Write a node's report. It is stale after three minutes."""
+    await put(url, name, values(reported, int(time.time())))
+
+
+async def put(url: str, name: str, written: Mapping[str, bytes]) -> None:
+    """Write a node's values."""
+    async with open_store(url, node=name) as store:
+        await store.alive()
+        for key, value in written.items():
+            await store.put(key, value)
+
+
 async def stay_alive(url: str, nodes: Iterable[int]) -> None:
     """Keep `nodeNN` online until cancelled. A node that goes offline changes all its cells."""
-    while True:
-        for number in nodes:
-            async with open_store(url, node=f"node{number:02}") as store:
+    async with AsyncExitStack() as stack:
+        stores = [await stack.enter_async_context(open_store(url, node=f"node{number:02}")) for number in nodes]
+        while True:
+            for store in stores:
                 await store.alive()
-        await asyncio.sleep(4)
+            await asyncio.sleep(4)
 
 
 def with_one_degraded(reported: dict[str, MapReport], place: int) -> dict[str, MapReport]:

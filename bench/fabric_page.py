@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from playwright.async_api import CDPSession, Page, async_playwright
 
 from bench.row import Row
+from bench.unit import with_units
 from pathfleet.cluster.access import Role
 from pathfleet.lab import san_file
 from pathfleet.lab.topology import Topology
@@ -83,7 +84,7 @@ async def _drawn(page: Page, what: str) -> list[Row]:
     own.sort()
     middle = _LOADS // 2
     return [
-        Row(f"{what}: from the click to the drawn picture", times[0], times[middle], "ms", at_most=200),
+        *with_units(Row(f"{what}: from the click to the drawn picture", times[0], times[middle], "ms"), at_most=7),
         Row(f"{what}: the page's own time for it", own[0], own[middle], "ms"),
     ]
 

@@ -30,7 +30,7 @@ _DAMAGE = b'["degraded",2,4,[]]'
 _MS = 1_000
 #: The first write is over after this time.
 _START_SECONDS = 15
-_REST_SECONDS = 30
+_REST_SECONDS = 10
 #: As many as fit into the limit.
 _ENTRIES = 685_000
 

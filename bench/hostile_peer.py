@@ -6,14 +6,12 @@ import asyncio
 import signal
 import tempfile
 import time
-from collections.abc import Iterator, Mapping
-from pathlib import Path
+from collections.abc import Iterator
 
 import httpx2
 
-from bench import cluster_values, reader
+from bench import cluster_values, process, reader
 from bench.row import Row
-from pathfleet.store import open_store
 from tests.core import hostile
 
 _NODES, _LUNS = 4, 100
@@ -33,7 +31,7 @@ async def _beside(luns: int) -> list[Row]:
         url = f"sqlite://{directory}/cluster.db"
         reported = cluster_values.maps(_LUNS)
         for number in range(_NODES):
-            await _publish(url, f"node{number}", cluster_values.values(reported, int(time.time())))
+            await cluster_values.publish(url, f"node{number}", reported)
         with reader.agent(directory, url) as agent:
             try:
                 return await _measured(agent.pid, url, f"{directory}/api.sock", luns)
@@ -41,28 +39,21 @@ async def _beside(luns: int) -> list[Row]:
                 agent.send_signal(signal.SIGTERM)
 
 
-async def _publish(url: str, name: str, values: Mapping[str, bytes]) -> None:
-    async with open_store(url, node=name) as store:
-        await store.alive()
-        for key, value in values.items():
-            await store.put(key, value)
-
-
 async def _measured(pid: int, url: str, address: str, luns: int) -> list[Row]:
     transport = httpx2.AsyncHTTPTransport(uds=address)
     async with httpx2.AsyncClient(transport=transport, base_url="http://agent", timeout=300) as client:
         await _started(client)
         await _slowest(client, time.monotonic() + 2)
-        before = _mib(pid, "VmRSS")
-        publishing = asyncio.create_task(_publish(url, "hostile", hostile.values(int(time.time()), luns)))
+        before = process.mib(pid, "VmRSS")
+        publishing = asyncio.create_task(cluster_values.put(url, "hostile", hostile.values(int(time.time()), luns)))
         slowest = 0.0
         while not publishing.done():
             slowest = max(slowest, await _slowest(client, 0))
         await publishing
         slowest = max(slowest, await _slowest(client, time.monotonic() + _QUIET_SECONDS))
-        after, peak = _mib(pid, "VmRSS"), _mib(pid, "VmHWM")
+        after, peak = process.mib(pid, "VmRSS"), process.mib(pid, "VmHWM")
     return [
-        Row(f"{luns} LUNs: memory before", before, unit="MiB"),
+        Row(f"{luns:,} LUNs: memory before", before, unit="MiB"),
         Row("more memory afterwards", after - before, unit="MiB", at_most=20),
         Row("more memory at most", peak - before, unit="MiB"),
         Row("the slowest answer", slowest, unit="s", at_most=1),
@@ -90,8 +81,3 @@ async def _slowest(client: httpx2.AsyncClient, until: float) -> float:
         if time.monotonic() >= until:
             return slowest
         await asyncio.sleep(0.02)
-
-
-def _mib(pid: int, what: str) -> float:
-    status = Path(f"/proc/{pid}/status").read_text("utf-8")
-    return next(int(line.split()[1]) for line in status.splitlines() if line.startswith(f"{what}:")) / 1024

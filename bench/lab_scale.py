@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import signal
 import subprocess
 import sys
@@ -12,6 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from bench import process
 from bench.row import Row
 from pathfleet.cluster import live
 from pathfleet.core.matrix.column import Column
@@ -19,7 +19,6 @@ from pathfleet.store import open_store
 
 _DEADLINE_SECONDS = 300
 _REST_SECONDS = 20
-_GIB = 1 << 30
 _ONE_HOST = """
 name = "one"
 switches = [{ name = "switch-a", fabric = "a" }, { name = "switch-b", fabric = "b" }]
@@ -45,17 +44,19 @@ def _measured(what: str, topology: str, directory: Path, hosts: int) -> Iterator
         try:
             _until(directory, lambda nodes: len(nodes) == hosts and all(node.maps for node in nodes))
             yield Row(f"{what}: start to all reported", time.monotonic() - began, unit="s")
-            before = _cpu_seconds(lab.pid)
+            before = process.cpu_seconds(lab.pid)
             time.sleep(_REST_SECONDS)
             yield Row(
-                f"{what}: CPU at rest", (_cpu_seconds(lab.pid) - before) / _REST_SECONDS * 100, unit="% of a core"
+                f"{what}: CPU at rest",
+                (process.cpu_seconds(lab.pid) - before) / _REST_SECONDS * 100,
+                unit="% of a core",
             )
-            yield Row(f"{what}: memory at rest", _memory(lab.pid, "VmRSS") / _GIB, unit="GiB", at_most=2)
+            yield Row(f"{what}: memory at rest", process.mib(lab.pid, "VmRSS") / 1024, unit="GiB", at_most=2)
             began = time.monotonic()
             _break(directory, "switch-a")
             _until(directory, _all_degraded)
             yield Row(f"{what}: a switch breaks, all maps degraded", time.monotonic() - began, unit="s")
-            yield Row(f"{what}: memory at most", _memory(lab.pid, "VmHWM") / _GIB, unit="GiB", at_most=2)
+            yield Row(f"{what}: memory at most", process.mib(lab.pid, "VmHWM") / 1024, unit="GiB", at_most=2)
         finally:
             lab.send_signal(signal.SIGTERM)
 
@@ -81,13 +82,3 @@ async def _nodes(url: str) -> list[Column]:
 def _break(directory: Path, component: str) -> None:
     command = [sys.executable, "-m", "pathfleet", "lab", "break", component, "--directory", str(directory)]
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=60)
-
-
-def _memory(pid: int, field: str) -> int:
-    status = Path(f"/proc/{pid}/status").read_text("utf-8")
-    return next(int(line.split()[1]) * 1024 for line in status.splitlines() if line.startswith(f"{field}:"))
-
-
-def _cpu_seconds(pid: int) -> float:
-    fields = Path(f"/proc/{pid}/stat").read_text("utf-8").rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

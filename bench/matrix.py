@@ -11,12 +11,11 @@ import statistics
 import tempfile
 import time
 from collections.abc import Iterator
-from pathlib import Path
 
 import httpx2
 import msgspec
 
-from bench import cluster_values, reader
+from bench import cluster_values, process, reader
 from bench.row import Row
 from bench.unit import in_units
 from pathfleet.core.matrix import column
@@ -24,14 +23,12 @@ from pathfleet.core.matrix.change import Matrix
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.matrix import Document
 from pathfleet.core.report.report import MapReport
-from pathfleet.store import open_store
 
 NODES = 64
 LUNS = 1_000
 LISTENERS = 200
 _REPEATS = 20
 _MS = 1_000
-_MIB = 1 << 20
 _START_SECONDS = 60
 
 
@@ -51,7 +48,7 @@ def _in_process() -> Iterator[Row]:
     now = int(time.time())
     reported = cluster_values.maps(LUNS)
     columns = [_column(f"node{number:02}", reported, now) for number in range(NODES)]
-    yield in_units(f"{NODES} nodes x {LUNS} LUNs: the whole matrix", lambda: _document(columns, now), at_most=3)
+    yield in_units(f"{NODES} nodes x {LUNS:,} LUNs: the whole matrix", lambda: _document(columns, now), at_most=3)
     yield in_units("and as JSON", lambda: msgspec.json.encode(_document(columns, now)), rounds=5)
     live = Matrix()
     for each in columns:
@@ -67,7 +64,7 @@ def _in_process() -> Iterator[Row]:
 
     yield in_units("one changed report to its events", change, at_most=0.5)
     document = msgspec.json.encode({"data": live.document(now)})
-    yield Row("the answer, compressed", len(gzip.compress(document, 6)) / _MIB, unit="MiB", at_most=1_000_000 / _MIB)
+    yield Row("the answer, compressed", len(gzip.compress(document, 6)) / 1e6, unit="MB", at_most=1)
 
 
 def _column(name: str, reported: dict[str, MapReport], now: int) -> Column:
@@ -79,7 +76,7 @@ async def _on_an_agent() -> list[Row]:
         url = f"sqlite://{directory}/cluster.db"
         reported = cluster_values.maps(LUNS)
         for number in range(NODES):
-            await _publish(url, f"node{number:02}", reported)
+            await cluster_values.publish(url, f"node{number:02}", reported)
         alive = asyncio.create_task(cluster_values.stay_alive(url, range(NODES)))
         with reader.agent(directory, url) as agent:
             try:
@@ -87,13 +84,6 @@ async def _on_an_agent() -> list[Row]:
             finally:
                 alive.cancel()
                 agent.send_signal(signal.SIGTERM)
-
-
-async def _publish(url: str, name: str, reported: dict[str, MapReport]) -> None:
-    async with open_store(url, node=name) as store:
-        await store.alive()
-        for key, value in cluster_values.values(reported, int(time.time())).items():
-            await store.put(key, value)
 
 
 async def _asked(pid: int, url: str, address: str, reported: dict[str, MapReport]) -> list[Row]:
@@ -108,19 +98,19 @@ async def _asked(pid: int, url: str, address: str, reported: dict[str, MapReport
         found.append(Row("asked again: status", float(again.status_code), unit="(304: not sent again)"))
         assert size, seconds
     arrived: list[float] = []
-    async with asyncio.TaskGroup() as tasks:
+    async with asyncio.timeout(_START_SECONDS), asyncio.TaskGroup() as tasks:
         ready = asyncio.Semaphore(0)
         listeners = [tasks.create_task(_listen(address, latest, ready, arrived)) for _ in range(LISTENERS)]
         for _ in listeners:
             await ready.acquire()
         began = time.time()
-        await _publish(url, "node07", cluster_values.with_one_degraded(reported, 0))
+        await cluster_values.publish(url, "node07", cluster_values.with_one_degraded(reported, 0))
     delays = sorted(when - began for when in arrived)
     found.append(
         Row(f"a write to its event at {LISTENERS} listeners", delays[0] * _MS, statistics.median(delays) * _MS, "ms")
     )
     found.append(Row("the last of them", delays[-1] * _MS, unit="ms"))
-    found.append(Row("the agent's memory, at most", _peak_mib(pid), unit="MiB", at_most=250))
+    found.append(Row("the agent's memory, at most", process.mib(pid, "VmHWM"), unit="MiB", at_most=250))
     return found
 
 
@@ -130,12 +120,15 @@ def _client(address: str) -> httpx2.AsyncClient:
 
 
 async def _whole(client: httpx2.AsyncClient) -> str:
-    """Wait until the agent has every node, and return the ID of its latest event."""
+    """Wait until the agent has every node online, and return the ID of its latest event."""
     deadline = time.monotonic() + _START_SECONDS
     while True:
         try:
             data = (await client.get("/api2/json/cluster/multipath/status")).json()["data"]
-            if data and sum(len(lun["nodes"]) for lun in data["luns"]) >= NODES * LUNS:
+            if (
+                data
+                and sum(len(lun["nodes"]) for lun in data["luns"] if lun["cluster-state"] == "optimal") >= NODES * LUNS
+            ):
                 return str(data["event"])
         except (httpx2.HTTPError, json.JSONDecodeError):
             pass
@@ -164,8 +157,3 @@ async def _listen(address: str, latest: str, ready: asyncio.Semaphore, arrived: 
             arrived.append(time.time())
             writer.close()
             return
-
-
-def _peak_mib(pid: int) -> float:
-    status = Path(f"/proc/{pid}/status").read_text("utf-8")
-    return next(int(line.split()[1]) for line in status.splitlines() if line.startswith("VmHWM:")) / 1024

@@ -19,8 +19,8 @@ from playwright.async_api import Page, async_playwright
 
 from bench import cluster_values
 from bench.row import Row
+from bench.unit import with_units
 from pathfleet.cluster.access import Access, Role
-from pathfleet.core.report.report import MapReport
 from pathfleet.store import open_store
 
 NODES = 64
@@ -95,7 +95,11 @@ async def _measured(chromium: str) -> list[Row]:
         await page.get_by_label("Token").fill(served.token)
         await page.get_by_role("button", name="Sign in").click()
         await page.locator("td.cell").first.wait_for(timeout=30_000)
-        found = [await _first_cell(page), *await _events(page, served), *await _scrolled(page)]
+        found = [
+            *with_units(await _first_cell(page), at_most=35),
+            *await _events(page, served),
+            *await _scrolled(page),
+        ]
         await browser.close()
         return found
 
@@ -106,8 +110,8 @@ async def _first_cell(page: Page) -> Row:
         await page.reload()
         times.append(await page.evaluate("window.firstCell"))
     times.sort()
-    what = f"{NODES} nodes x {LUNS} LUNs: from the address to the first cells drawn"
-    return Row(what, times[0], times[len(times) // 2], "ms", at_most=1_000)
+    what = f"{NODES} nodes x {LUNS:,} LUNs: from the address to the first cells drawn"
+    return Row(what, times[0], times[len(times) // 2], "ms")
 
 
 async def _scrolled(page: Page) -> list[Row]:
@@ -130,7 +134,7 @@ async def _scrolled(page: Page) -> list[Row]:
         began = await busy()
         frames = sorted(await page.evaluate(_SCROLL, step))
         own = (await busy() - began) / len(frames) * _MS
-        found.append(Row(f"scrolling {what}: the page's own time for a frame", own, unit="ms", at_most=16.7))
+        found += with_units(Row(f"scrolling {what}: the page's own time for a frame", own, unit="ms"), at_most=0.6)
         found.append(Row("and from frame to frame", frames[0], frames[len(frames) // 2], "ms"))
     return found
 
@@ -152,7 +156,7 @@ async def _events(page: Page, served: _Served) -> list[Row]:
             )  # the observer cannot tell an update of ages from an event, so wait for the update
             began = time.time()
             changed = cluster_values.with_one_degraded(reported, place) if count % 2 == 0 else reported
-            await _publish(served.store, "node01", changed)
+            await cluster_values.publish(served.store, "node01", changed)
             when = (await shown) / _MS
             after_write.append((when - began) * _MS)
             after_arrival.append((when - await arrived) * _MS)
@@ -180,7 +184,7 @@ async def _agent() -> AsyncIterator[_Served]:
         store = f"sqlite://{directory}/cluster.db"
         reported = cluster_values.maps(LUNS)
         for number in range(NODES):
-            await _publish(store, f"node{number:02}", reported)
+            await cluster_values.publish(store, f"node{number:02}", reported)
         async with open_store(store, node="node00") as opened:
             token = await Access(opened).add("bench", Role.AUDITOR)
         environment = os.environ | {
@@ -215,10 +219,3 @@ async def _ready(served: _Served) -> None:
                 pass
             await asyncio.sleep(0.2)
     raise TimeoutError(f"the agent did not have the whole cluster within {_START_SECONDS} s")
-
-
-async def _publish(url: str, name: str, reported: dict[str, MapReport]) -> None:
-    async with open_store(url, node=name) as store:
-        await store.alive()
-        for key, value in cluster_values.values(reported, int(time.time())).items():
-            await store.put(key, value)

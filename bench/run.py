@@ -25,14 +25,17 @@ _STOP_SECONDS = 20
 @contextmanager
 def started(name: str) -> Iterator[Callable[[], list[Row]]]:
     """Start a benchmark. Yield a function that waits for its rows, or raises SubprocessError."""
-    deadline = time.monotonic() + _LONGER.get(name, _SECONDS)
+    began, seconds = time.monotonic(), _LONGER.get(name, _SECONDS)
     with tempfile.NamedTemporaryFile() as file:
         command = [sys.executable, "-m", "bench.run", name, file.name]
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, start_new_session=True)
 
         def result() -> list[Row]:
-            if process.wait(deadline - time.monotonic()):
-                raise subprocess.CalledProcessError(process.returncode, name)
+            try:
+                if status := process.wait(began + seconds - time.monotonic()):
+                    raise subprocess.CalledProcessError(status, name)
+            except subprocess.TimeoutExpired:
+                raise subprocess.TimeoutExpired(name, seconds) from None
             return msgspec.json.decode(file.read(), type=list[Row])
 
         try:

@@ -1,4 +1,4 @@
-"""The time from one node's write to another node's read, for each store engine."""
+"""The time from one node's write to another node's read, with SQLite and etcd."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from bench.row import Row
 from pathfleet.store import Store
 from tests.store import etcd_servers
-from tests.store.engines import Cluster, EtcdCluster, PmxcfsCluster, SQLiteCluster
+from tests.store.engines import Cluster, EtcdCluster, SQLiteCluster
 from tests.store.etcd_servers import EtcdServers
 
 _REPEATS = 100
@@ -35,14 +35,6 @@ def rows() -> Iterator[Row]:
             closing(EtcdServers(Path(directory) / "etcd", members)) as servers,
         ):
             yield from _measured(name, EtcdCluster(servers, "bench"), _ETCD_TARGET_MS)
-    with tempfile.TemporaryDirectory() as directory:
-        try:
-            pmxcfs = PmxcfsCluster(Path(directory))
-        except OSError as error:
-            yield Row("pmxcfs test server", skipped=str(error))
-            return
-        with closing(pmxcfs):
-            yield from _measured("pmxcfs test server", pmxcfs, None)
 
 
 def _measured(name: str, cluster: Cluster, target: float | None) -> Iterator[Row]:

@@ -16,9 +16,19 @@ def in_units(what: str, work: Callable[[], object], *, rounds: int = 21, at_most
 
 def compared(what: str, contender: Contender, *, rounds: int, at_most: float | None = None) -> Row:
     """Do the same for work that measures its own time."""
-    made = san.make(1_000)
-    transports = made.transports()
-    unit = here(lambda: rival_json.report(made.reply, made.sizes, transports, 0))
-    times = take_turns({"work": contender, "unit": unit}, rounds=rounds, repeats=1)
+    times = take_turns({"work": contender, "unit": _unit()}, rounds=rounds, repeats=1)
     ratio = times["work"] / times["unit"]
     return Row(what, ratio.best, ratio.median, "units", at_most=at_most)
+
+
+def with_units(row: Row, *, at_most: float) -> list[Row]:
+    """Return a row of milliseconds that a browser just took, and the same in units."""
+    unit = take_turns({"unit": _unit()}, rounds=11, repeats=1)["unit"]
+    best, median = row.best and row.best / 1000 / unit.best, row.median and row.median / 1000 / unit.median
+    return [row, Row("the same", best, median, "units", at_most=at_most)]
+
+
+def _unit() -> Contender:
+    made = san.make(1_000)
+    transports = made.transports()
+    return here(lambda: rival_json.report(made.reply, made.sizes, transports, 0))
