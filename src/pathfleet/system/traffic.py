@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import math
+import os
 import re
 from collections.abc import Iterable, Iterator
 
 from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.traffic import link_errors
-from pathfleet.core.traffic.timers import Timers
+from pathfleet.core.traffic.timers import Timers, on_kernel
 from pathfleet.system.ports import by_parent
 from pathfleet.system.sysfs import Sysfs
 
@@ -30,7 +31,7 @@ class Counters:
         if device.startswith("nvme"):
             names = ("kato", "reconnect_delay", "ctrl_loss_tmo", "fast_io_fail_tmo")
             queue = {name: ms / 1000 for name, ms in self._times(f"block/{device}/queue", "io_timeout").items()}
-            return self._times(f"block/{device}/device", *names) | queue
+            return on_kernel(self._times(f"block/{device}/device", *names) | queue, os.uname().release)
         transport, parent = by_parent((self._sysfs.real_path(f"block/{device}") or "").split("/"))
         if transport == "iscsi":
             connection = f"class/iscsi_connection/connection{parent.removeprefix('session')}:0"

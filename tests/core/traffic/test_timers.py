@@ -1,4 +1,4 @@
-"""Predicted stalls against those measured with Linux 6.12 while all packets were dropped."""
+"""Predicted stalls against those measured with Linux 6.12 and 6.1 while all packets were dropped."""
 
 from math import inf
 
@@ -6,7 +6,7 @@ import pytest
 
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.paths.nvme import Namespace
-from pathfleet.core.traffic.timers import stall
+from pathfleet.core.traffic.timers import on_kernel, stall
 
 ISCSI = {"recv_tmo": 5, "ping_tmo": 5, "recovery_tmo": 5}
 NVME = {"kato": 5, "io_timeout": 30, "reconnect_delay": 2, "ctrl_loss_tmo": inf, "fast_io_fail_tmo": inf}
@@ -20,7 +20,9 @@ NVME = {"kato": 5, "io_timeout": 30, "reconnect_delay": 2, "ctrl_loss_tmo": inf,
         (Map(queueing="on"), ISCSI | {"recovery_tmo": 15}, 25.3, None),
         (Namespace(), NVME | {"fast_io_fail_tmo": 10}, 8.5, 18.6),
         (Namespace(), NVME | {"ctrl_loss_tmo": 10}, 7.9, 33.2),
-        (Namespace(), NVME, 7.8, None),
+        (Namespace(), on_kernel(NVME, "6.12.43+deb13-amd64"), 7.8, None),
+        (Namespace(), on_kernel(NVME | {"fast_io_fail_tmo": 10}, "6.1.0-50-cloud-amd64"), 14.1, 24.9),
+        (Namespace(), on_kernel(NVME | {"ctrl_loss_tmo": 10}, "6.1.0-50-cloud-amd64"), 14.1, 40.1),
     ],
 )
 def test_predictions_fit_the_measurements(lun, timers, pause, fails_after):

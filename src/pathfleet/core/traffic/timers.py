@@ -16,6 +16,7 @@ Timers = Mapping[str, float]
 
 #: Under load, the first lost keep-alive leaves after a quarter to a half of `kato`, and times out after `kato`.
 _KEEP_ALIVE: Final = 1.4
+_AGAIN: Final = "kato_again"
 #: The time of an NVMe connect without an answer.
 _CONNECT_SECONDS: Final = 3
 _UNREPORTED: Final = (
@@ -38,13 +39,23 @@ class Stall(Struct, frozen=True, rename="kebab"):
     limit: str | None = None
 
 
+def on_kernel(timers: Timers, release: str) -> Timers:
+    """Return the timers of an NVMe controller with the one that its kernel adds.
+
+    `nvme_keep_alive_work` of Linux 6.1 waits for its command. Error recovery waits for that work, so the command must
+    time out a second time.
+    """
+    return {**timers, _AGAIN: timers["kato"]} if release.startswith("6.1.") and timers.get("kato") else timers
+
+
 def pause(timers: Timers) -> int | None:
     """Return the seconds until the requests on a dropped path go to another one, None if unknown."""
     seconds = math.inf
     if timers.get("recv_tmo") and timers.get("ping_tmo"):  # without pings, it depends on SCSI's error handling
         seconds = timers["recv_tmo"] + timers["ping_tmo"] + timers.get("recovery_tmo", math.inf)
     elif "kato" in timers:  # the block layer rounds timeouts up to a second
-        seconds = min(_KEEP_ALIVE * timers["kato"] or math.inf, timers.get("io_timeout", math.inf)) + 1
+        again = timers[_AGAIN] + 1 if timers.get(_AGAIN) else 0
+        seconds = min(_KEEP_ALIVE * timers["kato"] + again or math.inf, timers.get("io_timeout", math.inf)) + 1
     elif timers.keys() >= {"dev_loss_tmo", "fast_io_fail_tmo"}:
         seconds = min(timers["dev_loss_tmo"], timers["fast_io_fail_tmo"])
     return round(seconds) if seconds < (1 << 31) - 1 else None
