@@ -98,6 +98,7 @@ class Recorder:
         self._causes: dict[str, CauseEntry] = {}
         #: The causes that a repair may have left for a moment.
         self._left: set[str] = set()
+        self._viewed: float | None = None
         #: The causes that ended, each with the time, until the file has them.
         self._ended: list[tuple[CauseEntry, int]] = []
         #: When recording began or went on, and the causes that the last write left for the next one.
@@ -217,7 +218,9 @@ class Recorder:
         before, fabric = self._causes, self._live.fabric
         found = {cause.id: _joined(cause, before.get(cause.id)) for cause in fabric.causes(now).causes}
         new = {name for name, cause in found.items() if name not in before and cause.state != "unsteady"}
-        left = {name for name in new if now - self._since(found[name]) > FOUND_SECONDS} | self._left
+        # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
+        late, self._viewed = min(now - FOUND_SECONDS, self._viewed or now), fabric.pinned_at
+        left = {name for name in new if self._since(found[name]) < late} | self._left
         left = {name for name in left if name in found and not found[name].settled}
         # a cause that is now unknown or part of a larger one has not ended
         self._causes = {name: each for name, each in before.items() if each.settled and fabric.successor(name)} | found

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from sqlite3 import Connection
 from typing import Final, NamedTuple
 
@@ -119,10 +119,10 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
     known = _present(db) if whole else {}
     ids, found = Ids(db), list[tuple[int, str, str, Change]]()
     fresh = dict[tuple[int, bytes], list[int]]()
-    for (lun, node), each in _points(db, now, seen, known).items():
+    for (lun, node), each in _of_whole(db, now, seen, known) if whole else _points(seen).items():
         key = ids[lun], ids[node]
         before = old = known.get(key[1], {}).get(key[0]) if whole else _facts(db, *key)
-        for time, seen_then in steps(old, each) if lun else each:
+        for time, seen_then in steps(old, each) if lun and not whole else each:
             facts = seen_then if lun else completed(before, seen_then)
             if not is_first:
                 changes = lun_changes(before, facts) if lun else node_changes(before, facts)
@@ -141,19 +141,25 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
     return True
 
 
-def _points(
-    db: Connection, now: int, seen: Iterable[Seen], known: dict[int, dict[int, bytes]]
-) -> dict[tuple[str, str], list[Point]]:
-    """Return the facts by LUN and node. Those that are `known` and not `seen` are gone."""
+def _points(seen: Iterable[Seen]) -> dict[tuple[str, str], list[Point]]:
+    """Return the facts by LUN and node."""
     points: dict[tuple[str, str], list[Point]] = {}
     for time, lun, node, facts in seen:
         points.setdefault((lun, node), []).append((time, facts))
+    return points
+
+
+def _of_whole(
+    db: Connection, now: int, seen: Iterable[Seen], known: dict[int, dict[int, bytes]]
+) -> Iterator[tuple[tuple[str, str], list[Point]]]:
+    """Yield the facts of one moment that differ from the `known` ones. Those that are not `seen` are gone."""
     texts = _Texts(db)
     texts[0] = ""
-    for pair in ((texts[lun], texts[node]) for node, luns in known.items() for lun in luns):
-        if pair not in points:
-            points[pair] = [(now, None)]
-    return points
+    left = {texts[node]: {texts[lun]: facts for lun, facts in luns.items()} for node, luns in known.items()}
+    for time, lun, node, facts in seen:
+        if node not in left or left[node].pop(lun, None) != facts:
+            yield (lun, node), [(time, facts)]
+    yield from (((lun, node), [(now, None)]) for node, luns in left.items() for lun in luns)
 
 
 def _facts(db: Connection, lun: int, node: int) -> bytes | None:

@@ -110,7 +110,7 @@ class View:
 
     def pin(self, now: float) -> None:
         """Keep causes and problems as they are at `now`, so that readers compute nothing. Only a `copy` goes on."""
-        self._pinned = self.examined(now)
+        self._pinned, self.fabric.pinned_at = self.examined(now), now
 
     def take(self, values: Values, *, whole: bool = True) -> list[str]:
         """Take all values of these nodes. Unless `whole`, skip and return the nodes that are writing their reports."""

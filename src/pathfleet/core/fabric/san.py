@@ -40,6 +40,8 @@ class Fabric:
         self._titles: Mapping[str, str] = {}
         #: When the store failed. No cause settles after that.
         self._lost_at: float | None = None
+        #: The time of the causes until the next `follow`, if newer reports may be waiting for it.
+        self.pinned_at: float | None = None
         self._notes = self._built_with = NO_NOTES
         #: Why the stored notes are not used, None if they are.
         self.trouble: str | None = None
@@ -122,6 +124,7 @@ class Fabric:
         `is_first`: not all nodes have been read yet, so it is unknown when a cause began. `is_store_lost`: the columns
         are out of date.
         """
+        self.pinned_at = None
         self._lost_at = (self._lost_at or now) if is_store_lost else None
         known = {name: found for name, column in columns.items() if (found := self._testimony(column, now))}
         troubles = tuple(_troubles(columns.values(), is_store_lost=is_store_lost))
@@ -163,7 +166,7 @@ class Fabric:
 
     def causes(self, now: float) -> CausesDocument:
         """Return the current causes, the worst first."""
-        seen, now = self._seen or Seen(), self._lost_at or now
+        seen, now = self._seen or Seen(), self._lost_at or self.pinned_at or now
         by_time = watch.is_settled(seen, self._graph, now), any(cause.slowness for cause in seen.causes) and now
         # `follow` replaces the maintenance together with the graph and the causes
         key = self._maintenance, self._columns, self._notes, by_time
