@@ -46,7 +46,8 @@ class Client:
         agent = Agent(f"the agent at {self._socket}", remedy, _REPLY_LIMIT, socket=self._socket)
         status, found = await agent.ask(path, kind, deadline_seconds=deadline_seconds, content=content, query=query)
         if isinstance(found, Failure):
-            message = ": ".join(filter(None, [found.message, "; ".join(found.errors.values())]))
+            reasons = "; ".join(each for each in found.errors.values() if each not in found.message)
+            message = ": ".join(filter(None, [found.message, reasons]))
             raise PathfleetError(message or f"{agent.name} returned {status} without a reason")
         return found
 

@@ -57,7 +57,7 @@ async def maps(call: Call, node: str) -> list[MapRow]:
     """Return the maps of the node. The list is empty if it has none, and the status is 503 if they are unknown."""
     is_own = node == call.service.node
     found = own_maps(call) if is_own else await forwarded(call, node, ("disks", "multipath"), list[MapRow])
-    return [named_map(row, node, call.service.live.fabric.stored_notes) for row in found]
+    return [named_map(row, node, call.service.live.notes) for row in found]
 
 
 @operation(
@@ -69,7 +69,7 @@ async def maps(call: Call, node: str) -> list[MapRow]:
 )
 async def one_map(call: Call, node: str, wwid: str) -> MapRow:
     """Return the map with this WWID or alias."""
-    notes = call.service.live.fabric.stored_notes
+    notes = call.service.live.notes
     if node != call.service.node:
         return named_map(await forwarded(call, node, ("disks", "multipath", wwid), MapRow), node, notes)
     found = _readable(call, call.service.maps().maps)

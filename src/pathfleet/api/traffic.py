@@ -85,7 +85,7 @@ async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
     if not luns:
         return found
     interval = await _polling_interval(call)
-    notes, own = service.live.fabric.stored_notes, await asyncio.to_thread(service.traffic.luns, node, interval)
+    notes, own = service.live.notes, await asyncio.to_thread(service.traffic.luns, node, interval)
     named = (replace(lun, paths=tuple(named_path(path, node, notes) for path in lun.paths)) for lun in own)
     return replace(found, luns=tuple(named))
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from enum import StrEnum
@@ -101,12 +102,12 @@ async def look(store: Store, ask: Ask | None = None) -> ClusterDrift:
 async def compare(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str, list[Difference] | str]:
     """Return the differences between a configuration and the effective values by node, or why they are unknown."""
     answers, errors = await asked(nodes, ask)
+    found = await asyncio.to_thread(  # most nodes give the same answer
+        lambda: {each: drift.differences(current.drop_ins(each.version), each.text) for each in {*answers.values()}}
+    )
     return {
         **{node: str(error) for node, error in errors.items()},
-        **{
-            node: drift.differences(current.drop_ins(effective.version), effective.text)
-            for node, effective in answers.items()
-        },
+        **{node: found[each] for node, each in answers.items()},
     }
 
 

@@ -15,7 +15,7 @@ from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.journal import Journal
 from pathfleet.cluster.presence import Presence
 from pathfleet.core.cluster_files import FILES, ClusterFiles
-from pathfleet.core.fabric.notes import CLUSTER
+from pathfleet.core.fabric.notes import CLUSTER, Notes
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
@@ -82,6 +82,11 @@ class Live:
     def files(self) -> ClusterFiles:
         """The files of the cluster."""
         return self.view.files
+
+    @property
+    def notes(self) -> Notes:
+        """The stored notes about the SAN."""
+        return self.fabric.stored_notes
 
     @property
     def columns(self) -> Mapping[str, Column]:

@@ -12,6 +12,7 @@ from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.live import Live
 from pathfleet.core.cluster_files import FILES, ClusterFiles
 from pathfleet.core.cluster_size import SMALL
+from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Values, View
@@ -70,6 +71,11 @@ class ScaledLive(Live):
     def files(self) -> ClusterFiles:
         """The files of the cluster, which every node follows."""
         return self._view.files
+
+    @property
+    def notes(self) -> Notes:
+        """The stored notes about the SAN."""
+        return self._view.fabric.stored_notes
 
     @property
     def expectations(self) -> Expectations:

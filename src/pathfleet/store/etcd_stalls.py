@@ -32,9 +32,7 @@ class Stalls:
         def tick() -> None:
             nonlocal timer
             now = loop.time()
-            start = max(timer.when(), self._stalls[-1][1] if self._stalls else 0)
-            if now - start > _TICK_SECONDS:
-                self._stalls.append((start, now))
+            self._add(timer.when(), now)
             if (left := began + seconds + self.since(began) - now) > 0:
                 timer = loop.call_later(min(left, _TICK_SECONDS), tick)
             else:
@@ -46,3 +44,9 @@ class Stalls:
                 yield
             finally:
                 timer.cancel()
+                self._add(timer.when(), loop.time())
+
+    def _add(self, due: float, now: float) -> None:
+        start = max(due, self._stalls[-1][1]) if self._stalls else due
+        if now - start > _TICK_SECONDS:
+            self._stalls.append((start, now))
