@@ -113,6 +113,7 @@ async def cluster(tmp_path, monkeypatch):
         scaled_live: {"READ_SECONDS": 0.05, "UPDATE_SECONDS": 0.1},
         alerts: {"STEP_SECONDS": 0.2},
         loop: {"POLL_SECONDS": 0.5},
+        watch: {"SETTLE_SECONDS": 1},
         relay: {"AVOID_SECONDS": 0},
         member: {"Recorder": partial(history.Recorder, gather_seconds=0, quiet_seconds=0.2)},
     }.items():
@@ -242,7 +243,6 @@ def _fast_alerts(monkeypatch, times):
 async def test_holders_fail_one_after_the_other(cluster, monkeypatch):
     _fast_alerts(monkeypatch, 30)
     monkeypatch.setattr(holders, "SEAT_SECONDS", 600)
-    monkeypatch.setattr(watch, "SETTLE_SECONDS", 1)
     first, second, third, plain = await _three_holders(cluster, monkeypatch)
 
     async def recorded():

@@ -27,6 +27,7 @@ from pathfleet.store import VALUE_LIMIT, Change, File, etcd, etcd_gateway, open_
 from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.etcd_gateway import Gateway
 from pathfleet.store.etcd_messages import KeyValue
+from pathfleet.store.etcd_stalls import Stalls
 from pathfleet.store.etcd_url import Address, parse
 from pathfleet.store.etcd_watch import Watch
 from pathfleet.store.large import Seat
@@ -272,6 +273,13 @@ async def test_a_blocked_process_does_not_blame_etcd(one: EtcdServers, prefix: s
         asked = asyncio.gather(a.alive(), a.members())
         asyncio.get_running_loop().call_soon(time.sleep, 1.2)
         assert (await asked)[1].quorate
+
+
+async def test_a_stall_at_the_end_of_a_request_counts_for_the_next() -> None:
+    stalls = Stalls()
+    async with stalls.timeout(10):
+        time.sleep(0.3)  # noqa: ASYNC251
+    assert stalls.since(0) >= 0.19
 
 
 class TestChangesOfEtcd:
