@@ -2,24 +2,30 @@
 
 from playwright.async_api import expect
 
+from pathfleet.cluster import live
 from pathfleet.cluster.access import Role
 from tests.api.site import site
 from tests.core.fabric.san import stored
 from tests.ui.conftest import accessible, signed_in
 
 
-async def test_a_named_switch_goes_through_maintenance(page):
-    async def submit(verb, **fields):
-        await page.get_by_role("button", name=f"{verb}…").click()
-        for label, text in fields.items():
-            await page.get_by_role("dialog").get_by_label(label).fill(text)
-        await page.get_by_role("button", name=verb, exact=True).click()
+async def submit(page, verb, **fields):
+    await page.get_by_role("button", name=f"{verb}…").click()
+    for label, text in fields.items():
+        await page.get_by_role("dialog").get_by_label(label).fill(text)
+    await page.get_by_role("button", name=verb, exact=True).click()
+    await expect(page.get_by_role("dialog")).to_have_count(0)
 
+
+async def test_a_named_switch_goes_through_maintenance(page):
     async with site(name="pve1", memory=await stored()) as served:
         await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.ADMIN])
-        await submit("Set name", Name="<b>top")
-        await submit("Start maintenance", Reason="firmware")
+        await submit(page, "Set name", Name="<b>top")
+        await submit(page, "Start maintenance", Reason="firmware")
         await expect(page.get_by_label("Maintenance of switch <b>top of fabric A")).to_contain_text("184 of 184 paths")
+        await submit(page, "Extend window", Hours="5.5")
+        (window,) = (await live.look(served.store)).fabric.windows
+        assert 5.5 * 3600 <= window.until - window.start < 5.6 * 3600
         await page.get_by_role("button", name="Switch 2 of fabric B, healthy").click()
         panel = page.get_by_label("Selected parts")
         await expect(panel).to_contain_text("because other parts are in maintenance")
@@ -27,5 +33,27 @@ async def test_a_named_switch_goes_through_maintenance(page):
         async with served.connected(Role.OPERATOR) as operator:
             body = {"components": ["switch:B/2"], "seconds": 60, "reason": "firmware"}
             assert (await operator.post("/cluster/multipath/maintenance", json=body)).status_code == 409
-        await submit("End maintenance")
+        await submit(page, "End maintenance")
         await expect(panel).to_contain_text("Yes, without a spare")
+
+
+async def test_joined_controllers_are_taken_out_together_until_they_are_split(page):
+    async with site(name="pve1", memory=await stored()) as served:
+        first, second, *_ = (each for each in (await live.look(served.store)).fabric.parts if "controller:" in each)
+        await signed_in(page, served, f"#/fabric?part={first}|{second}", token=served.tokens[Role.ADMIN])
+        await submit(page, "Join hardware")
+        await page.evaluate("part => { location.hash = `#/fabric?part=${part}` }", first)
+        panel = page.get_by_label("Selected parts")
+        await expect(panel.get_by_role("button", name="Split hardware…")).to_be_visible()
+        await expect(panel).to_contain_text("would lose their last path")
+        await submit(page, "Split hardware")
+        await expect(panel).to_contain_text("Yes, without a spare")
+
+
+async def test_the_processes_of_a_node_without_an_executor_are_unknown(page):
+    async with site(name="pve1", memory=await stored()) as served:
+        await signed_in(page, served, "#/fabric?part=node:pve1", token=served.tokens[Role.OPERATOR])
+        await page.get_by_role("button", name="List open volumes and processes").click()
+        await expect(page.get_by_label("Selected parts")).to_contain_text("cannot list all that uses them")
+        async with served.connected(Role.AUDITOR) as auditor:
+            assert (await auditor.get("/cluster/multipath/impact?component=pve1&in-use=1")).status_code == 403

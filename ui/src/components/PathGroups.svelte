@@ -26,6 +26,10 @@
   }
 </script>
 
+{#snippet port(id: string | null, name: string | null)}
+  {#if name}{name}<br /><span class="dim">{id}</span>{:else}{id}{/if}
+{/snippet}
+
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (it may scroll sideways) -->
 <div class="scroll" role="group" aria-label={texts.detail.paths} tabindex="0">
   <table class="plain">
@@ -56,8 +60,8 @@
               <td class="mono">{path.hctl ?? ""}</td>
             {/if}
             {#if wide}
-              <td class="mono">{path.initiator ?? ""}</td>
-              <td class="mono">{path.target ?? ""}</td>
+              <td class="mono">{@render port(path.initiator, path["initiator-name"])}</td>
+              <td class="mono">{@render port(path.target, path["target-name"])}</td>
             {/if}
             {#each io ? ALL_MEASURES : [] as measure (measure)}
               {@const rates = io?.paths.find(({ device }) => device === path.path)?.rates}
@@ -69,7 +73,7 @@
               <td></td>
               <td colspan={heads.length - 1}>
                 {path.meaning}{#if titles(path)}; <strong>{texts.problems.cause}:</strong> {titles(path)}{:else if path.remedy}; <strong>{texts.maps.remedy}:</strong> {path.remedy}{/if}
-                {#if !wide && path.target}<br /><span class="mono">{path.target}</span>{/if}
+                {#if !wide && path.target}<br /><span class="mono">{@render port(path.target, path["target-name"])}</span>{/if}
               </td>
             </tr>
           {/if}

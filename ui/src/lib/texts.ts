@@ -81,6 +81,8 @@ export const texts = {
       aboutSplit: (others: readonly string[]) => `This part will count as separate from ${others.join(", ")}.`,
     },
     users: "Guests, mounts and volume groups",
+    listUse: "List open volumes and processes",
+    unused: "Nothing uses these LUNs there.",
     user: (name: string, node: string) => `${name} on ${node}`,
     title: "Fabric",
     about: "Parts of the SAN from nodes to arrays. Arrow keys move, Enter selects, Escape clears the selection.",

@@ -19,16 +19,16 @@
   );
   const done = $derived(nodes.filter(({ state }) => state === "applied").length);
   let all = $state(false);
-  const about = (node: string, ...codes: string[]) => status.problems.find((each) => each.subject === node && codes.includes(each.code));
-  const behind = $derived(new Set(status.problems.flatMap((each) => (["rollout", "config-not-applied"].includes(each.code) ? each.nodes : []))));
+  const about = (node: string, ...codes: string[]) => status.problems.find((each) => codes.includes(each.code) && each.nodes.includes(node));
+  const isBlind = $derived(status.problems.some(({ code }) => ["store-unavailable", "no-quorum", "check-failed"].includes(code)));
   function standing({ node, head }: Column): Standing {
-    if (head.online !== 1 || !head.apply || about(node, "report-stale", "executor-not-running")) return "unknown";
-    if (head.apply.error !== null) return "failed";
-    // right after a save, the problems still describe the previous digest
-    return behind.has(node) || head.apply.digest !== current.wanted ? "pending" : "applied";
+    if (about(node, "config-not-applied", "rollout")) return head.apply?.error ? "failed" : "pending";
+    // the server judges only current reports, so for others the lack of a problem proves nothing
+    const isJudged = head.online === 1 && head.apply?.error === null && (head["maps-known"] || head.daemon === "not-running");
+    return isBlind || !isJudged || about(node, "executor-not-running") ? "unknown" : "applied";
   }
   function why({ node, head }: Column, state: Standing): string {
-    const trouble = head.apply?.error ?? (state === "applied" ? "" : (head.reason ?? about(node, "executor-not-running", "config-not-applied")?.detail ?? t.meanings[state]));
+    const trouble = head.apply?.error ?? (state === "applied" ? "" : (about(node, "executor-not-running", "config-not-applied")?.detail ?? head.reason ?? t.meanings[state]));
     const kept = head.apply?.kept?.map(({ wwid, name, wanted }) => texts.node.kept(wwid, name, wanted)) ?? [];
     return [trouble, ...kept].filter(Boolean).join("; ");
   }

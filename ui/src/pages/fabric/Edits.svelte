@@ -12,7 +12,7 @@
   const stored = $derived(model.fabric.names[component] ?? "");
   let name = $derived(stored);
   const joinable = $derived(["array:", "controller:"].some((kind) => chosen.every((id) => id.startsWith(kind))));
-  const joined = $derived(model.parts.get(component)?.joined ?? []);
+  const joined = $derived(model.parts.get(component)?.joined?.map((id) => model.fabric.names[id] ?? id) ?? []);
   const rename = () => post("/cluster/multipath/fabric/name", { body: { component, name: name.trim() || null } });
 </script>
 

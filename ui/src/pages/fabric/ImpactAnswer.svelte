@@ -7,6 +7,7 @@
   import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import InUse from "./InUse.svelte";
   import { ANSWERS, partOf, title, type Model } from "./model";
   import StartMaintenance from "./StartMaintenance.svelte";
 
@@ -72,6 +73,9 @@
         </ul>
       </details>
     {/each}
+    {#if found.leaving.length && session.may("operator")}
+      {#key chosen.join()}<div class="note"><InUse {chosen} /></div>{/key}
+    {/if}
     {#each found.disks as disk, place (place)}<p class="note">{t.disk(disk.device, disk.node, disk.users)}</p>{/each}
     {#if found.unknown.length}<p class="note">{t.unknown(range(found.unknown))}</p>{/if}
     {#each found.doubts as doubt (doubt.reason)}<p class="note">{t.doubt(range(doubt.nodes), doubt.reason)}</p>{/each}
