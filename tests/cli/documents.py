@@ -29,7 +29,7 @@ def lun(wwid: str, alias: str | None = None, warnings: tuple[str, ...] = (), /, 
 
 def node(name: str, *, online: bool | None = True, daemon: str = "running", **more: object) -> NodeRow:
     """A healthy node, except for the given fields."""
-    fields: dict[str, object] = {"versions": Versions("0.1.0", "0.9.4"), "age": 3, **more}
+    fields: dict[str, object] = {"versions": Versions("0.3.0", "0.9.4"), "age": 3, **more}
     is_silent = online is not True or fields["age"] is None or (daemon != "not-installed" and "reason" in more)
     fields.setdefault("maps_known", not is_silent)
     return NodeRow(node=name, online=online, daemon=daemon, **fields)  # type: ignore[arg-type]

@@ -67,9 +67,9 @@ class TestALine:
 
     def test_has_the_changes_of_a_node(self, capsys: pytest.CaptureFixture[str]) -> None:
         printer = Printer(KNOWN, "table")
-        off = NodeHead("a", False, "running", "the node is offline", None, Versions("0.1.0", "0.9.4"))
+        off = NodeHead("a", False, "running", "the node is offline", None, Versions("0.3.0", "0.9.4"))
         refused = NodeHead(
-            "a", True, "not-running", "it was stopped", applied("abc", "refused"), Versions("0.1.0", "1.0")
+            "a", True, "not-running", "it was stopped", applied("abc", "refused"), Versions("0.3.0", "1.0")
         )
         for head in (off, refused, None, refused):
             printer.show(NodeChange("a", head))

@@ -154,7 +154,7 @@ class TestNodes:
 
     def test_are_listed_with_state_age_configuration_and_versions(self) -> None:
         lines = page(document(lun("1", a=cell()), nodes=[node("a", apply=applied("abcdef0123456789"))]))
-        assert row(lines, "a") == ["a", "online", "running", "3", "s", "abcdef01", "0.9.4", "0.1.0"]
+        assert row(lines, "a") == ["a", "online", "running", "3", "s", "abcdef01", "0.9.4", "0.3.0"]
 
     @pytest.mark.parametrize(
         ("row_", "words"),
