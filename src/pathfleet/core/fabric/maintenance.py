@@ -230,6 +230,9 @@ class Maintenance:
         """Return a cause as maintenance if active windows explain all of it. `cause` is None for a node's own."""
         placed = self._explaining(found, cause) if self._active else None
         if placed is None:
+            window = next((each.window for each in self._active if cause and cause.part in each.parts), None)
+            if window and found.severity == "error":
+                return replace(found, remedy=f"It is in maintenance: {entry(window).purpose}. {found.remedy}")
             return found
         number = placed.window.id
         remedy = f"Planned: {entry(placed.window).purpose}. After the work, run `pathfleet maintenance end {number}`."
