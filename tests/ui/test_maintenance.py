@@ -55,5 +55,6 @@ async def test_the_processes_of_a_node_without_an_executor_are_unknown(page):
         await signed_in(page, served, "#/fabric?part=node:pve1", token=served.tokens[Role.OPERATOR])
         await page.get_by_role("button", name="List open volumes and processes").click()
         await expect(page.get_by_label("Selected parts")).to_contain_text("cannot list all that uses them")
+        await accessible(page)
         async with served.connected(Role.AUDITOR) as auditor:
             assert (await auditor.get("/cluster/multipath/impact?component=pve1&in-use=1")).status_code == 403

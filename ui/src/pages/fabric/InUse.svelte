@@ -17,3 +17,10 @@
     {#each use.found as line, place (place)}<p>{line}</p>{:else}<p>{texts.fabric.unused}</p>{/each}
   {/if}
 </div>
+
+<style>
+  p {
+    margin-top: var(--space-2);
+    font-size: var(--text-s);
+  }
+</style>

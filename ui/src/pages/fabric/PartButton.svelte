@@ -86,7 +86,7 @@
     background: var(--accent) !important;
     color: var(--on-accent) !important;
   }
-  [aria-pressed="true"] :global(svg) {
+  button[aria-pressed="true"] :global(:is(svg, span)) {
     color: inherit;
   }
   @media (max-width: 900px) {
