@@ -458,7 +458,7 @@ export const texts = {
         applied: "",
         pending: "the node has not applied this configuration yet",
         failed: "",
-        unknown: "the node is offline or its report is stale",
+        unknown: "the node is offline, or its executor does not report",
       },
     },
     drift: {

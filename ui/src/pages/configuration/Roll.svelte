@@ -60,7 +60,7 @@
     </ul>
   {/if}
   {#each leftOut as [text, names] (text)}
-    <p class="note">{t.leftOut(names.length === nodes.length ? texts.configuration.luns.everywhere : [...names].sort(natural).join(", "))} {text}</p>
+    <p class="note">{t.leftOut(names.length === nodes.length ? texts.configuration.luns.everywhere : texts.some(names.toSorted(natural)))} {text}</p>
   {/each}
   {#if nodes.some(({ state }) => state === "failed")}
     <p class="dim note">{t.retry} <code>pathfleet config apply --retry</code></p>
