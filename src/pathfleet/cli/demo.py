@@ -17,6 +17,7 @@ import click
 
 from pathfleet.cli.lab import default_directory
 from pathfleet.lab import san_file
+from pathfleet.system import memory
 
 if TYPE_CHECKING:
     from pathfleet.lab.demo import Demo
@@ -47,6 +48,7 @@ def demo(topology: str, seconds: float | None, directory: Path) -> None:
     san = san_file.find(topology)
     from pathfleet.lab.demo import Demo  # noqa: PLC0415 - loads all services, which an invalid file does not need
 
+    memory.return_when_freed()
     cluster = Demo.prepared(san, directory.absolute())
     gc.freeze()  # repeated scans of a large lab would take seconds
     asyncio.run(_run(cluster, seconds))

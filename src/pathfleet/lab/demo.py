@@ -2,8 +2,8 @@
 
 Everything is in one directory. `HOST.toml` has the settings for commands on that host, `store/` is the store, and
 `control` is the socket for `pathfleet lab`. Each host has an API on its own loopback port, with the operations of
-`panel`, and applies the cluster configuration to its files in `etc/`. In a large lab only the first hosts have an API,
-and none applies a configuration.
+`panel`, and applies the cluster configuration to its files in `etc/`. In a large lab only the first hosts have an API
+and sample I/O, and none applies a configuration.
 """
 
 from __future__ import annotations
@@ -201,7 +201,7 @@ class Demo:
             await executor.follower_of(self._settings(node.name), node.sysfs).serve()
 
     def _of(self, node: Node) -> Agent:
-        collector = collector_of(node, self._directory / node.name)
+        collector = collector_of(node, self._directory / node.name, samples=node.name in self._ports)
         settings = self._settings(node.name)
         if node.name in self._ports:
             return Member(
@@ -216,8 +216,8 @@ class Demo:
         return Agent(store, collector, uevents=node.uevents, notifier=Notifier(None))
 
 
-def collector_of(node: Node, state_directory: Path) -> Collector:
-    """Return the collector of a host's agent."""
+def collector_of(node: Node, state_directory: Path, *, samples: bool = True) -> Collector:
+    """Return the collector of a host's agent. `samples`: whether it samples I/O."""
     return Collector(
         Multipathd(node.multipathd_socket),
         sysfs=node.sysfs,
@@ -225,7 +225,7 @@ def collector_of(node: Node, state_directory: Path) -> Collector:
         known=KnownMaps(state_directory),
         connections=Connections(LabConnections(node.kernel), state_directory),
         kernel_paths=node.kernel_paths,
-        traffic=Traffic(LabCounters(node)),
+        traffic=Traffic(LabCounters(node)) if samples else None,
     )
 
 
