@@ -8,13 +8,14 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 from bench import process
 from bench.row import Row
-from pathfleet.cluster import live
-from pathfleet.core.matrix.column import Column
+from pathfleet.core.report import report
+from pathfleet.errors import Torn
 from pathfleet.store import open_store
 
 _DEADLINE_SECONDS = 300
@@ -42,7 +43,7 @@ def _measured(what: str, topology: str, directory: Path, hosts: int) -> Iterator
     began = time.monotonic()
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as lab:
         try:
-            _until(directory, lambda nodes: len(nodes) == hosts and all(node.maps for node in nodes))
+            _until(directory, hosts, "optimal")
             yield Row(f"{what}: start to all reported", time.monotonic() - began, unit="s")
             before = process.cpu_seconds(lab.pid)
             time.sleep(_REST_SECONDS)
@@ -54,29 +55,33 @@ def _measured(what: str, topology: str, directory: Path, hosts: int) -> Iterator
             yield Row(f"{what}: memory at rest", process.mib(lab.pid, "VmRSS") / 1024, unit="GiB", at_most=2)
             began = time.monotonic()
             _break(directory, "switch-a")
-            _until(directory, _all_degraded)
+            _until(directory, hosts, "degraded")
             yield Row(f"{what}: a switch breaks, all maps degraded", time.monotonic() - began, unit="s")
             yield Row(f"{what}: memory at most", process.mib(lab.pid, "VmHWM") / 1024, unit="GiB", at_most=2)
         finally:
             lab.send_signal(signal.SIGTERM)
 
 
-def _all_degraded(nodes: list[Column]) -> bool:
-    return all(map_.state == "degraded" for node in nodes for map_ in node.maps.values())
-
-
-def _until(directory: Path, reached: Callable[[list[Column]], bool]) -> None:
-    deadline = time.monotonic() + _DEADLINE_SECONDS
+def _until(directory: Path, hosts: int, state: str) -> None:
+    deadline, done = time.monotonic() + _DEADLINE_SECONDS, set[str]()
     database = directory / "store/cluster.db"
-    while not database.exists() or not reached(asyncio.run(_nodes(f"sqlite://{database}"))):
+    while not database.exists() or len(done := asyncio.run(_reporting(database, state, done))) < hosts:
         if time.monotonic() > deadline:
             raise TimeoutError(f"the lab in {directory} did not reach the expected state within {_DEADLINE_SECONDS} s")
         time.sleep(0.5)
 
 
-async def _nodes(url: str) -> list[Column]:
-    async with open_store(url) as store:
-        return [*(await live.look(store)).columns.values()]
+async def _reporting(database: Path, state: str, known: set[str]) -> set[str]:
+    """Return the nodes that have reported all maps in this state. Reads little, to leave the cores to the lab."""
+    found = {*known}
+    async with open_store(f"sqlite://{database}") as store:
+        for node in (await store.members()).nodes.keys() - known:
+            with suppress(Torn):
+                told = report.decode(await store.values(node))
+                if not told or {each.state for each in told.maps.values()} != {state}:
+                    break
+                found.add(node)
+    return found
 
 
 def _break(directory: Path, component: str) -> None:

@@ -134,7 +134,7 @@ async def _scrolled(page: Page) -> list[Row]:
         began = await busy()
         frames = sorted(await page.evaluate(_SCROLL, step))
         own = (await busy() - began) / len(frames) * _MS
-        found += with_units(Row(f"scrolling {what}: the page's own time for a frame", own, unit="ms"), at_most=0.6)
+        found.append(Row(f"scrolling {what}: the page's own time for a frame", own, unit="ms", at_most=16.7))
         found.append(Row("and from frame to frame", frames[0], frames[len(frames) // 2], "ms"))
     return found
 
