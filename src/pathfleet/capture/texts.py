@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet import saved
 from pathfleet.capture.assemble import Outputs, assemble, subject_of
-from pathfleet.capture.model import LINES_LIMIT, SIZE_LIMIT, Capture, Output
+from pathfleet.capture.model import LINES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, Output
 from pathfleet.errors import CannotTell
 
 COMMANDS_LIMIT: Final = 20_000
@@ -54,7 +54,10 @@ def _captures(text: str, name: str) -> list[Capture]:
         return [_of_script(text, name)]
     if "#==[ Command ]==" in text:
         return [assemble(name, "supportconfig", grouped(of_supportconfig(text.splitlines(keepends=True), "")))]
-    if '"major_version"' not in text or text.lstrip()[0] != "{":
+    is_json, replies = text.lstrip()[0] == "{", text.count('"major_version"')
+    if is_json and replies < 2 and text.count("{") > OBJECTS_LIMIT:  # refused without seconds of searching for prompts
+        return [assemble(name, "text", {"maps": [Output(text)]})]
+    if not (is_json and replies):
         text = _DECORATION.sub("", text)
     text = text.translate(_TYPOGRAPHY)
     if re.search(r"^==== (general system info|info about \w+) ====", text, re.MULTILINE):
