@@ -165,8 +165,8 @@ class Matrix:
         if old is None or _timeless(node_head(old)) != _timeless(node_head(column)):
             touched.nodes.append(NodeChange(node, node_head(column)))
         if old is None or not _is_refresh(old, column):
-            touched.rows |= _luns_with_new_facts(old, column) if old else frozenset()
             self._fill(node, cells(column, self._expectations), touched)
+            touched.rows |= _luns_with_new_facts(old, column, touched.rows) if old else frozenset()
 
     def _fill(self, node: str, new: dict[str, Cell], touched: _Touched) -> None:
         """Set the cells of a node. Equal cells stay the same objects."""
@@ -255,9 +255,9 @@ def _is_refresh(old: Column, new: Column) -> bool:
     return (old.sources, old.daemon, _arrays(old), missing[0]) == (new.sources, new.daemon, _arrays(new), missing[1])
 
 
-def _luns_with_new_facts(old: Column, new: Column) -> frozenset[str]:
-    """Return the LUNs whose size, transport, array or name changed on the node."""
-    luns = {*old.maps, *old.had, *new.maps, *new.had}
+def _luns_with_new_facts(old: Column, new: Column, known: set[str]) -> frozenset[str]:
+    """Return the LUNs whose size, transport, array or name changed on the node. May omit `known` ones."""
+    luns = {*old.maps, *old.had, *new.maps, *new.had} - known
     found = {wwid for wwid in luns if _facts(old, wwid) != _facts(new, wwid)}
     suspects = luns if _arrays(old) != _arrays(new) else {*old.had, *new.had}
     return frozenset(found | {wwid for wwid in suspects if old.array_of(wwid) != new.array_of(wwid)})
