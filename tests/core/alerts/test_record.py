@@ -8,9 +8,12 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import record, routes
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.alerts.record import RETRY_SECONDS, Message, Record
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from pathfleet.errors import Malformed
+from pathfleet.store import FILE_LIMIT
 
 FIRST = Message("<1>", "begin", "error", 1000, "down", "text", ("a", "b"))
 SECOND = replace(FIRST, id="<2>", event="end", about="<1>")
@@ -40,6 +43,23 @@ def test_a_route_that_fails_is_tried_for_a_day_with_growing_intervals() -> None:
     state = known.routes["a"]
     assert (state.failing, state.error, state.lost) == (1000, "refused", 1)
     assert record.accepted(known, "a", "<1>", now).routes["a"].failing is None
+
+
+def test_a_thousand_silent_nodes_fit_and_keep_their_keys() -> None:
+    nodes = [f"compute-{number:04}.rack12.example.com" for number in range(1000)]
+    silent = (
+        Condition(f"report:{n}", "report", "error", f"{n} does not report", "", "", 1, nodes=(n,)) for n in nodes
+    )
+    now = Now(1000, tuple(silent), {"a": Route("x://y")})
+    told = follow(Record(), now)
+    content = record.encode(told)
+    assert len(content) <= FILE_LIMIT
+    known = record.decode(content)
+    for time in (2000, 3000):
+        known = follow(known, replace(now, time=time, conditions=()))
+    begin, end = known.messages
+    assert (begin.event, end.event) == ("begin", "end")
+    assert {each.key for each in end.alerts} == {each.key for each in told.messages[0].alerts}
 
 
 def test_a_removed_route_leaves_nothing_behind() -> None:

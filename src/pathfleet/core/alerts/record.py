@@ -174,11 +174,17 @@ def decode(content: bytes | None) -> Record:
 
 
 def encode(record: Record) -> bytes:
-    """Return the file. If it is too large, it lacks the LUNs and nodes of items, and then the oldest messages."""
+    """Return the file. If it is too large, it lacks the LUNs and nodes of items, and then the oldest messages.
+
+    Before those go the items that only repeat their alert, so that 1,000 silent nodes fit.
+    """
     if len(msgspec.json.encode(record)) > _SIZE_LIMIT:
         alerts = {name: replace(each, items=_bare(each.items)) for name, each in record.alerts.items()}
         messages = tuple(replace(each, alerts=_bare(each.alerts[:_ITEMS_KEPT])) for each in record.messages)
         record = replace(record, alerts=alerts, messages=messages)
+    if len(msgspec.json.encode(record.alerts)) > _SIZE_LIMIT * 0.8:
+        alerts = {name: each if each.items[1:] else replace(each, items=()) for name, each in record.alerts.items()}
+        record = replace(record, alerts=alerts)
     while len(content := msgspec.json.encode(record, order="sorted")) > _SIZE_LIMIT and record.messages:
         record = replace(record, messages=record.messages[len(record.messages) // 10 + 1 :])
     return content
