@@ -159,7 +159,8 @@ def _of_whole(
     for time, lun, node, facts in seen:
         if node not in left or left[node].pop(lun, None) != facts:
             yield (lun, node), [(time, facts)]
-    yield from (((lun, node), [(now, None)]) for node, luns in left.items() for lun in luns)
+    gone: list[Point] = [(now, None)]
+    yield from (((lun, node), gone) for node, luns in left.items() for lun in luns)
 
 
 def _facts(db: Connection, lun: int, node: int) -> bytes | None:

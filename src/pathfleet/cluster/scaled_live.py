@@ -23,8 +23,8 @@ from pathfleet.store.large import LargeStore
 #: The pause between two readings of changed nodes, and between two updates.
 READ_SECONDS: Final = 0.5
 UPDATE_SECONDS: Final = 1.0
-#: While many nodes write, an update waits for up to so many readings. Half of a failure has hundreds of wrong causes.
-_BURST_READINGS: Final = 6
+#: While news of many nodes arrives, an update waits up to this time. Half of a failure has hundreds of wrong causes.
+_BURST_SECONDS: Final = 8.0
 #: Values of a node that still do not fit together after this time are damaged, and not being written.
 _WRITTEN_SECONDS: Final = 10.0
 
@@ -53,7 +53,8 @@ class ScaledLive(Live):
         self._values: dict[str, Mapping[str, bytes]] = {}
         self._files: Mapping[str, bytes] | None = None
         self._torn: dict[str, float] = {}
-        self._has_all = self._is_burst = False
+        self._has_all = False
+        self._burst_until = 0.0
         self._updating = asyncio.Lock()
 
     @property
@@ -130,10 +131,9 @@ class ScaledLive(Live):
         while True:
             await asyncio.sleep(UPDATE_SECONDS)
             self.review()
-            for _ in range(_BURST_READINGS):
-                if self._is_burst:
-                    self._is_burst = False
-                    await asyncio.sleep(READ_SECONDS * 1.2)
+            limit = time.monotonic() + _BURST_SECONDS
+            while time.monotonic() < min(limit, self._burst_until):  # noqa: ASYNC110 - each reading moves the end
+                await asyncio.sleep(READ_SECONDS / 10)
             await self._update()
 
     def _judge(self, nodes: Iterable[str] | None = None) -> None:
@@ -179,8 +179,16 @@ class ScaledLive(Live):
                 self._values = {node: {} for node in self._view.matrix.columns}
                 self._has_all, self.trouble = True, None
                 self._take_note()
+            is_burst = sum(self._is_first_news(node, values[node]) for node in change.nodes) > SMALL
+            self._burst_until = time.monotonic() + 2 * READ_SECONDS if is_burst else 0
             self._values |= values
-            self._is_burst = len(change.nodes) > SMALL
+
+    def _is_first_news(self, node: str, values: Mapping[str, bytes]) -> bool:
+        """Return whether a value of a node changed for the first time since the last update."""
+        column = self._view.matrix.columns.get(node)
+        shown = column.published.values if column else {}
+        waiting = self._values.get(node, shown)
+        return any(value != shown.get(key) == waiting.get(key) for key, value in values.items())
 
     async def _update(self) -> None:
         """Apply what was read to a copy of the view in a thread. Until that is complete, the last one answers."""
