@@ -10,7 +10,7 @@ import sys
 import tempfile
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
+from contextlib import AsyncExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
 
@@ -90,7 +90,7 @@ class _Cluster:
             files=self.directory / "files",
             clock=Clock(),
         )
-        self.members: list[Member] = []
+        self.members = [Member(node, self.directory) for node in self.san.nodes.values()]
         self.meters: list[_Meter] = []
         self.agents: list[subprocess.Popen[bytes]] = []
         self.messages: list[bytes] = []
@@ -103,12 +103,11 @@ class _Cluster:
         for number in range(1, HOLDERS) if self.size > SMALL else ():
             async with EtcdStore.from_url(self.url, node=f"absent{number}") as peer:
                 await peer.sit(number, 3600)
-        for member in [Member(node, self.directory) for node in self.san.nodes.values()]:
+        for member in self.members:
             meter = _Meter(self.etcd.endpoints[0])
             member.environment["PATHFLEET_STORE"] = f"etcd://{await self._serving(meter.serve)}/bench"
-            if self.members and self.size > SMALL:
+            if self.agents and self.size > SMALL:
                 await _until(lambda: self.holds(self.members[0]))
-            self.members.append(member)
             self.meters.append(meter)
             self.agents.append(self._process(member, "agent"))
         self.executor = self._process(member, "executor", "--directory", str(self.san.nodes[member.name].directory))
@@ -126,8 +125,9 @@ class _Cluster:
         while True:
             values = await self.store.values(self.members[1].name)
             self._ports = [port.name for port in fabric.decode(values[fabric.KEY]).initiators]
-            await self.peers.copy(values, api)
-            await asyncio.sleep(0.25)
+            await asyncio.sleep(0.1)
+            if values == await self.store.values(self.members[1].name):  # else the agent is writing
+                await self.peers.copy(values, api)
 
     async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(ConnectionError, EOFError):
@@ -144,8 +144,8 @@ class _Cluster:
                     b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n%s" % (response.status_code, len(body), body)
                 )
 
-    def inflict(self, verb: str, part: str) -> None:
-        faults.inflict(self.san, verb, part)
+    def inflict(self, fault: str, part: str) -> None:
+        faults.inflict(self.san, fault, part)
         for member in self.members:
             member.tree.write()
         self._answers.clear()
@@ -177,28 +177,22 @@ class _Cluster:
         return process
 
 
-@asynccontextmanager
-async def _cluster(size: int) -> AsyncIterator[_Cluster]:
-    async with AsyncExitStack() as stack:
-        cluster = _Cluster(stack, size)
-        await cluster.start()
-        yield cluster
-
-
 _until = partial(until, seconds=240)
 
 
 async def _measured() -> dict[int, dict[str, Row]]:
-    """Measure all idle clusters in the same minute, then the failures in the largest one alone."""
+    """Measure all idle clusters in the same minute, then the failures in the largest one."""
 
     async def of(cluster: _Cluster, *parts: Callable[[_Cluster], AsyncIterator[Row]]) -> dict[str, Row]:
         return {row.what: row for part in parts async for row in part(cluster)}
 
-    async with _cluster(_SIZES[2]) as many:
-        async with _cluster(_SIZES[1]) as some, _cluster(_SIZES[0]) as few:
-            await asyncio.sleep(_WARM_UP_SECONDS)
-            found = await asyncio.gather(*(of(cluster, _idle) for cluster in (few, some, many)))
-        found[2] |= await of(many, _switch_fails, _commands, _holder_fails)
+    async with AsyncExitStack() as stack:
+        # all before the first starts, because this blocks the ways to etcd and multipathd
+        clusters = [_Cluster(stack, size) for size in _SIZES]
+        await asyncio.gather(*(cluster.start() for cluster in clusters))
+        await asyncio.sleep(_WARM_UP_SECONDS)
+        found = await asyncio.gather(*(of(cluster, _idle) for cluster in clusters))
+        found[-1] |= await of(clusters[-1], _switch_fails, _commands, _holder_fails)
     return dict(zip(_SIZES, found, strict=True))
 
 
@@ -234,8 +228,8 @@ async def _switch_fails(cluster: _Cluster) -> AsyncIterator[Row]:
         waits.append(time.monotonic() - asked)
         return [len(cause["nodes"]) for cause in causes] == [cluster.size]
 
-    cluster.inflict("break", "switch-a")
     began, before = time.monotonic(), _cpu_seconds(pid)
+    cluster.inflict("break", "switch-a")
     await _until(is_one_cause)
     yield Row("a switch fails, until it is the one cause", time.monotonic() - began, unit="s", at_most=10)
     yield Row("CPU time of the holder until then", _cpu_seconds(pid) - before, unit="s")

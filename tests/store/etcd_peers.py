@@ -12,7 +12,7 @@ from pathfleet.core.fabric import report as fabric
 from pathfleet.core.report import node, nvme
 from pathfleet.store.etcd_gateway import Gateway
 from pathfleet.store.etcd_locks import grant, new_lease
-from pathfleet.store.etcd_messages import Done, Nothing, putting
+from pathfleet.store.etcd_messages import Done, Nothing, at, putting, removing
 from pathfleet.store.etcd_url import parse
 from tests.core.fabric.san import San
 
@@ -75,7 +75,7 @@ class GeneratedPeers:
         """Publish the values of a real node on all nodes, as far as they changed. All have their API at `api`."""
         before, self._contents = self._contents, {key: json.loads(each) | {"time": 0} for key, each in values.items()}
         self._contents[node.KEY]["api"] = api
-        if keys := [key for key, content in self._contents.items() if content != before.get(key)]:
+        if keys := [key for key in before | self._contents if self._contents.get(key) != before.get(key)]:
             await self._write(self.names, lambda name: self._values(name, keys))
 
     async def stop(self):
@@ -99,9 +99,12 @@ class GeneratedPeers:
         ports = enumerate(self._contents[fabric.KEY]["initiators"])
         own = {"initiators": [port | {"name": port_of(name, place)} for place, port in ports]}
         for key in keys or self._contents:
-            content = self._contents[key]
+            place = f"{self._address.prefix}/value/{name}/{key}"
+            if (content := self._contents.get(key)) is None:
+                yield removing(at(place))
+                continue
             value = wire.stamp(content | own if key == fabric.KEY else content, int(time.time()))
-            yield putting(f"{self._address.prefix}/value/{name}/{key}", value)
+            yield putting(place, value)
 
     async def _write(self, names, operations):
         async with self._writing:
