@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import Now, follow
+from pathfleet.core.alerts.overview import overview
 from pathfleet.core.alerts.record import RETRY_SECONDS, Message, Record
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from pathfleet.errors import Malformed
@@ -60,6 +61,34 @@ def test_a_thousand_silent_nodes_fit_and_keep_their_keys() -> None:
     begin, end = known.messages
     assert (begin.event, end.event) == ("begin", "end")
     assert {each.key for each in end.alerts} == {each.key for each in told.messages[0].alerts}
+
+
+def test_more_problems_than_the_record_holds_are_still_sent_and_end() -> None:
+    def step(time, conditions):
+        nonlocal known
+        content = record.encode(follow(replace(known, messages=()), Now(time, conditions, {"a": Route("x://y")})))
+        assert len(content) <= FILE_LIMIT
+        known = record.decode(content)
+        return known.messages
+
+    known = Record()
+    ports = tuple(
+        Condition(
+            f"initiator:{node}/{port}", "initiator", "warning", f"Port {port} on {node} is down", "", "", 1, (node,)
+        )
+        for node in (f"compute-{number:04}.rack12.example.com" for number in range(1000))
+        for port in (f"0x2100000e1ed0a1b{number}" for number in range(3))
+    )
+    array = Condition("array:1", "array", "error", "Array 1 is down", "", "", 1500)
+    assert [each.event for each in step(1000, ports)] == ["begin"]
+    assert not step(1200, ports)
+    (message,) = step(1500, (*ports, array))
+    assert message.severity == "error"
+    assert "Array 1 is down" in message.text
+    assert {each.state for each in overview((*ports, array), known, {}).alerts} == {"reported"}
+    later = [each for time in range(2000, 2500, 100) for each in step(time, (array,))]
+    assert [each.title for each in later if each.event == "begin"] == ["Array 1 is down"]
+    assert [*known.alerts] == ["array:1"]
 
 
 def test_a_removed_route_leaves_nothing_behind() -> None:

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition
 from pathfleet.core.alerts.record import Alert, Event, Item, Message, Record
+from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SEVERITIES
 from pathfleet.core.fabric.causes import UNSTEADY
@@ -47,6 +48,7 @@ class Now(Struct, frozen=True):
 
 def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
+    now = replace(now, conditions=fitted(now.conditions, record.alerts))
     present = {each.id: each for each in now.conditions if not each.muted}
     alerts = {**_current(record.alerts, present, now.time), **_absent(record.alerts, now)}
     alerts, begun = _announced(alerts, present, now)

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Record, RouteState
+from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SEVERITIES, Severity
 
@@ -79,7 +80,7 @@ def entries(record: Record, routes: Mapping[str, Route]) -> tuple[RouteEntry, ..
 
 def _alerts(conditions: Iterable[Condition], record: Record) -> Iterator[AlertEntry]:
     left = dict(record.alerts)
-    for each in conditions:
+    for each in fitted([*conditions], record.alerts) if record.alerts else conditions:
         known = left.pop(each.id, None)
         state: AlertState = "muted" if each.muted else "reported" if known and known.message else "waiting"
         since = known.since if known else each.since
