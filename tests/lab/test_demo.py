@@ -10,6 +10,7 @@ import socket
 import stat
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -191,7 +192,8 @@ async def test_the_settings_files_let_commands_see_each_host(
             shown, lab = Sysfs(tmp_path / host / "sys"), node.sysfs
             assert shown.ports(node.kernel.paths) == lab.ports(node.kernel.paths)
             assert shown.multipath_maps() == lab.multipath_maps()
-        ran = await run_beside("--config", str(demo.settings_file(host)), "status", "-o", "json")
+        status = partial(run_beside, "--config", str(demo.settings_file(host)), "status", "-o", "json")
+        ran = await until(status, lambda ran: all(row["daemon"] != "unknown" for row in json.loads(ran.out)["nodes"]))
         found = json.loads(ran.out)
     assert {row["transport"] for row in rows} == transports
     assert [(row["node"], row["online"], row["daemon"], row["reason"]) for row in found["nodes"]] == [
