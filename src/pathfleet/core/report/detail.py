@@ -75,7 +75,7 @@ def content(
     """
     verdicts = tuple(verdicts)
     made = zip(verdicts, (details_of or Details(detail_of))(verdicts, facts), strict=True)
-    found = [(verdict, detail) for verdict, detail in made if detail != _NOTHING and verdict.map.uuid]
+    found = [(verdict, detail) for verdict, detail in made if detail is not _NOTHING and verdict.map.uuid]
     details: dict[str, MapDetail] = {}
     for verdict, detail in sorted(found, key=lambda each: (rank(each[0].health), each[0].map.uuid)):
         details.setdefault(verdict.map.uuid, detail)

@@ -161,7 +161,7 @@ def pack(maps: Mapping[str, MapReport]) -> bytes:
         name=_sparse([row.name for row in rows]),
         array=_sparse([row.array for row in rows]),
     )
-    return zlib.compress(msgspec.json.encode(columns), 9) + bytes.fromhex("".join(tails))
+    return zlib.compress(msgspec.json.encode(columns)) + bytes.fromhex("".join(tails))
 
 
 def _sparse(column: list[T | None]) -> list[T | None]:
