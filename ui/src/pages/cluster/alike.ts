@@ -100,19 +100,19 @@ function told(cell: Cell): string {
  * listed. Nodes with different LUNs can thus fare alike, and a LUN has the same cell on all nodes with one key.
  */
 function fate(column: Column, rows: Row[]): { key: string; rank: number } {
+  const troubled = (cell: Cell | null) => cell && !isCalm(cell);
+  if (column.calm && !rows.some((row) => troubled(column.cell(row)))) return { key: CALM, rank: WORST_FIRST.length };
   const found = new Map<string, number[]>();
-  let [rank, calm] = [RANK[column.head.state], column.calm];
+  let rank = RANK[column.head.state];
   rows.forEach((row, place) => {
     const cell = column.cell(row);
     if (!cell) return;
     rank = Math.min(rank, RANK[cell.state]);
-    calm &&= isCalm(cell);
     const key = `${row.head.array} ${told(cell)}`;
     const places = found.get(key);
     if (places) places.push(place);
     else found.set(key, [place]);
   });
-  if (calm) return { key: CALM, rank: WORST_FIRST.length };
   const most = new Map<string, string>();
   for (const [key, places] of found) {
     const array = rows[places[0]!]!.head.array ?? "";
