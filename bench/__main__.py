@@ -1,4 +1,4 @@
-"""Run the benchmarks and print one table for each: `python -m bench [NAME...]`. A missed target is no error."""
+"""Run the benchmarks and print one table for each: `python -m bench [NAME...]`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Deadlines that leave out the time in which this process did not listen, so that its own load is no fault of etcd."""
+"""Deadlines without the time in which this process was too busy to read the response of etcd."""
 
 from __future__ import annotations
 
