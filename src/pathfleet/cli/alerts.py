@@ -24,7 +24,7 @@ from pathfleet.system.deliver import DEADLINE_SECONDS, deliver
 
 _PATH: Final = ("cluster", "multipath", "alerts")
 _STATES: Final = {
-    "waiting": "not reported yet, because it may end soon",
+    "waiting": "not reported yet",
     "reported": "reported",
     "ending": "its end is not confirmed yet",
     "muted": "muted",
