@@ -42,6 +42,13 @@ def test_a_node_without_luns_takes_no_port_out_of_its_controller(name):
     assert asked(nodes, "controller:array/1").answer == "no"
 
 
+@pytest.mark.parametrize(("link", "down", "is_named"), [("down", [0, 1, 2], True), ("up", [2], False)])
+def test_a_failed_port_names_its_controller_if_a_failed_switch_hides_the_other_port(link, down, is_named):
+    causes = told([node(f"n{n}", fc(link), down=down) for n in range(3)])
+    (port,) = (each for each in causes.values() if each.kind == "array-port")
+    assert ("It can also be controller 1" in port.remedy) == is_named
+
+
 def test_a_port_of_an_unknown_controller_is_no_proof():
     nodes = [node("n1", fc(groups=(1, 2, None)), {"lun": "u-u---"})]
     assert asked(nodes, "controller:array/1").answer == "cannot-tell"

@@ -184,6 +184,10 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     if cause.state == "unsteady" and part:
         wider = next((each for each in cause.also_possible if each.through != part.through), None)
         return _for_unsteady(cause, part, text, part_name(wider, graph, names) if wider and graph and names else "")
+    if part and part.kind == "array-port" and graph and names:
+        # another failure hides its other ports
+        hidden = (each for each in cause.also_possible if each.kind == "controller" and each.through != part.through)
+        text += "".join(f" It can also be {part_name(each, graph, names)}." for each in hidden)
     if graph and _has_gone_controller(cause, graph):
         text += " The kernel has given up, so run `nvme connect` after the repair."
     of_fabrics = [each for each in causes if each.kind in ("switch", "fabric") and each.state != "unsteady"]
