@@ -3,13 +3,18 @@
 import asyncio
 import doctest
 import tempfile
+import tomllib
 from pathlib import Path
 
 import pathfleet
+from pathfleet.api.client import Client
+from pathfleet.core.view import Status
+from pathfleet.errors import PathfleetError
 from pathfleet.lab import san_file
 from pathfleet.lab.demo import Demo
 from tests.capture.hosts import UP, cells, listing
 from tests.cli.commands import run_beside
+from tests.patience import until
 
 PAGE = Path(__file__).parents[1] / "docs/reference/python.md"
 
@@ -21,9 +26,13 @@ async def test_the_examples_run_and_a_bundle_has_what_the_agent_reads(tmp_path, 
     with tempfile.TemporaryDirectory() as directory:
         async with Demo.prepared(san_file.find("demo"), Path(directory, "lab")).running(), asyncio.timeout(120):
             monkeypatch.setenv("PATHFLEET_CONFIG", settings := f"{directory}/lab/pve1.toml")
-            live = None
-            while live is None or [each.maps_known for each in live.nodes] != [True] * 4:
-                live = await asyncio.to_thread(pathfleet.read_cluster)
+            # not `read_cluster`: without an agent it reads the store, which can be ahead of the agent's view
+            agent = Client(Path(tomllib.loads(await asyncio.to_thread(Path(settings).read_text))["api-socket"]))
+            live = await until(
+                lambda: agent.get(("cluster", "multipath", "status"), Status),
+                lambda status: [each.maps_known for each in status.nodes] == [True] * 4,
+                ignoring=PathfleetError,
+            )
             failed, tried = await asyncio.to_thread(doctest.testfile, str(PAGE), module_relative=False)
             assert (failed, tried > 0) == (0, True)
             assert (await run_beside("bundle", config=settings)).code == 0
