@@ -77,6 +77,15 @@ def test_an_offline_device_is_reported() -> None:
     assert bench.counts() == ALL_HEALTHY
 
 
+def test_an_offline_device_can_be_mended_after_it_was_removed() -> None:
+    bench = Bench()
+    bench.inflict("offline", "pve1:sda")
+    bench.inflict("logout", "array1")
+    bench.relieve("offline", "pve1:sda")
+    bench.relieve("logout", "array1")
+    assert (bench.counts(), bench.san.applied) == (ALL_HEALTHY, [])
+
+
 def test_closed_sessions_remove_their_paths_until_they_return() -> None:
     bench = Bench()
     bench.inflict("logout", "array1-ct0")

@@ -175,8 +175,15 @@ def relieve(san: San, fault: str, name: str, value: str = "") -> None:
         if (each.fault, each.component) == (fault, name) and where in ("", each.value.partition("=")[0])
     ]
     for each in reversed(there or [Applied(fault, name, value)]):
-        _change(san, each, there=False)
+        if not (there and _has_lost_its_device(san, each)):
+            _change(san, each, there=False)
         san.applied[:] = [other for other in san.applied if other != each]
+
+
+def _has_lost_its_device(san: San, case: Applied) -> bool:
+    """Return whether another fault removed the path device that had this one."""
+    host, _, device = case.component.partition(":")
+    return case.fault == "offline" and device not in san.node(host).kernel.paths
 
 
 def _change(san: San, case: Applied, *, there: bool) -> None:
