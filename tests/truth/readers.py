@@ -71,9 +71,9 @@ async def _status(config: Path, cells: list[tuple[str, str]]) -> Reading:
         return Reading("status", None, healthy=False, text=ran.err)
     lines = ran.out.splitlines()
     head = next((line for line in lines if line.startswith("LUN ")), "")
-    shown = {}
+    shown, table = {}, lines[lines.index(head) :] if head else []  # a cause above it can name a WWID too
     for node, wwid in cells:
-        row = next((line for line in lines if wwid in line), None)
+        row = next((line for line in table if wwid in line), None)
         column = re.search(rf"(?<= ){re.escape(node)}(?= |$)", head)
         shown[node, wwid] = _glyph(row[column.start() :].split()[0]) if row and column else ABSENT
     # causes follow the headline, and other problems the nodes
@@ -104,6 +104,7 @@ async def _matrix(socket: Path, node: str, cells: list[tuple[str, str]]) -> Read
     shown = {(node, wwid): _cell(by_wwid.get(wwid, {}).get(node)) for node, wwid in cells}
     counts = Counter(lun["cluster-state"] for lun in status["luns"])
     remarks = [*status["warnings"], *(row["reason"] for row in status["nodes"] if row["reason"])]
+    remarks += [each["title"] for each in status["problems"] if each["severity"] != "info"]
     healthy = set(counts) <= {"optimal"} and not remarks and not any("*" in word for word in shown.values())
     return Reading(reader, shown, healthy=healthy, text=json.dumps(counts), counts=counts)
 

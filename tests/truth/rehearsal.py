@@ -19,6 +19,8 @@ from tests.truth.topology import truth
 
 #: After this time all readers are up to date: a path check (20 s), a poll (10 s), a lease (15 s), and retries.
 SEEN_SECONDS = 45.0
+#: With two faults, a reader can wait for one node while another stops queueing. So that (30 s) must be over too.
+_QUEUED_SECONDS = SEEN_SECONDS + 30
 #: After an error, tasks wait up to 30 s before they try again.
 RECOVERED_SECONDS = 60.0
 #: The interval of checks for temporary errors.
@@ -37,11 +39,12 @@ class Rehearsal:
     async def lies(self, case: Case) -> tuple[list[Lie], list[Lie]]:
         """Begin and end faults. Returns the wrong outputs during the faults and after the repair."""
         healthy = truth(self._topology, ())
-        named = [self._named(fault) for fault in case]
+        # another fault can remove the device that is to go offline
+        named = [self._named(fault) for fault in sorted(case, key=lambda each: each.fault != "offline")]
         for fault, _ in named:
             await self._do("break", fault)
         true = truth(self._topology, [as_true for _, as_true in named])
-        broken = await self._watched(healthy, true, SEEN_SECONDS)
+        broken = await self._watched(healthy, true, _QUEUED_SECONDS if case[1:] else SEEN_SECONDS)
         broken += await self._judged(true, is_repaired=False)
         for fault, _ in reversed(named):
             await self._do("repair", fault)

@@ -32,6 +32,8 @@ _SANS = {
 }
 #: The cases of each SAN are split into this number of tests, which can run in parallel.
 _PARTS = 3
+#: Among many cases, a part would fail three times, and then it is right to warn that it comes and goes.
+_CASES_A_CLUSTER = 2
 #: A file system in memory, if there is one.
 _MEMORY = Path("/dev/shm")
 
@@ -45,7 +47,12 @@ def test_every_reader_shows_the_truth_during_and_after_faults(
     monkeypatch.setattr(demo, "_POWER_SECONDS", 1.0)
     with tempfile.TemporaryDirectory(dir=_MEMORY if _MEMORY.is_dir() else None) as directory:
         cases = _CASES[[*_SANS].index(name) + part * len(_SANS) :: _PARTS * len(_SANS)]
-        errors = timelapse.run(_lies(Path(directory, "lab"), _SANS[name], cases))
+        size = _CASES_A_CLUSTER if _PAIRS else len(cases)
+        errors = [
+            error
+            for start in range(0, len(cases), size)
+            for error in timelapse.run(_lies(Path(directory, f"{start}"), _SANS[name], cases[start : start + size]))
+        ]
     assert not errors, "\n".join(errors)
 
 
