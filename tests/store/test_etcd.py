@@ -195,6 +195,9 @@ class TestMembersOfEtcd:
                 await node.alive()
             leader = three.leader()
             gone = (leader, (leader + 1) % 3)
+            # a write needs only two members, so the third can be behind
+            async with EtcdStore.from_url(f"etcd://{three.endpoints[(leader + 2) % 3]}/{prefix}") as survivor:
+                await until(survivor.members, lambda found: found.nodes.keys() == {"a", "b"})
             three.kill(*gone)
             started = time.monotonic()
             members = await a.members()
