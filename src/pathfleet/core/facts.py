@@ -27,7 +27,8 @@ class Holder(Struct, frozen=True, rename="kebab"):
 class Disk(Struct, frozen=True, gc=False, rename="kebab"):
     """A path device or another disk. `map` is the WWID of the map that uses it, and `size` is in bytes.
 
-    `holders` and `mounts` include those of its partitions.
+    `holders` and `mounts` include those of its partitions. `answered`: the WWID that the disk itself gave just now,
+    null if it was not queried or gave none. `wwid` is the kernel's copy, which stays when a LUN number is reused.
     """
 
     device: str
@@ -41,6 +42,7 @@ class Disk(Struct, frozen=True, gc=False, rename="kebab"):
     partitions: tuple[str, ...] = ()
     holders: tuple[Holder, ...] = ()
     mounts: tuple[str, ...] = ()
+    answered: str | None = None
 
 
 class MapFacts(Struct, frozen=True, gc=False, rename="kebab"):
@@ -102,11 +104,15 @@ class ConfFile(Struct, frozen=True, rename="kebab"):
 
 
 class Unexamined(Struct, frozen=True, rename="kebab"):
-    """Something that could not be examined on a node, or in the cluster if `node` is null, and the reason."""
+    """Something that could not be examined on a node, or in the cluster if `node` is null, and the reason.
+
+    `counts`: it makes the doctor exit with 3 if nothing else is found.
+    """
 
     what: str
     why: str
     node: str | None = None
+    counts: bool = True
 
 
 class NodeFacts(Struct, frozen=True, rename="kebab"):
@@ -114,7 +120,9 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
 
     A null value means that LVM is not installed, or that reading failed. `files` are in the order in which multipathd
     reads them. `effective` is the reply to `show config local`. `key-checksums` has a checksum of the
-    reservation key of each map that has one.
+    reservation key of each map that has one. `settings` has the failover settings of maps, each set with its WWIDs.
+    `non-optimized`: the LUNs whose paths are all non-optimized by ALUA or ANA. `initiator-names`: the iSCSI initiator
+    names of its sessions.
     """
 
     node: str
@@ -131,6 +139,9 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     unexamined: tuple[Unexamined, ...] = ()
     key_checksums: dict[str, str] = {}
     subsystems: tuple[SubsystemFacts, ...] = ()
+    settings: tuple[tuple[dict[str, str], tuple[str, ...]], ...] = ()
+    non_optimized: tuple[str, ...] = ()
+    initiator_names: tuple[str, ...] = ()
 
 
 def sharing(facts: NodeFacts, pool: dict[Any, Any]) -> NodeFacts:
