@@ -3,6 +3,8 @@
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from pathfleet._version import __version__ as __version__
+
 if TYPE_CHECKING:
     from pathfleet.capture.audit import Audit
     from pathfleet.core.paths.listing import Answer
@@ -11,7 +13,6 @@ if TYPE_CHECKING:
     from pathfleet.library import read_captures, read_cluster, read_node
 
 __all__ = ["Answer", "Audit", "PathfleetError", "Status", "read_captures", "read_cluster", "read_node"]
-__version__ = "0.3.0"
 
 _MODULES = {
     "Answer": "core.paths.listing",

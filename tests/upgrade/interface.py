@@ -133,7 +133,7 @@ def _python_names(only_exported):
             continue
         module = import_module(found.name)
         body = ast.parse(inspect.getsource(module)).body
-        for name in getattr(module, "__all__", () if only_exported else _defined(body)):
+        for name in vars(module).get("__all__", () if only_exported else [*_defined(body), *_moved(module)]):
             yield found.name, name + _form(module, name)
         for node in () if only_exported else body:
             if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
@@ -141,6 +141,11 @@ def _python_names(only_exported):
                 parameters = re.findall(r"\w+", _form(module, node.name))
                 names = [name for name in _defined(node.body) if hasattr(owner, name) and name not in parameters]
                 yield from ((f"{found.name}:{node.name}", name + _form(owner, name)) for name in names)
+
+
+def _moved(module):
+    """Return the names that a module answers to, but does not hold."""
+    return [name for name in getattr(module, "__all__", ()) if name not in vars(module)]
 
 
 def _defined(body):

@@ -15,7 +15,7 @@ from itertools import chain, repeat
 from types import MappingProxyType
 from typing import Protocol
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.agent.collect import Collector, Snapshot
 from pathfleet.agent.publish import Publisher
 from pathfleet.core.paths.health import rank

@@ -13,7 +13,7 @@ from urllib.parse import unquote
 
 from starlette.requests import Request
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.api.forward import CLIENT_HEADER, ROLE_HEADER
 from pathfleet.api.node_proof import Proofs
 from pathfleet.api.session import CSRF_HEADER, Sessions, proven

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Struct
 from starlette.responses import Response, StreamingResponse
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.api.envelope import JSONResponse, envelope, takes_gzip
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role

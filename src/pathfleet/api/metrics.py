@@ -22,7 +22,7 @@ from prometheus_client.openmetrics import exposition as openmetrics
 from prometheus_client.registry import Collector
 from starlette.responses import Response
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.api import traffic_metrics
 from pathfleet.api.cluster import ready
 from pathfleet.api.metric_families import Families, gauge, info, label, one_of

@@ -8,7 +8,7 @@ from typing import Any, Final
 import msgspec
 from starlette.responses import Response
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.api.envelope import Failure
 from pathfleet.api.operation import Operation
 from pathfleet.api.parameters import FORM, JSON, fits_form

@@ -14,7 +14,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.capture.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, paths
 from pathfleet.core.paths.maps import PathGroup
 from pathfleet.core.paths.nvme import NvmePath

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.agent.connections import Connections
 from pathfleet.capture import topology
 from pathfleet.capture.model import SIZE_LIMIT, Capture, paths

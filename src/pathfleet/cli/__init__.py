@@ -15,7 +15,7 @@ from pathlib import Path
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.cli import apart
 from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError
 

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
-from msgspec import Struct
-
-from pathfleet.core.matrix.matrix import WORST_FIRST, Document, Lun, NodeRow
-from pathfleet.core.view import status_of
+from pathfleet._released import names_of
+from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow
 
 _NAMES = 3
 ONLINE = {True: "online", False: "offline", None: "unknown"}
@@ -52,17 +51,5 @@ def daemon_of(node: NodeRow) -> str:
     return f"was {node.daemon}" if (node.online is not True or is_past) and node.daemon != "unknown" else node.daemon
 
 
-class Remark(Struct, frozen=True):
-    """A problem as one sentence. `word` is a state, a flag or a subject."""
-
-    word: str
-    text: str
-
-
-def remarks(document: Document) -> list[Remark]:
-    """Return the problems that are no causes, for programs written against release 0.2."""
-    return [
-        Remark(each.code.removeprefix("luns-") if each.cells else each.kind, f"{each.title}: {each.detail}")
-        for each in status_of(document).problems
-        if not each.cause
-    ]
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.cluster import proxmox, store_files
 from pathfleet.core.wire import Time
 from pathfleet.errors import Busy, Malformed

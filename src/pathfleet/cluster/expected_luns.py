@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from pathfleet.core.cluster_files import FILES, ClusterFiles
-from pathfleet.core.matrix.expectation import Expectations
+from typing import TYPE_CHECKING
+
+from pathfleet._released import names_of
+from pathfleet.core.cluster_files import FILES
 from pathfleet.store import Store
 
 
@@ -12,9 +14,5 @@ async def read_files(store: Store) -> dict[str, bytes]:
     return {name: file.content for name in FILES if (file := await store.read(name))}
 
 
-class ExpectedLuns(ClusterFiles):
-    """The files of a store, without a view."""
-
-    async def read(self, store: Store) -> Expectations:
-        """Read the files again. Raises StoreError."""
-        return self.take(await read_files(store))
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

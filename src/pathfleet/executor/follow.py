@@ -11,7 +11,7 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet import __version__
+from pathfleet._version import __version__
 from pathfleet.cluster import proxmox, rollout_state
 from pathfleet.cluster.node_values import NodeValues
 from pathfleet.cluster.rollout_state import Cluster

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet._released import names_of
 from pathfleet.core.doctor.findings import Examined, Match, Severity
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import HANDLING, Problem, in_use, problems, title
+from pathfleet.core.doctor.problems import HANDLING, Problem, in_use, title
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric.causes import UNSTEADY
-from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
+from pathfleet.core.fabric.document import OF_UNKNOWN
 from pathfleet.core.matrix.reason import shortened
 
 #: How long a cause must last before it is reported. Errors have settled, which takes 10 to 25 s.
@@ -154,20 +154,5 @@ def _lun_by_lun(
         )
 
 
-def of_causes(
-    causes: Collection[CauseEntry], mutes: Collection[Mute] = (), *, by_proxmox: bool = False
-) -> Iterator[Condition]:
-    """Yield the conditions of these causes, for programs written against release 0.2."""
-    examined = Examined(0, causes=tuple(causes), mutes=tuple(mutes), by_proxmox=by_proxmox)
-    yield from of_problems(problems(examined), examined)
-    for each in causes:
-        if each.kind in ("daemon", "report"):  # their rules need the columns of the nodes
-            codes = {code for code, handling in HANDLING.items() if handling.cause == "node"}
-            muted = any(mute.code in codes and mute.subject in (None, *each.nodes) for mute in mutes)
-            told = each.id, each.kind, each.severity, each.title, each.effect, each.remedy, each.since, each.nodes
-            yield Condition(*told, DELAYS[each.severity], muted=muted, luns=each.luns)
-
-
-def of_findings(examined: Examined) -> Iterator[Condition]:
-    """Yield the conditions that are no causes, for programs written against release 0.2."""
-    return (each for each in of_problems(problems(examined), examined) if not each.cause)
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet._released import names_of
 from pathfleet.core.fabric import texts, users
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
@@ -65,17 +65,6 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     users: tuple[AffectedUser, ...] = ()
     slowness: Slowness | None = None
     users_unknown: tuple[str, ...] = ()
-
-
-class Explained:
-    """The `cells` of causes as a set, for programs written against release 0.2."""
-
-    def __init__(self, causes: Iterable[CauseEntry]) -> None:
-        self._cells = [cells for cause in causes if cause.state != "unsteady" for cells in cause.cells or (cause,)]
-
-    def __contains__(self, cell: tuple[str, str]) -> bool:
-        """Return whether there is a cause for a LUN (its WWID) on a node."""
-        return any(cell[0] in each.luns and cell[1] in each.nodes for each in self._cells)
 
 
 class CausesDocument(Struct, frozen=True):
@@ -214,3 +203,7 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         users=hit[: users.LISTED],
         users_unknown=unknown,
     )
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

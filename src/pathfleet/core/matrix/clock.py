@@ -3,31 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
-from msgspec import Struct
-
+from pathfleet.core.matrix.column import Column, WrongClock
 from pathfleet.core.wire import REFRESH, STALE
 
-if TYPE_CHECKING:
-    from pathfleet.core.matrix.column import Column
+__all__ = ["WrongClock", "wrong_clock"]
 
 #: The last values of nodes with equal clocks are at most this far apart.
 _SPREAD = REFRESH + 30
-
-
-class WrongClock(Struct, frozen=True):
-    """The clock of this `node`, which differs from that of most nodes."""
-
-    node: str
-    is_ahead: bool
-
-    @property
-    def says(self) -> str:
-        """The problem in words. Old reports look the same if their agents stopped together."""
-        if self.is_ahead:
-            return f"the clock of {self.node} is ahead of the other nodes, unless their agents stopped together"
-        return f"the clock of {self.node} is behind the other nodes"
 
 
 def wrong_clock(own: str | None, columns: Iterable[Column], now: int) -> WrongClock | None:

@@ -10,7 +10,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.report import FabricReport, connections_of, digest
-from pathfleet.core.matrix.clock import WrongClock
 from pathfleet.core.matrix.published import Published, read
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths import arrays
@@ -52,6 +51,20 @@ class Source(Struct, frozen=True):
     doubt: str | None
     gap: str | None = None
     by_proxmox: bool = False
+
+
+class WrongClock(Struct, frozen=True):
+    """The clock of this `node`, which differs from that of most nodes."""
+
+    node: str
+    is_ahead: bool
+
+    @property
+    def says(self) -> str:
+        """The problem in words. Old reports look the same if their agents stopped together."""
+        if self.is_ahead:
+            return f"the clock of {self.node} is ahead of the other nodes, unless their agents stopped together"
+        return f"the clock of {self.node} is behind the other nodes"
 
 
 class Column(Struct, frozen=True, dict=True):

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
-from msgspec.structs import asdict, replace
+from msgspec.structs import asdict
 
+from pathfleet._released import names_of
 from pathfleet.core.config.applied import Applied
-from pathfleet.core.fabric.document import CauseEntry, Explained
+from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import Aliases, LunFacts, taken, warnings
@@ -118,18 +120,6 @@ class Document(Struct, frozen=True, rename="kebab"):
     nodes: list[NodeRow]
     warnings: tuple[str, ...] = ()
     causes: tuple[CauseEntry, ...] = ()
-
-
-def without_explained_flags(document: Document) -> Document:
-    """Return the matrix without flags that follow from a cause, for programs written against release 0.2."""
-    explained, following = Explained(document.causes), ("single-domain", "below-expected", "marginal", "queueing")
-
-    def plain(wwid: str, node: str, cell: AgedCell) -> AgedCell:
-        flags = tuple(flag for flag in cell.flags if flag not in following or (wwid, node) not in explained)
-        return replace(cell, flags=flags)
-
-    rows = ((lun, {node: plain(lun.wwid, node, cell) for node, cell in lun.nodes.items()}) for lun in document.luns)
-    return replace(document, luns=[replace(lun, nodes=nodes) for lun, nodes in rows])
 
 
 def is_calm(lun: Lun) -> bool:
@@ -241,3 +231,7 @@ def lun(
             aged = known[id(cell)] = AgedCell(**asdict(cell), age=ages[node])
         nodes[node] = aged
     return Lun(**asdict(head), nodes=nodes)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -1,0 +1,52 @@
+"""Public names of releases that the code no longer uses, or that moved.
+
+Each has a row in `MOVED`, and its old module ends with:
+
+    if not TYPE_CHECKING:
+        __getattr__ = names_of(__name__)
+
+The modules of this package are adapters. Nothing else imports them.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from importlib import import_module
+from typing import Final
+
+#: From `old module:name` to `new module`, or to `new module:new name`. Modules are below `pathfleet`. Keep it sorted.
+MOVED: Final = {
+    "cli.remarks:Remark": "_released.matrix",
+    "cli.remarks:remarks": "_released.matrix",
+    "cluster.expected_luns:ExpectedLuns": "_released.expected_luns",
+    "core.alerts.conditions:of_causes": "_released.conditions",
+    "core.alerts.conditions:of_findings": "_released.conditions",
+    "core.fabric.document:Explained": "_released.matrix",
+    "core.matrix.matrix:without_explained_flags": "_released.matrix",
+}
+
+
+def moved_from(module_name: str) -> list[str]:
+    """Return the names that a module had in a release, and that are elsewhere now."""
+    start = _row(module_name, "")
+    return [row.removeprefix(start) for row in MOVED if row.startswith(start)]
+
+
+def names_of(module_name: str) -> Callable[[str], object]:
+    """Return the `__getattr__` of a module. It imports the new home of a name at its first use."""
+
+    def find(name: str) -> object:
+        if name == "__all__":  # `import *` asks for it, and would else take only what the module still has
+            present = (each for each in vars(sys.modules[module_name]) if not each.startswith("_"))
+            return [*present, *moved_from(module_name)]
+        if (place := MOVED.get(_row(module_name, name))) is None:
+            raise AttributeError(f"module {module_name!r} has no attribute {name!r}")
+        home, _, new_name = place.partition(":")
+        return getattr(import_module(f"pathfleet.{home}"), new_name or name)
+
+    return find
+
+
+def _row(module_name: str, name: str) -> str:
+    return f"{module_name.removeprefix('pathfleet.')}:{name}"

@@ -1,0 +1,30 @@
+"""The two sources of alerts in release 0.2."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from pathfleet.core.alerts.conditions import DELAYS, Condition, of_problems
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems import HANDLING, problems
+from pathfleet.core.fabric.document import CauseEntry
+
+
+def of_causes(
+    causes: Collection[CauseEntry], mutes: Collection[Mute] = (), *, by_proxmox: bool = False
+) -> Iterator[Condition]:
+    """Yield the conditions of these causes."""
+    examined = Examined(0, causes=tuple(causes), mutes=tuple(mutes), by_proxmox=by_proxmox)
+    yield from of_problems(problems(examined), examined)
+    for each in causes:
+        if each.kind in ("daemon", "report"):  # their rules need the columns of the nodes
+            codes = {code for code, handling in HANDLING.items() if handling.cause == "node"}
+            muted = any(mute.code in codes and mute.subject in (None, *each.nodes) for mute in mutes)
+            told = each.id, each.kind, each.severity, each.title, each.effect, each.remedy, each.since, each.nodes
+            yield Condition(*told, DELAYS[each.severity], muted=muted, luns=each.luns)
+
+
+def of_findings(examined: Examined) -> Iterator[Condition]:
+    """Yield the conditions that are no causes."""
+    return (each for each in of_problems(problems(examined), examined) if not each.cause)
