@@ -9,7 +9,7 @@ import pytest
 from pathfleet.core.facts import Holder, LvmDevice, LvmGroup, NodeFacts
 from pathfleet.errors import CannotTell
 from pathfleet.system import examine_disks, examine_lvm
-from pathfleet.system.examine import examine
+from pathfleet.system.examine import examine, signs
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Ended, NotDone
 from tests.fakes import FakeDaemon, hangs
@@ -284,3 +284,23 @@ def test_unreadable_mounts_are_an_error(node: Node) -> None:
     (node.root / "proc").mkdir()
     with pytest.raises(CannotTell, match="cannot read the mounts"):
         examine_disks.of_luns(node.root / "sys")
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("etc/multipath.conf", CONFIG),
+        ("etc/multipath/conf.d/a.conf", CONFIG),
+        ("etc/lvm/devices/system.devices", ""),
+        ("sys/block/dm-9/size", "1"),
+        ("proc/self/mountinfo", "22 1 8:1 / /srv rw - ext4 /dev/sda1 rw\n"),
+    ],
+)
+def test_the_signs_change_with_files_disks_and_mounts(node: Node, name: str, content: str) -> None:
+    node.write("etc/multipath/conf.d/a.conf", "")
+    before = signs(node.root / "sys")
+    node.write("sys/block/loop3/size", "1")
+    node.write("proc/self/mountinfo", "23 1 0:5 / /run/user/0 rw - tmpfs tmpfs rw\n")
+    assert signs(node.root / "sys") == before
+    node.write(name, content)
+    assert signs(node.root / "sys") != before

@@ -6,6 +6,7 @@ It starts no program and opens no device, because an imported topology has the W
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
@@ -13,6 +14,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask
 from pathfleet.core.storage.tasks import Holder, PathSeen
 from pathfleet.errors import CannotTell
@@ -26,13 +28,13 @@ from pathfleet.executor.service import Executor, TaskSocket
 from pathfleet.lab.control import Question, ask
 from pathfleet.lab.devices import Map
 from pathfleet.lab.kernel import Kernel
-from pathfleet.lab.node import LabSysfs, Node
+from pathfleet.lab.node import LabSysfs, Node, facts_of
 from pathfleet.lab.nvme import Head
 from pathfleet.lab.storage import Groups, Tools
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.system.dropins import Files
-from pathfleet.system.examine import examine
+from pathfleet.system.examine import of_daemon, with_lvm
 from pathfleet.system.lun import FoundMap, Lun
 from pathfleet.system.lvm import LVM
 from pathfleet.system.multipathd import Multipathd
@@ -126,7 +128,8 @@ class LabLun(Lun):
         return ()  # only maps have users
 
     def rescan(self, name: str) -> None:
-        if self._sysfs.names(f"block/{name}"):  # a namespace follows its size automatically
+        is_native = name not in self._kernel.paths and self._sysfs.names(f"block/{name}")
+        if is_native:  # a namespace follows its size automatically
             return
         path = self._kernel.paths.get(name)
         if path is None or not self._kernel.carries(path):
@@ -189,7 +192,11 @@ def counter(
     multipathd = Multipathd(node.multipathd_socket)
     files, wwids = Files(node.directory, state), Wwids(node.directory, state)
     maps = MapWork(multipathd, lun=LabLun(node.kernel, groups, tools, blank), lvm=LVM(tools, tools), run=tools)
-    look = partial(examine, node.name, multipathd=multipathd, sysfs=sysfs, run=tools, lvm=Path("lvm"))
+
+    async def look() -> NodeFacts:
+        outputs = await of_daemon(multipathd)
+        return await with_lvm(facts_of(node, int(time.time()), outputs), tools, Path("lvm"))
+
     read = partial(read_setup, multipathd, files, wwids, node.sysfs, sysfs)
     work = GroupWork(maps, run=tools, zero=lambda *_: None)
     return TaskSocket(Executor(maps, work, look, read, proxmox=proxmox), ())

@@ -5,20 +5,29 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
+from msgspec.structs import replace
+
+from pathfleet.core.facts import NodeFacts, Unexamined
+from pathfleet.core.paths import maps
 from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
-from pathfleet.lab import configuration, devices, nvme
+from pathfleet.lab import configuration, devices, identity, nvme
 from pathfleet.lab.assembly import Bindings
 from pathfleet.lab.clock import Clock
 from pathfleet.lab.configuration import DEFAULTS, Configuration
 from pathfleet.lab.connections import port_of
 from pathfleet.lab.daemon import Daemon
+from pathfleet.lab.effective import config_text
 from pathfleet.lab.fabric import Fabric
 from pathfleet.lab.kernel import Kernel
-from pathfleet.lab.server import Server
+from pathfleet.lab.replies import Replies
+from pathfleet.lab.server import Manner, Server
+from pathfleet.lab.sysfs_tree import device_files
 from pathfleet.lab.topology import Host
 from pathfleet.lab.uevents import Channel, LabUevents
+from pathfleet.system import facts
+from pathfleet.system.examine import with_files
 from pathfleet.system.sysfs import MapDevice, Sysfs
 
 
@@ -32,11 +41,12 @@ class LabSysfs(Sysfs):
         self._nvme: tuple[object, dict[str, dict[str, str]]] = (), {}
 
     def names(self, path: str) -> tuple[str, ...] | None:
-        """Return the names in a directory. Only those of native NVMe exist."""
-        return tuple(sorted(self._directory(path))) or None
+        """Return the names in a directory. Only those of block devices, iSCSI sessions and native NVMe exist."""
+        found = tuple(sorted(self._directory(path)))
+        return found if found or path == "block" else None
 
     def content(self, path: str) -> bytes | None:
-        """Return the bytes of a file. Only those of native NVMe exist."""
+        """Return the bytes of a file."""
         directory, _, name = path.rpartition("/")
         return self._directory(directory).get(name, "").encode() or None
 
@@ -47,7 +57,28 @@ class LabSysfs(Sysfs):
     def _directory(self, path: str) -> dict[str, str]:
         if (current := self._kernel.nvme.devices) is not self._nvme[0]:
             self._nvme = current, nvme.directories(current)
-        return self._nvme[1].get(path, {})
+        kernel, found = self._kernel, self._nvme[1].get(path, {})
+        match path.split("/"):
+            case ["block"]:
+                return found | dict.fromkeys((*kernel.paths, *(f"dm-{minor}" for minor in [*kernel.by_minor])), "")
+            case ["block", name, *below] if device := kernel.paths.get(name):
+                return self._of_disk(device, "/".join(below))
+            case ["block", name, "dm"] if map_ := self._map(name):
+                return {"name": map_.name, "uuid": f"mpath-{map_.wwid}"}
+            case ["class", "iscsi_session"]:
+                return {f"session{each.session}": "" for each in kernel.listed() if each.transport == "iscsi"}
+            case ["class", "iscsi_session", _]:
+                return {"initiatorname": identity.iqn(kernel.host)}
+        return found
+
+    def _of_disk(self, path: devices.Path, below: str) -> dict[str, str]:
+        if below == "holders":
+            map_ = self._kernel.maps.get(path.lun.wwid)
+            return {f"dm-{map_.minor}": ""} if map_ and path in map_.paths else {}
+        if below == "device":
+            serial = path.lun.lun.wwid[-16:] if path.name.startswith("sd") else ""
+            return device_files(self._kernel, path) | {"serial": serial}
+        return {} if below else {"dev": path.dev_t, "size": str(path.size // 512), "wwid": path.lun.wwid}
 
     def ports(self, devices: Iterable[str]) -> dict[str, Port]:
         """Return the ports of each path device that exists."""
@@ -161,6 +192,27 @@ class Node:
             self.start_daemon()
         else:
             self.daemon.stop()
+
+
+def facts_of(node: Node, time: int = 0, of_daemon: facts.Outputs | None = None) -> NodeFacts:
+    """Return the current facts of a host, without LVM. Reads its multipathd directly unless `of_daemon` is given."""
+    outputs = of_daemon or _of_daemon(node)
+    if node.directory is not None:
+        outputs = with_files(outputs, node.directory / "multipath.conf", node.directory)
+    mounts: dict[str | None, list[str]] = {path.dev_t: [place] for path, place in node.kernel.mounts.items()}
+    return facts.facts_of(node.name, time, node.sysfs, replace(outputs, mounts=(mounts, None)))
+
+
+def _of_daemon(node: Node) -> facts.Outputs:
+    daemon = node.daemon
+    if not daemon.alive:
+        return facts.Outputs(maps.Daemon.NOT_RUNNING.value, "multipathd is not running")
+    if not daemon.works or node.server.manner not in (Manner.ANSWERS, Manner.SLOW):
+        why = "multipathd does not respond"
+        return facts.Outputs(reason=why, unexamined=(Unexamined("multipathd", why),))
+    listed = maps.decode(b"".join(Replies(daemon).maps_json()))
+    effective = config_text(daemon, local=True).decode(errors="replace")
+    return facts.Outputs(maps.Daemon.RUNNING.value, None, listed, node.host.version, effective)
 
 
 def _base(fabric: Fabric) -> Configuration:

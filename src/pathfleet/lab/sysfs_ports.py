@@ -10,6 +10,7 @@ from pathfleet.core.fabric.observation import Session
 from pathfleet.core.fabric.report import UP, Initiator, Target
 from pathfleet.lab.connections import adapter_of, in_full, interface_name
 from pathfleet.lab.fabric import Nexus
+from pathfleet.lab.identity import iqn
 
 #: A tree by path: the content of a file, the target of a link, or None for a directory.
 Entries = dict[str, bytes | str | None]
@@ -76,7 +77,9 @@ def write_session(tree: Entries, nexus: Nexus, session: Session) -> None:
         tree[f"{above}/phy-{nexus.instance}:0"] = f"../phy-{nexus.instance}:0"
     elif nexus.transport == "iscsi":
         state = "LOGGED_IN" if is_up else "FAILED"
-        _class(tree, f"{remote}/iscsi_session/{name}", targetname=nexus.node, state=state)
+        _class(
+            tree, f"{remote}/iscsi_session/{name}", targetname=nexus.node, initiatorname=iqn(nexus.host), state=state
+        )
         _write_addresses(tree, nexus, session)
     else:
         address, port = _split(nexus.target.address)

@@ -100,13 +100,23 @@ def _write_path(tree: Entries, path: devices.Path, kernel: Kernel) -> None:
         return
     device = f"{remote_of(nexus)}/target{nexus.instance}:0:{nexus.target_id}/{path.hctl}/block/{path.name}"
     _block(tree, device, path)
-    state = "offline" if path.offline else "running" if nexus.connected else "transport-offline"
-    write_texts(tree, f"{device}/device", state=state, access_state=access_state(kernel.fabric, path) or "")
-    write_texts(
-        tree, f"{device}/device", wwid=_designator(path.lun.wwid), vendor=nexus.array.vendor, model=nexus.array.product
-    )
+    write_texts(tree, f"{device}/device", **device_files(kernel, path))
     tree[f"{device}/device/vpd_pg80"] = _serial(path.lun.lun.wwid[-16:])
     tree[f"{device}/device/vpd_pg83"] = _port_group(group_of(nexus))
+
+
+def device_files(kernel: Kernel, path: devices.Path) -> dict[str, str]:
+    """Return the text files in the directory `device` of a disk."""
+    nexus = path.nexus
+    if nexus.transport == "nvme-tcp":
+        return {"model": nexus.array.product}
+    return {
+        "state": "offline" if path.offline else "running" if nexus.connected else "transport-offline",
+        "access_state": access_state(kernel.fabric, path) or "",
+        "wwid": _designator(path.lun.wwid),
+        "vendor": nexus.array.vendor,
+        "model": nexus.array.product,
+    }
 
 
 def _port_group(group: int | None) -> bytes:

@@ -25,19 +25,36 @@ def disks(
     sysfs: Path, maps: Mapping[str, MapDevice], targets: Mapping[str, str]
 ) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
     """Return each disk that has a WWID or is a path of one of `maps`, and the reasons for missing facts."""
-    reader = Sysfs(sysfs)
-    luns = reader.luns()
-    if luns is None:
+    mounts, trouble = mounts_below(sysfs.parent)
+    found = in_sysfs(Sysfs(sysfs), maps, targets, mounts, {})
+    if found is None:
         return None, (f"cannot read {sysfs}/block",)
+    return found, (trouble,) if trouble else ()
+
+
+def in_sysfs(
+    sysfs: Sysfs,
+    maps: Mapping[str, MapDevice],
+    targets: Mapping[str, str],
+    mounts: Mounts,
+    answered: Mapping[str, str],
+) -> tuple[Disk, ...] | None:
+    """Return each disk that has a WWID or is a path of one of `maps`, None if the disks cannot be listed."""
+    luns = sysfs.luns()
+    if luns is None:
+        return None
     wwids = {device: wwid for wwid, devices in luns.items() for device in devices}
     map_of = {device: wwid for wwid, map_ in maps.items() for device in map_.slaves or ()}
-    mounts, trouble = mounts_below(sysfs.parent)
-    names = sorted({*wwids, *map_of})
-    found = [
-        replace(read_disk(reader, name, mounts), wwid=wwids.get(name), map=map_of.get(name), target=targets.get(name))
-        for name in names
-    ]
-    return tuple(found), (trouble,) if trouble else ()
+    return tuple(
+        replace(
+            read_disk(sysfs, name, mounts),
+            wwid=wwids.get(name),
+            map=map_of.get(name),
+            target=targets.get(name),
+            answered=answered.get(name),
+        )
+        for name in sorted({*wwids, *map_of})
+    )
 
 
 def of_luns(sysfs: Path) -> tuple[Disk, ...]:

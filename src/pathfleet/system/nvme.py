@@ -228,15 +228,15 @@ _word = lru_cache(maxsize=16)(cleaned)
 _UNREADABLE: Final = Reading(error="cannot list the NVMe controllers in sysfs")
 
 
-def subsystems(sysfs: Sysfs) -> tuple[SubsystemFacts, ...]:
-    """Return the namespaces by subsystem, for the doctor."""
+def subsystems(sysfs: Sysfs, known: Sequence[Namespace] | None = None) -> tuple[SubsystemFacts, ...]:
+    """Return the namespaces by subsystem, for the doctor. Reads them unless they are `known`."""
 
     def is_written(device: str) -> bool:
         # the fifth field counts writes (the kernel's Documentation/block/stat.rst)
         return any(map(_number, (sysfs.text(f"block/{device}/stat") or "").split()[4:5]))
 
     found = defaultdict[Subsystem, list[Namespace]](list)
-    for namespace in Namespaces(sysfs).read().namespaces:
+    for namespace in Namespaces(sysfs).read().namespaces if known is None else known:
         found[namespace.subsystem].append(namespace)
     return tuple(
         SubsystemFacts(

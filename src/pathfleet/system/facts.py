@@ -1,0 +1,148 @@
+"""Build the facts of a node from its sysfs and the outputs of its programs, live or captured.
+
+Synchronous, and reads nothing but the given sysfs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.config import effective, reservations
+from pathfleet.core.facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined, without_keys
+from pathfleet.core.paths.health import Facts, KernelMap, flags, judge, usable
+from pathfleet.core.paths.maps import Daemon, Map, Path
+from pathfleet.system import examine_disks, nvme
+from pathfleet.system.examine_disks import Mounts
+from pathfleet.system.sysfs import MapDevice, Sysfs
+
+#: The priority of an active, non-optimized path (libmultipath, prioritizers/alua.c).
+_NON_OPTIMIZED_PRIORITY = 10
+
+
+class Outputs(Struct, frozen=True):
+    """What a node tells beside its sysfs. None is unknown, and `unexamined` has the reasons.
+
+    `daemon` is a word of Daemon, `maps` is multipathd's list, and `effective` its reply to `show config local`.
+    `shown`: further settings by WWID that a listing prints, such as `hwhandler`. `prkeys`: the text of that file.
+    `mounts`: as from `mounts_below`. `answered`: by path device, the WWID that the disk itself gave.
+    """
+
+    daemon: str = Daemon.NOT_RESPONDING.value
+    reason: str | None = None
+    maps: tuple[Map, ...] | None = None
+    version: str | None = None
+    effective: str | None = None
+    shown: Mapping[str, Mapping[str, str]] = {}
+    lvm: Lvm | None = None
+    files: tuple[ConfFile, ...] = ()
+    wwids: tuple[str, ...] | None = None
+    prkeys: str = ""
+    mounts: tuple[Mounts, str | None] = ({}, "the mounts are unknown")
+    answered: Mapping[str, str] = {}
+    unexamined: tuple[Unexamined, ...] = ()
+
+
+def facts_of(node: str, time: int, sysfs: Sysfs, outputs: Outputs) -> NodeFacts:
+    """Return the facts of a node, without reservation keys. What sysfs lacks is None and listed as unexamined."""
+    listed, kernel = outputs.maps or (), sysfs.multipath_maps()
+    slaves = (device for map_ in (kernel or {}).values() for device in map_.slaves or ())
+    ports = sysfs.ports({*(path.dev for path in _paths(*listed)), *slaves})
+    names = {map_.sysfs for map_ in listed} | {map_.dm for map_ in (kernel or {}).values()}
+    sizes = {name: size for name in names if (size := sysfs.size_bytes(name)) is not None}
+    counts = {wwid: KernelMap(len(map_.slaves or ())) for wwid, map_ in (kernel or {}).items()}
+    maps = _maps(outputs.maps, kernel, Facts(sizes=sizes, ports=ports, kernel=counts))
+    targets = {device: port.target for device, port in ports.items() if port.target}
+    disks = examine_disks.in_sysfs(sysfs, kernel or {}, targets, outputs.mounts[0], outputs.answered)
+    trouble = "cannot list the block devices in sysfs" if disks is None else outputs.mounts[1]
+    unexamined = (*outputs.unexamined, *([Unexamined("disks", trouble)] if trouble else ()))
+    namespaces = nvme.Namespaces(sysfs).read().namespaces
+    return NodeFacts(
+        node,
+        time,
+        outputs.daemon,
+        outputs.reason,
+        outputs.version,
+        maps,
+        disks,
+        outputs.lvm,
+        tuple(replace(file, text=without_keys(file.text)) for file in outputs.files),
+        outputs.wwids,
+        outputs.effective and without_keys(outputs.effective),
+        tuple(replace(each, node=node) for each in unexamined),
+        key_checksums=reservations.checksums(reservation_keys(outputs), outputs.prkeys),
+        subsystems=nvme.subsystems(sysfs, namespaces),
+        non_optimized=tuple(
+            sorted(lun.uuid for lun in (*listed, *namespaces) if _is_non_optimized(lun, sysfs, outputs.shown))
+        ),
+        initiator_names=_initiator_names(sysfs),
+    )
+
+
+def reservation_keys(outputs: Outputs) -> Mapping[str, str]:
+    """Return the setting `reservation_key` of each map that has one."""
+    if outputs.effective is None or reservations.KEYWORD not in outputs.effective:
+        return {}
+    return reservations.of_luns(effective.of_text(outputs.effective), (map_.uuid for map_ in outputs.maps or ()))
+
+
+def _paths(*maps: Map) -> Iterator[Path]:
+    return (path for map_ in maps for group in map_.path_groups for path in group.paths)
+
+
+def _maps(
+    listed: Iterable[Map] | None, kernel: Mapping[str, MapDevice] | None, facts: Facts
+) -> tuple[MapFacts, ...] | None:
+    """Return the maps of multipathd and of the kernel, or None if both are unknown."""
+    if listed is None and kernel is None:
+        return None
+    kernel = kernel or {}
+    found = [_listed(map_, facts, kernel.get(map_.uuid)) for map_ in listed or () if map_.uuid]
+    is_listed, flagged = (None, ()) if listed is None else (False, ("unmanaged",))
+    for wwid in kernel.keys() - {each.wwid for each in found}:
+        dm, name, slaves = kernel[wwid].dm, kernel[wwid].name, kernel[wwid].slaves or ()
+        found.append(MapFacts(wwid, name or wwid, dm, facts.sizes.get(dm), slaves, is_listed, 0, len(slaves), flagged))
+    return tuple(sorted(found, key=lambda map_: map_.wwid))
+
+
+def _listed(map_: Map, facts: Facts, device: MapDevice | None) -> MapFacts:
+    verdict = judge(map_, facts)
+    queues = map_.queueing == "on" or (map_.queueing in ("-", "") and "queue_if_no_path" in map_.features)
+    # a listing alone shows the kernel's table, too
+    slaves = device.slaves if device else None
+    return MapFacts(
+        map_.uuid,
+        map_.name or map_.uuid,
+        map_.sysfs or None,
+        verdict.size,
+        tuple(path.dev for path in _paths(map_) if path.dev.isalnum()) if slaves is None else slaves,
+        True,
+        verdict.active,
+        verdict.total,
+        tuple(flag.value for flag in flags(verdict, facts)),
+        queues,
+    )
+
+
+def _is_non_optimized(lun: Map, sysfs: Sysfs, shown: Mapping[str, Mapping[str, str]]) -> bool:
+    """Return whether all paths work, and the array calls each of them non-optimized."""
+    paths = [*_paths(lun)]
+    if not paths or not all(map(usable, paths)):
+        return False
+    has_alua = shown.get(lun.uuid, {}).get("hwhandler") == "1 alua"
+    by_priority = has_alua and {group.pri for group in lun.path_groups} == {_NON_OPTIMIZED_PRIORITY}
+    states = (sysfs.text(f"block/{path.dev}/device/access_state") for path in paths)
+    return all(
+        state.endswith("non-optimized") if state else by_priority or path.chk_st == "non-optimized"
+        for path, state in zip(paths, states, strict=True)
+    )
+
+
+def _initiator_names(sysfs: Sysfs) -> tuple[str, ...]:
+    # every user can read this attribute (scsi_transport_iscsi.c), unlike /etc/iscsi/initiatorname.iscsi
+    sessions = sysfs.names("class/iscsi_session") or ()
+    return tuple(
+        sorted({name for each in sessions if (name := sysfs.attribute("iscsi_session", each, "initiatorname"))})
+    )
