@@ -2,9 +2,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 
-from pathfleet.core.config.effective import LISTED, of_text, settings
+from pathfleet.core.config.effective import LISTED, Model, Resolver, merged, of_node, of_text, settings
 from pathfleet.core.config.syntax import parse
 from tests.core.config.texts import hostile
 
@@ -61,3 +62,60 @@ def test_partial_devices_are_printed_without_one_brace():
         ("blacklist", "device", "V", ""),
         ("overrides", "prio"),
     ]
+
+
+ONTAP = Model("NETAPP", "LUN C-Mode", "9800")
+
+
+def device(vendor, product, lines, revision=None):
+    only = f'revision "{revision}"\n' if revision else ""
+    return f'devices {{\ndevice {{\nvendor "{vendor}"\nproduct "{product}"\n{only}{lines}\n}}\n}}\n'
+
+
+DEFAULT, BUILT_IN = "defaults {\nno_path_retry 1\n}\n", device("NETAPP", "LUN", "no_path_retry queue")
+OVERRIDE = "overrides {\nno_path_retry 2\n}\n"
+
+
+@pytest.mark.parametrize(
+    ("files", "value"),
+    [
+        ([], None),
+        ([DEFAULT], "1"),
+        ([BUILT_IN, DEFAULT], "queue"),
+        ([OVERRIDE, BUILT_IN, DEFAULT], "2"),
+        (["multipaths {\nmultipath {\nwwid w\nno_path_retry 3\n}\n}\n", OVERRIDE], "3"),
+        (["multipaths {\nmultipath {\nwwid other\nno_path_retry 3\n}\n}\n", OVERRIDE], "2"),
+        ([BUILT_IN, device("NET", ".*", "no_path_retry 4")], "4"),
+        ([BUILT_IN, device("NET", ".*", "failback manual")], "queue"),
+        ([BUILT_IN, device("NET", ".*", "no_path_retry 4"), device("NETAPP", "LUN", "failback manual")], "queue"),
+        ([BUILT_IN, device("NETAPP", "LUN", "no_path_retry 5", "^9")], "5"),
+        ([BUILT_IN, device("NETAPP", "LUN", "no_path_retry 5", "^8")], "queue"),
+        ([DEFAULT, "devices {\ndevice {\nvendor NETAPP\nno_path_retry 6\n}\n}\n"], "1"),
+        ([device("NETAPP", "LUN", 'features "1 queue_if_no_path"')], "queue"),
+        ([device("NETAPP", "LUN", 'features "1 queue_if_no_path"'), DEFAULT], "1"),
+    ],
+)
+def test_a_lun_gets_the_value_that_multipathd_chooses(files, value):
+    choice = Resolver(merged(files)).choose("w", ONTAP, "no_path_retry")
+    assert (choice.value, choice.is_sure) == (value, True)
+
+
+@pytest.mark.parametrize(
+    ("text", "model", "is_sure"),
+    [
+        (device("NETAPP", "LUN", "dev_loss_tmo 5", "^9"), Model("NETAPP", "LUN"), False),
+        (device("NETAPP", "LUN", "dev_loss_tmo 60", "^9"), Model("NETAPP", "LUN"), True),
+        (device("PURE", "Flash", "dev_loss_tmo 5", "^9"), Model("NETAPP", "LUN"), True),
+        (device("PURE", "Flash", "dev_loss_tmo 5"), Model(), False),
+        ('overrides {\nprotocol {\ntype "scsi:fcp"\ndev_loss_tmo 5\n}\n}\n', ONTAP, False),
+    ],
+)
+def test_a_value_that_depends_on_something_unknown_is_not_sure(text, model, is_sure):
+    resolver = Resolver(merged(["defaults {\ndev_loss_tmo 60\n}\n", text]))
+    assert resolver.choose("w", model, "dev_loss_tmo").is_sure is is_sure
+
+
+def test_the_files_of_a_node_restore_the_order_of_its_device_entries():
+    for_all = device(".*", ".*", "no_path_retry 7")
+    # a local disk comes first, and uses only the entry for all
+    assert Resolver(of_node(for_all + BUILT_IN, [for_all])).choose("w", ONTAP, "no_path_retry").value == "7"

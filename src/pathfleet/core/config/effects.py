@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.config import names, proxmox, reservations
-from pathfleet.core.config.effective import Settings, merged, of_text
-from pathfleet.core.config.ere import BadPatternError
+from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
 from pathfleet.core.config.properties import STRICT
 from pathfleet.core.config.render import DropIns
-from pathfleet.core.config.search import Searcher
+from pathfleet.core.paths.maps import Map
 
-_RETRY, _FEATURES = "no_path_retry", "features"
+_RETRY = "no_path_retry"
 _POLICY = ("defaults", "find_multipaths")
 _POLLING_SECONDS = 5
 
@@ -26,8 +25,8 @@ class Setup(Struct, frozen=True, rename="kebab"):
     """The state of a node that a change can affect.
 
     `listed` are the LUNs on its allowlist, `owned` those that pathfleet added. The node has disks of `luns`. `arrays`
-    has vendor and product of each map by WWID. `effective` is the reply to `show config local` without reservation
-    keys, None if multipathd does not respond. `version` is that of multipath-tools.
+    has vendor and product of each map by WWID, and `revisions` those that are known. `effective` is the reply to `show
+    config local` without reservation keys, None if multipathd does not respond. `version` is that of multipath-tools.
     """
 
     names: Seen
@@ -37,6 +36,12 @@ class Setup(Struct, frozen=True, rename="kebab"):
     arrays: dict[str, tuple[str, str]] = {}
     effective: str | None = None
     version: str | None = None
+    revisions: dict[str, str] = {}
+
+    def model(self, wwid: str) -> Model:
+        """Return the model of a LUN that has a map."""
+        vendor, product = self.arrays.get(wwid, ("", ""))
+        return replace(model_of(Map(vend=vendor, prod=product)), revision=self.revisions.get(wwid))
 
 
 class Configured(Struct, frozen=True):
@@ -100,55 +105,33 @@ def _names(setup: Setup, then: Names) -> Iterator[Effect]:
 def _queueing(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:
     """Yield the new handling of I/O while no path works, once for all maps with the same change."""
     now, then = _settings(setup, before, after)
-    changed: dict[tuple[str | None, str | None], list[str]] = {}
+    resolvers = Resolver(now), Resolver(then)
+    changed: dict[tuple[str | None, str | None, bool], list[str]] = {}
     for wwid, name in setup.names.maps.items():
-        retry = _retry(wwid, now, setup.arrays), _retry(wwid, then, setup.arrays)
-        if retry[0] != retry[1]:
-            changed.setdefault(retry, []).append(name)
+        was, will = (each.choose(wwid, setup.model(wwid), _RETRY) for each in resolvers)
+        if (was.value, was.is_sure) != (will.value, will.is_sure):
+            changed.setdefault((was.value, will.value, will.is_sure), []).append(name)
     polling = then.get(("defaults", "polling_interval"), "")
-    for (old, new), maps in changed.items():
+    for (old, new, is_sure), maps in changed.items():
         where = "all maps" if len(maps) == len(setup.names.maps) else some(sorted(maps))
         meaning = _meaning(new, int(polling) if polling.isdigit() else _POLLING_SECONDS)
-        yield Effect("queueing", f"{_RETRY} {new or 'unset'} instead of {old or 'unset'} for {where}: {meaning}")
+        what = f"{_RETRY} {new or 'unset'} instead of {old or 'unset'} for {where}: {meaning}"
+        if old == new:
+            what = f"{_RETRY} can change for {where}"
+        if old == new or not is_sure:
+            what += "; a device entry may apply to them, because their model or revision is unknown"
+        yield Effect("queueing", what)
 
 
 def _settings(setup: Setup, before: Configured, after: Configured) -> tuple[Settings, Settings]:
     """Return the effective settings before and after the change."""
     own = merged((*setup.names.earlier, *setup.names.later))
     old, new = (merged((each.drop_ins.baseline, each.drop_ins.overrides)) for each in (before, after))
-    now = {**own, **old} if setup.effective is None else of_text(setup.effective)
+    files = *setup.names.earlier, before.drop_ins.baseline, before.drop_ins.overrides, *setup.names.later
+    now = merged(files) if setup.effective is None else of_node(setup.effective, files)
     kept = {key: value for key, value in now.items() if key not in old or key in new}
     back = {key: own[key] for key in old if key not in new and key in own}
-    return now, {**kept, **back, **new, **merged(setup.names.later)}
-
-
-def _retry(wwid: str, found: Settings, arrays: Mapping[str, tuple[str, str]]) -> str | None:
-    value = _value(wwid, _RETRY, found, arrays)
-    if value is None and "queue_if_no_path" in (_value(wwid, _FEATURES, found, arrays) or "").split():
-        return "queue"
-    return value
-
-
-def _value(wwid: str, keyword: str, found: Settings, arrays: Mapping[str, tuple[str, str]]) -> str | None:
-    """Return the value of a keyword for a map. The order is multipaths, overrides, devices, defaults."""
-    for key in (("multipaths", wwid, keyword), ("overrides", keyword)):
-        if key in found:
-            return found[key]
-    of_array = [
-        value
-        for key, value in found.items()
-        if key[0] == "devices" and key[-1] == keyword and _is_for(key[1:3], arrays.get(wwid))
-    ]
-    return of_array[-1] if of_array else found.get(("defaults", keyword))
-
-
-def _is_for(patterns: tuple[str, ...], array: tuple[str, str] | None) -> bool:
-    if array is None:
-        return False
-    try:
-        return all(Searcher(pattern).finds(text) for pattern, text in zip(patterns, array, strict=True))
-    except BadPatternError:
-        return False
+    return now, layered(kept, back, new, merged(setup.names.later))
 
 
 def _meaning(retry: str | None, polling: int) -> str:
