@@ -58,3 +58,9 @@ def test_without_multipathd_the_maps_are_those_of_the_kernel(fault: str, word: s
     bench.inflict(fault, "pve1")
     found = facts_of(bench.san.nodes["pve1"])
     assert (found.daemon, {map_.listed for map_ in found.maps or ()}) == (word, {None})
+
+
+def test_the_settings_of_all_maps_are_known() -> None:
+    node = bench_with('transport = "fc"').san.nodes["pve1"]
+    ((values, wwids),) = facts_of(node).settings
+    assert (values["failback"], set(wwids)) == ("immediate", set(node.kernel.maps))

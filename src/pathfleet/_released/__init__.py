@@ -24,6 +24,9 @@ MOVED: Final = {
     "core.alerts.conditions:of_findings": "_released.conditions",
     "core.fabric.document:Explained": "_released.matrix",
     "core.matrix.matrix:without_explained_flags": "_released.matrix",
+    "system.examine_disks:read_disk": "_released.disks",
+    "system.lun:MountEntry": "system.stack",
+    "system.lun:mount_entries": "system.stack",
 }
 
 

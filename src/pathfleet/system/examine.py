@@ -20,10 +20,10 @@ from pathfleet.core.facts import ConfFile, Lvm, NodeFacts, Unexamined
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
 from pathfleet.system import examine_lvm, program, wwids
-from pathfleet.system.examine_disks import mounts_below
 from pathfleet.system.facts import Outputs, facts_of, reservation_keys
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Runner
+from pathfleet.system.stack import host_mounts, mounts_below
 from pathfleet.system.sysfs import Sysfs
 
 SYSFS = Path("/sys")
@@ -43,6 +43,8 @@ _WATCHED: Final = (
 )
 #: Guests and containers come and go with these devices, and no fact is about them.
 _UNWATCHED: Final = ("loop", "nbd", "rbd", "zd")
+#: The sources of mounts that can be single paths.
+_DISKS: Final = ("/dev/sd", "/dev/nvme", "/dev/dasd", "/dev/disk/")
 
 
 async def examine(
@@ -82,12 +84,7 @@ def signs(sysfs: Path) -> object:
     files = [f"{etc}/{name}" for name in _WATCHED]
     files += [f"{etc}/multipath/conf.d/{name}" for name in Sysfs(Path(etc)).names("multipath/conf.d") or ()]
     latest = Sysfs(sysfs).text("kernel/uevent_seqnum")
-    mounts = frozenset(
-        (place, device)
-        for device, places in mounts_below(sysfs.parent)[0].items()
-        for place in places
-        if not (device or "0:").startswith("0:")
-    )
+    mounts = [each for each in host_mounts(sysfs.parent / "proc") or () if each.source.startswith(_DISKS)]
     return tuple(map(_stamp, files)), mounts, _devices(sysfs, latest or object())
 
 

@@ -5,56 +5,44 @@ Synchronous, call it through `to_thread`. Omits devices that disappear meanwhile
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
+from sys import intern
+from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
-
+from pathfleet._released import names_of
 from pathfleet.core.facts import Disk, Holder
 from pathfleet.errors import CannotTell
+from pathfleet.system.stack import Layer, Stacks
+from pathfleet.system.stack import Mounts as Mounts  # noqa: PLC0414 - exported
+from pathfleet.system.stack import mounts_below as mounts_below  # noqa: PLC0414 - exported
 from pathfleet.system.sysfs import MapDevice, Sysfs, cleaned
 
 #: SCSI's unit serial number page starts with a header of four bytes (SPC-4, 7.8.15).
 _PAGE_HEADER_BYTES = 4
-_MOUNTINFO_FIELDS = 5
-
-Mounts = Mapping[str | None, list[str]]
 
 
 def disks(
     sysfs: Path, maps: Mapping[str, MapDevice], targets: Mapping[str, str]
 ) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
     """Return each disk that has a WWID or is a path of one of `maps`, and the reasons for missing facts."""
-    mounts, trouble = mounts_below(sysfs.parent)
-    found = in_sysfs(Sysfs(sysfs), maps, targets, mounts, {})
-    if found is None:
-        return None, (f"cannot read {sysfs}/block",)
-    return found, (trouble,) if trouble else ()
+    return in_sysfs(Sysfs(sysfs), maps, targets, mounts_below(sysfs.parent))
 
 
 def in_sysfs(
-    sysfs: Sysfs,
-    maps: Mapping[str, MapDevice],
-    targets: Mapping[str, str],
-    mounts: Mounts,
-    answered: Mapping[str, str],
-) -> tuple[Disk, ...] | None:
-    """Return each disk that has a WWID or is a path of one of `maps`, None if the disks cannot be listed."""
+    sysfs: Sysfs, maps: Mapping[str, MapDevice], targets: Mapping[str, str], mounts: tuple[Mounts, str | None]
+) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
+    """Return the same as `disks`, for any sysfs."""
     luns = sysfs.luns()
     if luns is None:
-        return None
+        return None, ("cannot read /sys/block",)
     wwids = {device: wwid for wwid, devices in luns.items() for device in devices}
     map_of = {device: wwid for wwid, map_ in maps.items() for device in map_.slaves or ()}
-    return tuple(
-        replace(
-            read_disk(sysfs, name, mounts),
-            wwid=wwids.get(name),
-            map=map_of.get(name),
-            target=targets.get(name),
-            answered=answered.get(name),
-        )
-        for name in sorted({*wwids, *map_of})
-    )
+    reader = DiskReader(sysfs, mounts[0], sysfs.names("block") or ())
+    names = sorted({*wwids, *map_of})
+    found = tuple(reader.disk(name, wwids.get(name), map_of.get(name), targets.get(name)) for name in names)
+    unreadable = (f"cannot read /sys/{each}" for each in reader.stacks.unreadable[:1])
+    return found, (*filter(None, mounts[1:]), *unreadable)
 
 
 def of_luns(sysfs: Path) -> tuple[Disk, ...]:
@@ -66,43 +54,43 @@ def of_luns(sysfs: Path) -> tuple[Disk, ...]:
     return found
 
 
-def read_disk(sysfs: Sysfs, name: str, mounts: Mounts) -> Disk:
-    """Return a disk with what uses it or its partitions."""
-    directory = f"block/{name}"
-    partitions = tuple(entry for entry in sysfs.names(directory) or () if entry.startswith(name))
-    places = [directory, *(f"{directory}/{partition}" for partition in partitions)]
-    holders = {holder for place in places for holder in sysfs.names(f"{place}/holders") or ()}
-    return Disk(
-        name,
-        size=sysfs.size_bytes(name),
-        vendor=sysfs.text(f"{directory}/device/vendor"),
-        product=sysfs.text(f"{directory}/device/model"),
-        serial=_serial(sysfs, f"{directory}/device"),
-        partitions=partitions,
-        holders=tuple(
-            Holder(holder, sysfs.text(f"block/{holder}/dm/name"), sysfs.text(f"block/{holder}/dm/uuid"))
-            for holder in sorted(holders)
-        ),
-        mounts=tuple(mount for place in places for mount in mounts.get(sysfs.text(f"{place}/dev"), ())),
-    )
+class DiskReader:
+    """One reading of disks. `devices` are those that can be loop devices."""
+
+    def __init__(self, sysfs: Sysfs, mounts: Mounts, devices: Iterable[str] = ()) -> None:
+        self.stacks = Stacks(sysfs, mounts, devices)
+        self._sysfs = sysfs
+        #: The paths of a map share their holders and texts.
+        self._holders: dict[frozenset[Layer], tuple[Holder, ...]] = {}
+
+    def disk(self, name: str, wwid: str | None = None, map_: str | None = None, target: str | None = None) -> Disk:
+        """Return a disk with what uses it or its partitions."""
+        parts, device = self.stacks.parts(name), f"block/{name}/device"
+        above = frozenset(each for part in parts for each in self.stacks.above(part, 1) if not each.is_partition)
+        if above not in self._holders:
+            ordered = sorted(above, key=lambda each: each.name)
+            self._holders[above] = tuple(Holder(each.name, each.mapped, each.uuid) for each in ordered)
+        vendor, product, page = self._sysfs.contents(device, ("vendor", "model", "vpd_pg80"))
+        serial = self._sysfs.content(f"{device}/serial") if page is None else page[_PAGE_HEADER_BYTES:]
+        return Disk(
+            name,
+            wwid,
+            map_,
+            self._sysfs.size_bytes(name),
+            _text(vendor),
+            _text(product),
+            _text(serial),
+            target,
+            tuple(part.name for part in parts[1:]),
+            self._holders[above],
+            tuple(dict.fromkeys(place for part in parts for place in self.stacks.mounts(part))),
+        )
 
 
-def _serial(sysfs: Sysfs, device: str) -> str | None:
-    page = sysfs.content(f"{device}/vpd_pg80")
-    return sysfs.text(f"{device}/serial") if page is None else cleaned(page[_PAGE_HEADER_BYTES:])
+def _text(content: bytes | None) -> str | None:
+    text = cleaned(content or b"")
+    return text and intern(text)
 
 
-def mounts_below(root: Path) -> tuple[Mounts, str | None]:
-    """Return mount points by device number (proc_pid_mountinfo(5)), or the reason why they are unknown."""
-    # only root can read the view of process 1, which includes mounts hidden from this process
-    for name in ("proc/1/mountinfo", "proc/self/mountinfo"):
-        try:
-            lines = (root / name).read_text("utf-8", errors="replace").splitlines()
-        except OSError:
-            continue
-        found: dict[str | None, list[str]] = {}
-        for fields in (line.split(" ", _MOUNTINFO_FIELDS) for line in lines):
-            if len(fields) == _MOUNTINFO_FIELDS + 1:
-                found.setdefault(fields[2], []).append(fields[4])
-        return found, None
-    return {}, f"cannot read the mounts in {root / 'proc'}" if (root / "proc").exists() else None
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -15,7 +15,7 @@ from pathfleet.core.facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined,
 from pathfleet.core.paths.health import Facts, KernelMap, flags, judge, usable
 from pathfleet.core.paths.maps import Daemon, Map, Path
 from pathfleet.system import examine_disks, nvme
-from pathfleet.system.examine_disks import Mounts
+from pathfleet.system.stack import Mounts
 from pathfleet.system.sysfs import MapDevice, Sysfs
 
 #: The priority of an active, non-optimized path (libmultipath, prioritizers/alua.c).
@@ -27,7 +27,7 @@ class Outputs(Struct, frozen=True):
 
     `daemon` is a word of Daemon, `maps` is multipathd's list, and `effective` its reply to `show config local`.
     `shown`: further settings by WWID that a listing prints, such as `hwhandler`. `prkeys`: the text of that file.
-    `mounts`: as from `mounts_below`. `answered`: by path device, the WWID that the disk itself gave.
+    `mounts`: as from `mounts_below`.
     """
 
     daemon: str = Daemon.NOT_RESPONDING.value
@@ -41,7 +41,6 @@ class Outputs(Struct, frozen=True):
     wwids: tuple[str, ...] | None = None
     prkeys: str = ""
     mounts: tuple[Mounts, str | None] = ({}, "the mounts are unknown")
-    answered: Mapping[str, str] = {}
     unexamined: tuple[Unexamined, ...] = ()
 
 
@@ -55,9 +54,8 @@ def facts_of(node: str, time: int, sysfs: Sysfs, outputs: Outputs) -> NodeFacts:
     counts = {wwid: KernelMap(len(map_.slaves or ())) for wwid, map_ in (kernel or {}).items()}
     maps = _maps(outputs.maps, kernel, Facts(sizes=sizes, ports=ports, kernel=counts))
     targets = {device: port.target for device, port in ports.items() if port.target}
-    disks = examine_disks.in_sysfs(sysfs, kernel or {}, targets, outputs.mounts[0], outputs.answered)
-    trouble = "cannot list the block devices in sysfs" if disks is None else outputs.mounts[1]
-    unexamined = (*outputs.unexamined, *([Unexamined("disks", trouble)] if trouble else ()))
+    disks, troubles = examine_disks.in_sysfs(sysfs, kernel or {}, targets, outputs.mounts)
+    unexamined = (*outputs.unexamined, *(Unexamined("disks", why) for why in troubles))
     namespaces = nvme.Namespaces(sysfs).read().namespaces
     return NodeFacts(
         node,
@@ -74,6 +72,7 @@ def facts_of(node: str, time: int, sysfs: Sysfs, outputs: Outputs) -> NodeFacts:
         tuple(replace(each, node=node) for each in unexamined),
         key_checksums=reservations.checksums(reservation_keys(outputs), outputs.prkeys),
         subsystems=nvme.subsystems(sysfs, namespaces),
+        settings=effective.of_maps(listed, outputs.effective or "", outputs.shown),
         non_optimized=tuple(
             sorted(lun.uuid for lun in (*listed, *namespaces) if _is_non_optimized(lun, sysfs, outputs.shown))
         ),

@@ -10,24 +10,24 @@ import contextlib
 import errno
 import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet._released import names_of
 from pathfleet.core.paths.dmstatus import unmangled
 from pathfleet.core.paths.nvme import Namespace, is_namespace
 from pathfleet.core.storage import volumes
 from pathfleet.core.storage.tasks import Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell
 from pathfleet.system.nvme import Namespaces
+from pathfleet.system.stack import Layer, Stacks, by_device, host_mounts, unescaped
 from pathfleet.system.sysfs import MapDevice, Sysfs
 
 _HCTL: Final = re.compile(r"[0-9]+:[0-9]+:[0-9]+:[0-9]+")
-_OCTAL: Final = re.compile(r"\\([0-7]{3})")
-_DEPTH: Final = 8
 #: The transports whose adapters find new LUNs by a scan.
 _SCANNED: Final = ("fc", "iscsi", "sas")
 #: Errors from opening a disk that does not respond or disappears. The kernel checks for an exclusive holder first.
@@ -42,24 +42,6 @@ class FoundMap(Struct, frozen=True):
     size: int | None
     paths: tuple[PathSeen, ...]
     native: bool = False
-
-
-class MountEntry(Struct, frozen=True):
-    """A mount. Btrfs reports a device `number` of its own, so only the `source` identifies its device."""
-
-    number: str
-    place: str
-    source: str
-
-
-def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
-    """Yield the mounts in the lines of mountinfo, except those of FUSE, whose source any user can choose."""
-    # proc(5): field 3 is the device number, the source follows the file system type after ` - `
-    for line in lines:
-        before, _, after = line.partition(" - ")
-        fields, source = before.split(), after.split()
-        if len(fields) >= 5 and not after.startswith(("fuse ", "fuse.")):
-            yield MountEntry(fields[2], _unescaped(fields[4]), "".join(source[1:2]))
 
 
 class Lun:
@@ -160,13 +142,32 @@ class Lun:
 
     def users(self, device: str) -> tuple[Holder, ...]:
         """Return the users of a device and the devices on top of it: kernel holders, mounts, swap, processes."""
-        above = {device: device, **self._above(device, _DEPTH)}
-        found = [Holder(self._kind(name), title, device) for name, title in above.items() if name != device]
+        stacks = self._stacks()
+        above: dict[str, str] = {}
+        found: dict[Holder, None] = {}
+        for part in stacks.parts(device):
+            for layer in (part, *stacks.above(part)):
+                title = above[layer.name] = layer.name if layer is part else _title(layer)
+                if layer is not part and not layer.is_partition:
+                    found[Holder(_kind(layer), title, part.name)] = None
+                found |= dict.fromkeys(Holder("mount", place, title) for place in stacks.mounts(layer))
+        if stacks.unreadable:
+            raise CannotTell(f"cannot read {self._sysfs.root / stacks.unreadable[0]}")
         # guests and backup tools can use a disk as /dev/sgN
         generic = dict.fromkeys(self._names(device, "device/scsi_generic"), device)
         if device.startswith("nvme"):
             generic[device.replace("nvme", "ng")] = device
-        return (*found, *self._mounts(above), *self._swaps(above), *self._processes(above | generic))
+        return (*found, *self._swaps(above), *self._processes(above | generic))
+
+    def _stacks(self) -> Stacks:
+        mounts = host_mounts(self._proc)
+        if mounts is None:
+            raise CannotTell(f"cannot read {self._proc / 'self/mountinfo'}")
+        # only root can follow udev's links
+        named = (
+            replace(each, source=f"/dev/{name}") if (name := self._named(each.source)) else each for each in mounts
+        )
+        return Stacks(self._sysfs, by_device(named), self._sysfs.names("block") or ())
 
     def rescan(self, name: str) -> None:
         """Reread the size of a path device from the array. Raises CannotTell."""
@@ -203,12 +204,9 @@ class Lun:
 
         Partitions made by kpartx count as devices here, because no flushed map removes them.
         """
-        try:
-            entries = [entry.name for entry in (self._all / device).iterdir()]
-        except OSError as error:
-            raise _unreadable(self._all / device, error) from error
-        partitions = sorted(name for name in entries if name.startswith(device))
-        found = [user for name in (device, *partitions) for user in self.users(name)]
+        if self._sysfs.names(f"block/{device}") is None:
+            raise CannotTell(f"cannot read {self._block / device}")
+        found = self.users(device)
         return tuple(replace(user, kind="device") if user.kind == "partition" else user for user in found)
 
     def namespace_users(self, device: str) -> tuple[Holder, ...]:
@@ -237,40 +235,10 @@ class Lun:
                     f"cannot check whether {device} is in use: {self._dev / device}: {error.strerror}"
                 ) from error
 
-    def _above(self, device: str, depth: int) -> dict[str, str]:
-        """Return the titles of all devices on top of a device, by kernel name."""
-        found: dict[str, str] = {}
-        for name in (*self._names(device, "holders"), *self._loops(device)) if depth else ():
-            found[name] = self._title(name)
-            found |= self._above(name, depth - 1)
-        return found
-
-    def _loops(self, device: str) -> list[str]:
-        """Return the loop devices on a device, which the kernel does not list as its holders."""
-        loops = [name for name in self._sysfs.names("block") or () if name.startswith("loop")]
-        return [name for name in loops if self._named(self._text(name, "loop/backing_file") or "") == device]
-
-    def _kind(self, device: str) -> str:
-        uuid = self._text(device, "dm/uuid") or ""
-        return "volume" if uuid.startswith("LVM-") else "partition" if re.match(r"part\d+-", uuid) else "device"
-
-    def _title(self, device: str) -> str:
-        name = self._text(device, "dm/name")
-        if name is None:
-            return device
-        return volumes.volume_of_dm(unmangled(name)) if self._kind(device) == "volume" else unmangled(name)
-
-    def _mounts(self, above: dict[str, str]) -> Iterator[Holder]:
-        by_number = {number: name for name in above if (number := self._text(name, "dev"))}
-        for mount in mount_entries(self._lines("self/mountinfo")):
-            name = by_number.get(mount.number) or self._named(mount.source)
-            if name in above:
-                yield Holder("mount", mount.place, above[name])
-
     def _swaps(self, above: dict[str, str]) -> Iterator[Holder]:
         for line in self._lines("swaps"):
             source = line.split()[0] if line.split() else ""
-            name = self._named(_unescaped(source))
+            name = self._named(unescaped(source))
             if name in above:
                 yield Holder("swap", source, above[name])
 
@@ -330,5 +298,16 @@ def _unreadable(file: Path, error: OSError) -> CannotTell:
     return CannotTell(f"cannot read {file}: {error.strerror}")
 
 
-def _unescaped(text: str) -> str:
-    return _OCTAL.sub(lambda found: chr(int(found[1], 8)), text)
+def _kind(layer: Layer) -> str:
+    uuid = layer.uuid or ""
+    return "volume" if uuid.startswith("LVM-") else "partition" if re.match(r"part\d+-", uuid) else "device"
+
+
+def _title(layer: Layer) -> str:
+    if layer.mapped is None:
+        return layer.name
+    return volumes.volume_of_dm(unmangled(layer.mapped)) if _kind(layer) == "volume" else unmangled(layer.mapped)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -13,8 +13,9 @@ from msgspec.structs import replace
 from pathfleet.core.fabric.observation import Unmapped
 from pathfleet.core.fabric.report import NAMESPACES, UNREADABLE
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.examine_disks import Mounts, mounts_below, read_disk
+from pathfleet.system.examine_disks import DiskReader
 from pathfleet.system.ports import port_group
+from pathfleet.system.stack import Mounts, mounts_below
 from pathfleet.system.sysfs import Sysfs
 
 #: No event tells of a mount, so the disks are read again after this time.
@@ -81,10 +82,11 @@ class UnmappedDisks:
         if not ports and not removed:
             return
         mounts, trouble = self._mounts()
+        reader = DiskReader(self._sysfs, mounts, self._others)
         for name, port in ports.items():
             if name.startswith("nvme") and "c" in name:
                 yield Unmapped(name, port, omitted=NAMESPACES)
-            elif disk := self._in_use(name, port, mounts, is_sure=trouble is None):
+            elif disk := self._in_use(name, port, reader, is_sure=trouble is None):
                 was = last.get(name, disk)
                 yield replace(disk, port=was.port) if port.initiator is None and was.wwid == disk.wwid else disk
         orphans = {*self._orphans(names, mounts)} if removed else set()
@@ -92,8 +94,8 @@ class UnmappedDisks:
 
     def _orphans(self, devices: Iterable[str], mounts: Mounts) -> Iterator[str]:
         """Yield the mount points and devices that stay after the kernel removed a disk below them."""
-        for number, places in mounts.items():
-            if not self._sysfs.device_numbered(number or ""):
+        for device, places in mounts.items():
+            if device and self._is_removed(device):
                 yield from places
         for name in devices:
             if name.startswith(("dm-", "md")):
@@ -103,6 +105,13 @@ class UnmappedDisks:
                 if not below or None in below:
                     yield self._sysfs.text(f"block/{name}/dm/name") or name
 
+    def _is_removed(self, device: str) -> bool:
+        """Return whether the kernel removed the device of a mount, which is a number or a source."""
+        if not device.startswith("/dev/"):
+            return not device.startswith("0:") and not self._sysfs.device_numbered(device)
+        name = device.removeprefix("/dev/")
+        return "/" not in name and self._sysfs.names(f"class/block/{name}") is None
+
     def _san_port(self, name: str) -> Port | None:
         port = self._sysfs.port(name) if _DISK.fullmatch(name) else None
         if port is None or port.transport in _FABRICS:
@@ -111,8 +120,8 @@ class UnmappedDisks:
         page = self._sysfs.content(f"block/{name}/device/vpd_pg83") if port.transport == "sas" else None
         return None if port_group(page) is None else port
 
-    def _in_use(self, name: str, port: Port, mounts: Mounts, *, is_sure: bool) -> Unmapped | None:
-        disk = read_disk(self._sysfs, name, mounts)
+    def _in_use(self, name: str, port: Port, reader: DiskReader, *, is_sure: bool) -> Unmapped | None:
+        disk = reader.disk(name)
         users = tuple(dict.fromkeys((*disk.mounts, *(holder.name or holder.device for holder in disk.holders))))
         if users:
             self._writes[name] = _Writes()
@@ -120,7 +129,7 @@ class UnmappedDisks:
             return None
         if users or self._is_written(name):
             return Unmapped(name, port, self._sysfs.wwid(name), users)
-        return None if is_sure else Unmapped(name, port, omitted=UNREADABLE)
+        return None if is_sure and not reader.stacks.unreadable else Unmapped(name, port, omitted=UNREADABLE)
 
     def _is_written(self, name: str) -> bool:
         fields = (self._sysfs.text(f"block/{name}/stat") or "").split()

@@ -15,10 +15,9 @@ from pathfleet.core.paths.dmstatus import unmangled
 from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, MOUNT, POOL, User, Users
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.system.guests import Guest, guests, used_devices
-from pathfleet.system.lun import MountEntry, mount_entries
+from pathfleet.system.stack import Layer, MountEntry, Stacks, btrfs, mounts_of
 from pathfleet.system.sysfs import Sysfs
 
-_DEPTH: Final = 8
 #: Proxmox VE names a volume after its guest, which also finds the disks that were added or moved after the start.
 _OF_GUEST: Final = re.compile(r"/(?:vm|subvol)-([0-9]+)-")
 _LINK: Final = re.compile(r"^S:(.+)", re.MULTILINE)
@@ -59,22 +58,15 @@ class LunUsers:
         self._running = dict(guests(self._proc, self._running if self._calls % _CALLS else {}))
         self._pools = self._zfs.names("") or ()
         # a service has mounts of its own, so those of process 1 come first
-        of_host, block = self._mounts("1"), self._sysfs.names("block") or ()
-        mounts = of_host or self._mounts("self")
+        of_host, block = mounts_of(self._proc / "1"), self._sysfs.names("block") or ()
+        mounts = of_host or mounts_of(self._proc / "self") or []
         made_of = luns, self._running, self._pools, mounts, block, self._calls // _CALLS
         if made_of != self._made_of:
-            devices: dict[str, _Device] = {}
-            for wwid, name in luns.items():
-                self._climb(f"block/{name}", wwid, devices, _DEPTH)
+            devices = self._devices(luns, Stacks(self._sysfs, {}, block))
             images = self._images(block, has_pool=any(each.pool for each in devices.values()))
-            self._found, self._made_of = _users(devices.values(), mounts, self._guests(), images), made_of
+            self._found = _users(devices.values(), mounts, btrfs(self._sysfs).values(), self._guests(), images)
+            self._made_of = made_of
         return Users(users=self._found, unseen=HIDEPID if mounts and not of_host else None)
-
-    def _mounts(self, pid: str) -> list[MountEntry]:
-        try:
-            return [*mount_entries((self._proc / pid / "mountinfo").read_text("utf-8", "replace").split("\n"))]
-        except OSError:
-            return []
 
     def _guests(self) -> Iterator[Guest]:
         for pid, guest in self._running.items():
@@ -96,25 +88,21 @@ class LunUsers:
         """Return udev's record of a device. The agent has a /dev of its own, so it cannot follow links."""
         return (self._udev.content(f"b{number}") or b"").decode(errors="replace")
 
-    def _climb(self, directory: str, wwid: str, devices: dict[str, _Device], depth: int) -> None:
-        """Add a device and all on top of it."""
-        name = directory.rpartition("/")[2]
-        if name not in devices:
-            devices[name] = self._device(directory, name, is_lun=depth == _DEPTH)
-        devices[name].luns.add(wwid)
-        entries = () if name.startswith("dm-") else self._sysfs.names(directory) or ()
-        above = [f"{directory}/{each}" for each in entries if each.startswith(name)]
-        above += [f"block/{each}" for each in self._sysfs.names(f"{directory}/holders") or ()]
-        for each in above if depth else ():
-            self._climb(each, wwid, devices, depth - 1)
+    def _devices(self, luns: Mapping[str, str], stacks: Stacks) -> dict[str, _Device]:
+        """Return the LUNs and all devices on top of them."""
+        devices: dict[str, _Device] = {}
+        for wwid, name in luns.items():
+            for layer in (each for part in stacks.parts(name) for each in (part, *stacks.above(part))):
+                if layer.name not in devices:
+                    devices[layer.name] = self._device(layer)
+                devices[layer.name].luns.add(wwid)
+        return devices
 
-    def _device(self, directory: str, name: str, *, is_lun: bool) -> _Device:
-        number, mapped = self._number(directory), self._sysfs.text(f"{directory}/dm/name") or ""
-        is_volume = not is_lun and (self._sysfs.text(f"{directory}/dm/uuid") or "").startswith("LVM-")
-        volume = volume_of_dm(unmangled(mapped)) if is_volume else None
+    def _device(self, layer: Layer) -> _Device:
+        number = self._number(layer.directory)
+        volume = volume_of_dm(unmangled(layer.mapped or "")) if (layer.uuid or "").startswith("LVM-") else None
         record = self._record(number) if self._running or self._pools else ""
-        paths = (name, volume, mapped and f"mapper/{mapped}", *_LINK.findall(record))
-        names = number, *(f"/dev/{each}" for each in paths if each)
+        names = number, *layer.paths, *(f"/dev/{each}" for each in (volume, *_LINK.findall(record)) if each)
         return _Device(names, volume, set(), self._pool(record))
 
     def _pool(self, record: str) -> str | None:
@@ -127,8 +115,13 @@ class LunUsers:
 
 
 def _users(
-    devices: Iterable[_Device], mounts: Iterable[MountEntry], running: Iterable[Guest], images: Iterable[str]
+    devices: Iterable[_Device],
+    mounts: Iterable[MountEntry],
+    joined: Iterable[list[str]],
+    running: Iterable[Guest],
+    images: Iterable[str],
 ) -> tuple[User, ...]:
+    """Return the users. `joined` has the paths of the devices of each file system that can have several."""
     found: dict[tuple[str, str], set[str]] = defaultdict(set)
     of_guest: dict[str | None, set[str]] = defaultdict(set)
     below: dict[str, set[str]] = {"/dev": set()}
@@ -141,6 +134,7 @@ def _users(
         if device.pool:
             found[POOL, device.pool] |= device.luns
             below[f"/dev/zvol/{device.pool}"] = found[POOL, device.pool]
+    below |= {each: {wwid for path in paths for wwid in below.get(path, ())} for paths in joined for each in paths}
     seen = set[str]()
     for mount in mounts:
         of_pool = found.get((POOL, mount.source.partition("/")[0]))
