@@ -51,6 +51,7 @@ _SLOW = (
     "etcd",
     "test_demo.py",
     "cli/test_cluster.py",
+    "cli/test_config_effect.py",
     "cluster/test_holders.py",
     "lab/test_storage.py",
     "fabric/test_evaluation.py",

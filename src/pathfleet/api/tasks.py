@@ -75,7 +75,7 @@ class Executors:
         if node != self._call.service.node:
             return await forwarded(self._call, node, ("multipath", "effective"), Effective)
         found = await self._call.service.effective()
-        return Effective(without_keys(found.text), found.version)
+        return Effective(without_keys(found.text), found.version, found.luns)
 
 
 async def _reply(call: Call, node: str, task: Task[Any]) -> Reply:

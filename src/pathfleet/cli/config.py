@@ -132,7 +132,8 @@ def properties_(output: str) -> None:
 def diff(ctx: click.Context, output: str) -> None:
     """Show effective values that differ from the configuration.
 
-    Queries other nodes through the agent of this one. For a node that does not respond, it compares only the digest.
+    Also names the LUNs whose device entry outranks a default. Queries other nodes through the agent of this one. For a
+    node that does not respond, it compares only the digest.
 
     Exit code: 0 if all nodes have applied the configuration, 1 if a node has not, 3 if the state of a node is unknown.
     """
@@ -179,10 +180,18 @@ def _print_diff(found: ClusterDrift) -> None:
             rows = [(d.section, d.keyword, d.wanted, d.effective or "(not set)") for d in node.differences]
             columns = ("SECTION", "KEYWORD", "CONFIGURED", "EFFECTIVE")
             render.print_table(f"{node.node}: effective values that differ", columns, rows)
-        elif node.differences is not None:
-            render.print_line(f"{node.node}: no effective value differs")
-        else:
+        elif node.differences is None:
             render.print_line(f"{node.node}: the effective values are unknown")
+        elif node.outranked == []:
+            render.print_line(f"{node.node}: no effective value differs")
+        if node.differences is not None and node.outranked is None:
+            render.print_line(f"{node.node}: device entries may outrank the defaults; upgrade it to see on which LUNs")
+    nodes: dict[str, list[str]] = {}
+    for node in found.nodes:
+        for setting in node.outranked or ():
+            nodes.setdefault(str(setting), []).append(node.node)
+    for text, names in nodes.items():
+        render.print_line(f"{', '.join(names)}: {text}")
 
 
 def _exit_code(found: ClusterDrift) -> int:

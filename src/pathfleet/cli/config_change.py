@@ -23,7 +23,8 @@ from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.node_lists import resolved
 from pathfleet.cluster.nodes import Step
 from pathfleet.core import typed
-from pathfleet.core.config import configuration, properties
+from pathfleet.core.config import configuration, editing, properties
+from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.renames import Rename
 from pathfleet.errors import Refused
 from pathfleet.store import Store
@@ -175,6 +176,9 @@ def _print_outcome(outcome: Changed, how: How) -> None:
         render.print_line(f"written, digest {outcome.combined_digest}; {order}: see `pathfleet config status`")
     else:
         render.print_line("nothing was changed" if how.dry_run else "nothing to change")
+    kept = {lun for each in outcome.review.outranked if each.setting.is_sure for lun in each.setting.luns}
+    if outcome.written and kept:
+        render.print_line(f"the change has no effect on {some(typed.in_order(kept))}; see the warnings above")
 
 
 def complete_property(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -232,34 +236,69 @@ _assignments = click.argument(
 _wwid_option = click.option(
     "--wwid", is_eager=True, shell_complete=complete_configured, help="Change this LUN instead of the defaults."
 )
+_overrides_option = click.option(
+    "--overrides",
+    "in_overrides",
+    is_flag=True,
+    help="Change the section `overrides` instead of the defaults. It outranks the device entries of all arrays.",
+)
 _configured = click.argument("wwid", shell_complete=complete_configured)
 
 
 @click.command("set")
 @_assignments
 @_wwid_option
+@_overrides_option
 @change_options
 @click.pass_context
-def set_(ctx: click.Context, assignments: tuple[str, ...], wwid: str | None, how: How) -> None:
-    """Set properties for all LUNs or for one. Other properties stay."""
-    values = with_members(ctx, _pairs(assignments))
-    _edited(ctx, lambda text: _set(text, wwid, values, ()), how)
+def set_(
+    ctx: click.Context, assignments: tuple[str, ...], wwid: str | None, how: How, *, in_overrides: bool = False
+) -> None:
+    """Set properties for all LUNs or for one. Other properties stay.
+
+    The device entry of an array outranks the defaults, and multipath has built-in entries for most arrays. The preview
+    names the LUNs that keep their value. `--overrides` changes them too.
+    """
+    _set(ctx, wwid, with_members(ctx, _pairs(assignments)), (), how, in_overrides=in_overrides)
 
 
 @click.command("unset")
 @click.argument("names", nargs=-1, required=True, metavar="PROPERTY...", shell_complete=complete_property)
 @_wwid_option
+@_overrides_option
 @change_options
 @click.pass_context
-def unset(ctx: click.Context, names: tuple[str, ...], wwid: str | None, how: How) -> None:
+def unset(
+    ctx: click.Context, names: tuple[str, ...], wwid: str | None, how: How, *, in_overrides: bool = False
+) -> None:
     """Unset properties for all LUNs or for one. The defaults of multipath-tools apply again."""
-    _edited(ctx, lambda text: _set(text, wwid, {}, tuple(map(_property, names))), how)
+    _set(ctx, wwid, {}, tuple(map(_property, names)), how, in_overrides=in_overrides)
 
 
-def _set(text: str, wwid: str | None, values: dict[str, str], delete: tuple[str, ...]) -> str:
-    if wwid is None:
-        return configuration.set_defaults(text, values, delete)
-    return configuration.set_wwid(text, wwid, values, delete)
+def _set(
+    ctx: click.Context,
+    wwid: str | None,
+    values: dict[str, str],
+    delete: tuple[str, ...],
+    how: How,
+    *,
+    in_overrides: bool,
+) -> None:
+    async def above_devices(store: Store) -> Plan:
+        before = await config.read(store)
+        text = editing.above_devices(before.overrides, values, delete)
+        return await config.plan_overrides(store, text, digest=how.digest or before.overrides_digest)
+
+    if in_overrides and wwid is not None:
+        raise click.UsageError(
+            "--overrides is for all LUNs; the properties of a LUN outrank device entries without it"
+        )
+    if in_overrides:
+        carry_out(ctx, above_devices, how)
+    elif wwid is None:
+        _edited(ctx, lambda text: configuration.set_defaults(text, values, delete), how)
+    else:
+        _edited(ctx, lambda text: configuration.set_wwid(text, wwid, values, delete), how)
 
 
 @click.group()

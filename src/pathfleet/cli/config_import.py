@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import shlex
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
@@ -22,14 +24,15 @@ from pathfleet.cli.config_change import (
 )
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster import config, config_import, drift
-from pathfleet.cluster.config_effects import Review, review
+from pathfleet.cluster.config_effects import CHOOSE_ANOTHER, Review, review
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_write import write
 from pathfleet.core import typed
 from pathfleet.core.config.drift import Difference
+from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.proposal import Left
 from pathfleet.core.config.renames import Rename
-from pathfleet.errors import PathfleetError, Refused
+from pathfleet.errors import BadRequest, PathfleetError, Refused
 from pathfleet.store import Store
 
 
@@ -126,16 +129,33 @@ def local_root(ctx: click.Context) -> Path:
 
 async def _planned(ctx: click.Context, store: Store, made: config_import.Import) -> tuple[Plan, Imported]:
     current, plan = local.settings(ctx), made.plan
-    seen = await review(store, Peers(current), plan)
+    try:
+        seen = await review(store, Peers(current), plan)
+    except BadRequest as error:
+        if "alias" not in error.errors:
+            raise
+        why = error.errors["alias"].removesuffix(CHOOSE_ANOTHER)
+        raise BadRequest({"alias": f"{why}; leave this LUN out with `--without NAME`, and add it later"}) from error
     nodes = typed.in_order({current.node, *(await store.members()).nodes, *await config.published(store)})
     compared = await drift.compare(plan.after, nodes, Peers(current).effective)
     changes = [
         NodeChange(node, None, found) if isinstance(found := compared[node], str) else NodeChange(node, found)
         for node in nodes
     ]
-    return plan, Imported(
-        False, await asyncio.to_thread(plan.diff), plan.warnings, made.left, seen, changes, seen.renames
-    )
+    warnings = *plan.warnings, *_of_one_node(plan, seen), *map(str, seen.outranked)
+    return plan, Imported(False, await asyncio.to_thread(plan.diff), warnings, made.left, seen, changes, seen.renames)
+
+
+def _of_one_node(plan: Plan, seen: Review) -> Iterator[str]:
+    """Yield an offer to leave out the LUNs that only one node has."""
+    aliases = plan.after.configuration.aliases
+    for node in typed.in_order({*seen.on_one_node.values()}):
+        wwids = [wwid for wwid, only in seen.on_one_node.items() if only == node]
+        options = shlex.join(word for wwid in wwids for word in ("--without", wwid))
+        yield (
+            f"only {node} reports {some([aliases.get(wwid, wwid) for wwid in wwids])}, as with a boot LUN; to leave"
+            f" such LUNs to the files of their node, run the import with `{options}`"
+        )
 
 
 def _print(found: Imported) -> None:

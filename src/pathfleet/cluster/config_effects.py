@@ -15,11 +15,15 @@ from pathfleet.cluster.nodes import Nodes, ask
 from pathfleet.core import typed
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.effects import Configured, Effect, Effects, Setup
+from pathfleet.core.config.map_changes import some
+from pathfleet.core.config.outranking import Outranked
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.storage import tasks
 from pathfleet.errors import BadRequest, Malformed, PathfleetError
 from pathfleet.store import Store
 
+#: The end of the error for an alias that is taken.
+CHOOSE_ANOTHER: Final = "; choose another one"
 #: With more renames, the users of the maps are not looked up.
 _USED_BY: Final = 32
 _OLDER: Final = "its release of pathfleet does not report effects, and renames maps without a confirmation"
@@ -35,15 +39,29 @@ class OnNodes(Struct, frozen=True, rename="kebab"):
     what: str
 
 
+class OutrankedOn(Struct, frozen=True, rename="kebab"):
+    """A changed setting that maps of some nodes do not use."""
+
+    nodes: list[str]
+    setting: Outranked
+
+    def __str__(self) -> str:
+        return f"{self.setting} (on {some(self.nodes)})"
+
+
 class Review(Struct, frozen=True, rename="kebab"):
     """All effects. Maps get the new names in `renames` only if you confirm them.
 
-    `unknown` has the nodes whose effects are unknown, with the reason.
+    `unknown` has the nodes whose effects are unknown, with the reason. `outranked` has the changed settings that some
+    maps do not use. `on-one-node` has the new LUNs of the allowlist that only one of several nodes has, with that
+    node.
     """
 
     effects: tuple[OnNodes, ...] = ()
     renames: tuple[Rename, ...] = ()
     unknown: dict[str, str] = {}
+    outranked: tuple[OutrankedOn, ...] = ()
+    on_one_node: dict[str, str] = {}
 
 
 class Changed(Struct, frozen=True, rename="kebab"):
@@ -68,7 +86,8 @@ async def preview(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None 
     lines = await asyncio.to_thread(plan.diff)
     after, seen = plan.after, await review(store, nodes, plan, naming=naming)
     digests = after.digest, after.overrides_digest, after.combined_digest
-    return Changed(False, *digests, lines, plan.warnings, seen, after.by_proxmox)
+    warnings = *plan.warnings, *map(str, seen.outranked)
+    return Changed(False, *digests, lines, warnings, seen, after.by_proxmox)
 
 
 async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None = None) -> Review:
@@ -85,9 +104,14 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     older = await proxmox.older_nodes(store) if plan.after.by_proxmox else []
     answers, errors = await ask(nodes, typed.in_order({*(await store.members()).nodes} - {*older}), tasks.ReadSetup())
     found = await asyncio.to_thread(_effects, plan, answers, confirmed, naming)
+    nodes_of = _nodes_of(answers)
     for node, each in found.items():
         for kept in each.taken:
-            why = f"{kept.wanted!r} is the name of {kept.taken} on node {node}; choose another one"
+            # such as the boot LUNs of two nodes, which are both mpatha
+            ours, theirs = nodes_of.get(kept.wwid), nodes_of.get(kept.taken or "")
+            if ours and theirs and ours.isdisjoint(theirs):
+                continue
+            why = f"{kept.wanted!r} is the name of {kept.taken} on node {node}{CHOOSE_ANOTHER}"
             raise BadRequest({"alias": why})
     new = tuple(
         Rename(node, kept.wwid, kept.name, kept.wanted) for node, each in found.items() for kept in each.renames
@@ -95,7 +119,32 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     if len(new) <= _USED_BY:
         new = tuple(await asyncio.gather(*(_with_users(nodes, rename) for rename in new)))
     unknown = {node: _why(error) for node, error in errors.items()} | dict.fromkeys(older, _WITHOUT_PROXMOX)
-    return Review(_together(found), new, unknown)
+    added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
+    alone = {wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1}
+    return Review(_together(found), new, unknown, _outranked(found), alone)
+
+
+def _nodes_of(answers: Mapping[str, Setup]) -> dict[str, set[str]]:
+    """Return the nodes that have a disk or a map of each LUN."""
+    found: dict[str, set[str]] = {}
+    for node, setup in answers.items():
+        for wwid in (*setup.luns, *setup.names.maps):
+            found.setdefault(wwid, set()).add(node)
+    return found
+
+
+def _outranked(found: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
+    """Return each setting once for each cause, with the maps of all nodes."""
+    on: dict[Outranked, dict[str, Outranked]] = {}
+    for node, each in found.items():
+        for setting in each.outranked:
+            on.setdefault(replace(setting, luns=(), is_total=False), {})[node] = setting
+
+    def joined(cause: Outranked, settings: Collection[Outranked]) -> Outranked:
+        luns = tuple(typed.in_order({lun for each in settings for lun in each.luns}))
+        return replace(cause, luns=luns, is_total=all(each.is_total for each in settings))
+
+    return tuple(OutrankedOn([*nodes], joined(cause, nodes.values())) for cause, nodes in on.items())
 
 
 def _effects(

@@ -18,7 +18,9 @@ from pathfleet.core import typed
 from pathfleet.core.config import applied, drift
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.config.drift import Difference, Effective
+from pathfleet.core.config.effective import model_of
 from pathfleet.core.config.names import Kept
+from pathfleet.core.config.outranking import MappedLun, Outranked
 from pathfleet.core.config.rollout import Roll
 from pathfleet.core.matrix import column
 from pathfleet.core.report import proxmox
@@ -44,7 +46,9 @@ class NodeDrift(Struct, frozen=True, rename="kebab"):
 
     `pending`: it has not applied the configuration yet, and `reason` can name the node that it waits for. `drifted`:
     it has, but effective values differ. `left-out` has settings that the node does not support, `kept` the maps that
-    keep other names. `differences` is null if the effective values are unknown.
+    keep other names. `differences` is null if the effective values are unknown. `outranked` has the settings that some
+    maps do not use because of a `device` entry, null if that is unknown. One that no map uses makes the node
+    `drifted`.
     """
 
     node: str
@@ -56,6 +60,7 @@ class NodeDrift(Struct, frozen=True, rename="kebab"):
     left_out: str | None = None
     kept: tuple[Kept, ...] = ()
     differences: list[Difference] | None = None
+    outranked: list[Outranked] | None = None
 
 
 class ClusterDrift(Struct, frozen=True, rename="kebab"):
@@ -73,6 +78,7 @@ _NO_REPORT: Final = "Proxmox VE does not report it; it needs version 9.3 or late
 
 #: Returns the effective values of a node. Raises PathfleetError.
 Ask = Callable[[str], Awaitable[Effective]]
+_Compared = tuple[list[Difference], list[Outranked] | None]
 
 
 async def look(store: Store, ask: Ask | None = None) -> ClusterDrift:
@@ -94,17 +100,25 @@ async def look(store: Store, ask: Ask | None = None) -> ClusterDrift:
     rows = {name: row(name) for name in typed.in_order({*members.nodes, *values})}
     rows = rows if current.by_proxmox else _with_waits(rows, known, digest)
     if ask is not None:
-        compared = await compare(current, rows, ask)
+        compared = await _compared(current, rows, ask)
         rows = {name: _with_differences(row, compared[name]) for name, row in rows.items()}
     return ClusterDrift(digest, list(rows.values()), current.by_proxmox)
 
 
 async def compare(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str, list[Difference] | str]:
     """Return the differences between a configuration and the effective values by node, or why they are unknown."""
+    compared = await _compared(current, nodes, ask)
+    return {node: found if isinstance(found, str) else found[0] for node, found in compared.items()}
+
+
+async def _compared(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str, _Compared | str]:
+    def of(answer: Effective) -> _Compared:
+        drop_ins = current.drop_ins(answer.version)
+        return drift.differences(drop_ins, answer.text), drift.by_devices(drop_ins, answer)
+
     answers, errors = await asked(nodes, ask)
-    found = await asyncio.to_thread(  # most nodes give the same answer
-        lambda: {each: drift.differences(current.drop_ins(each.version), each.text) for each in {*answers.values()}}
-    )
+    # most nodes give the same answer
+    found = await asyncio.to_thread(lambda: {each: of(each) for each in {*answers.values()}})
     return {
         **{node: str(error) for node, error in errors.items()},
         **{node: found[each] for node, each in answers.items()},
@@ -113,7 +127,9 @@ async def compare(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str,
 
 async def effective(multipathd: Multipathd) -> Effective:
     """Return the effective values of this node. Raises NotRunning, CannotTell."""
-    return Effective(await multipathd.effective(), await multipathd.version())
+    text, version = await multipathd.effective(), await multipathd.version()
+    luns = (MappedLun(each.uuid, each.name, model_of(each)) for each in await multipathd.maps())
+    return Effective(text, version, tuple(sorted(luns, key=lambda lun: lun.wwid)))
 
 
 def _row(name: str, member: Member, values: Mapping[str, bytes], digest: str | None, now: int) -> NodeDrift:
@@ -187,11 +203,12 @@ def _with_waits(rows: dict[str, NodeDrift], known: Roll | None, digest: str | No
     }
 
 
-def _with_differences(row: NodeDrift, found: list[Difference] | str) -> NodeDrift:
-    if isinstance(found, str):
-        return replace(row, reason=row.reason or found)
+def _with_differences(row: NodeDrift, compared: _Compared | str) -> NodeDrift:
+    if isinstance(compared, str):
+        return replace(row, reason=row.reason or compared)
+    found, outranked = compared
     kept = {f"multipath {each.wwid}" for each in row.kept}
     found = [each for each in found if each.keyword != "alias" or each.section not in kept]
-    proven = any(difference.proven for difference in found)
+    proven = any(difference.proven for difference in found) or any(each.is_total for each in outranked or ())
     state = Standing.DRIFTED if proven and row.state is Standing.APPLIED else row.state
-    return replace(row, state=state, differences=found)
+    return replace(row, state=state, differences=found, outranked=outranked)

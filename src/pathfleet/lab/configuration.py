@@ -9,7 +9,9 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from enum import StrEnum
+from functools import lru_cache
 from pathlib import Path
 
 from msgspec import Struct
@@ -18,7 +20,7 @@ from pathfleet.core.config.wwids import entries
 from pathfleet.errors import SettingsError
 from pathfleet.lab.dialect import Dialect
 
-#: From multipath.conf(5), except the first four: the lab's arrays have no entry in the hardware table.
+#: From multipath.conf(5), except the first four: the lab's own arrays have no entry in the hardware table.
 DEFAULTS: Mapping[str, str] = {
     "path_grouping_policy": "group_by_prio",
     "failback": "immediate",
@@ -33,6 +35,20 @@ DEFAULTS: Mapping[str, str] = {
     "fast_io_fail_tmo": "5",
     "alias_prefix": "mpath",
     "marginal_pathgroups": "off",
+}
+#: Some entries of the hardware table of multipath-tools 0.9.4, with the keywords that the lab obeys.
+_BUILT_IN: Mapping[tuple[str, str, str], Mapping[str, str]] = {
+    ("NETAPP", "LUN", ""): {
+        "path_grouping_policy": "group_by_prio",
+        "failback": "immediate",
+        "no_path_retry": "queue",
+        "user_friendly_names": "no",
+    },
+    ("(LIO-ORG|SUSE)", ".*", ""): {
+        "path_grouping_policy": "group_by_prio",
+        "failback": "immediate",
+        "no_path_retry": "12",
+    },
 }
 _LINE_LIMIT = 1 << 16
 #: multipathd's default (DEFAULT_DEV_LOSS_TMO).
@@ -52,7 +68,8 @@ class Fate(StrEnum):
 class Configuration(Struct):
     """The settings of a daemon. `multipaths`: by WWID. `blacklist`: patterns of WWIDs. `wwids`: None without a file.
 
-    `multipaths` takes precedence over `overrides`, and that over `defaults` (multipath.conf(5)).
+    `devices` has entries by their patterns of vendor, product and revision, and `models` these three by WWID. The
+    order of precedence is `multipaths`, `overrides`, the last of `devices`, `defaults` (multipath.conf(5)).
     """
 
     defaults: dict[str, str]
@@ -62,11 +79,18 @@ class Configuration(Struct):
     wwids: frozenset[str] | None = None
     fate: Fate = Fate.LIVES
     overrides: dict[str, str] = {}
+    devices: dict[tuple[str, str, str], dict[str, str]] = {}
+    models: Mapping[str, tuple[str, str, str]] = {}
 
     def of(self, wwid: str, keyword: str) -> str | None:
         """Return a keyword's value for a LUN."""
-        general = self.overrides.get(keyword, self.defaults.get(keyword))
-        return self.multipaths.get(wwid, {}).get(keyword, general)
+        entries = [self.devices[each] for each in self.entries_for(self.models[wwid])] if wwid in self.models else []
+        sections = self.multipaths.get(wwid, {}), self.overrides, *reversed(entries), self.defaults
+        return next((section[keyword] for section in sections if keyword in section), None)
+
+    def entries_for(self, model: tuple[str, str, str]) -> tuple[tuple[str, str, str], ...]:
+        """Return the patterns of the `devices` that match a vendor, product and revision."""
+        return _matching(tuple(self.devices), model)
 
     def seconds(self, keyword: str, otherwise: int) -> int:
         """Return the value of a keyword if it is a positive whole number, else `otherwise`."""
@@ -104,10 +128,18 @@ class Configuration(Struct):
         )
 
 
+@lru_cache(maxsize=256)
+def _matching(
+    entries: tuple[tuple[str, str, str], ...], model: tuple[str, str, str]
+) -> tuple[tuple[str, str, str], ...]:
+    return tuple(patterns for patterns in entries if all(map(re.search, patterns, model)))
+
+
 def read(directory: Path | None, dialect: Dialect, base: Configuration) -> Configuration:
     """Return the settings that a daemon of this release reads from a host's files."""
     found = Configuration(dict(base.defaults), {wwid: dict(each) for wwid, each in base.multipaths.items()})
     found.blacklist += base.blacklist
+    found.devices, found.models = {patterns: dict(values) for patterns, values in _BUILT_IN.items()}, base.models
     for file in _files(directory):
         try:
             _take(found, _sections(_text(file)))
@@ -193,7 +225,7 @@ def _sections(text: str) -> Iterator[Statement]:
 
 
 def _take(found: Configuration, statements: Iterator[Statement]) -> None:
-    multipath: dict[str, str] = {}
+    entry: dict[str, str] = {}
     for around, keyword, value in statements:
         match around:
             case ("defaults",) if keyword:
@@ -203,12 +235,23 @@ def _take(found: Configuration, statements: Iterator[Statement]) -> None:
             case ("blacklist",) if keyword in ("wwid", "devnode"):
                 re.compile(value)
                 (found.blacklist if keyword == "wwid" else found.blacklisted_devices).append(value)
-            case ("multipaths", "multipath") if keyword:
-                multipath[keyword] = value
+            case ("multipaths", "multipath") | ("devices", "device") if keyword:
+                entry[keyword] = value
             case ("multipaths", "multipath"):
                 # multipathd ignores a section without a wwid
-                found.multipaths.setdefault(multipath.pop("wwid", ""), {}).update(multipath)
+                found.multipaths.setdefault(entry.pop("wwid", ""), {}).update(entry)
                 found.multipaths.pop("", None)
-                multipath = {}
+                entry = {}
+            case ("devices", "device"):
+                _take_device(found, entry)
+                entry = {}
             case _:
                 pass
+
+
+def _take_device(found: Configuration, entry: dict[str, str]) -> None:
+    """Add an entry as the last one, merged with an earlier one of the same patterns."""
+    patterns = entry.pop("vendor", ""), entry.pop("product", ""), entry.pop("revision", "")
+    with suppress(re.error):  # such an entry matches nothing
+        if all(map(re.compile, patterns)) and all(patterns[:2]):
+            found.devices[patterns] = found.devices.pop(patterns, {}) | entry

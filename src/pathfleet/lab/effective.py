@@ -72,7 +72,7 @@ purge_disconnected "no"
 
 
 def config_text(daemon: Daemon, *, local: bool) -> bytes:
-    """Return the effective configuration. With `local`, it lists the LUNs that have a map."""
+    """Return the effective configuration. With `local`, it lists the LUNs with a map and the devices in use."""
     configuration = daemon.configuration
     blacklist = [f'\twwid "{pattern}"' for pattern in configuration.blacklist]
     blacklist += [f'\tdevnode "{pattern}"' for pattern in configuration.blacklisted_devices]
@@ -82,7 +82,7 @@ def config_text(daemon: Daemon, *, local: bool) -> bytes:
         _section("defaults", _defaults(configuration.defaults, daemon.dialect)),
         _section("blacklist", blacklist),
         _section("blacklist_exceptions", ['\tproperty "(SCSI_IDENT_|ID_WWN)"']),
-        _section("devices", []),
+        _section("devices", [_device(each, configuration.devices[each]) for each in _devices(daemon, local=local)]),
         _section("overrides", [f"\t{keyword} {_quoted(value)}" for keyword, value in configuration.overrides.items()]),
         _section("multipaths", [_multipath(wwid, configuration.multipaths.get(wwid, {})) for wwid in wwids])
         if wwids
@@ -104,6 +104,24 @@ def _defaults(values: dict[str, str], dialect: Dialect) -> list[str]:
         if (since is None or dialect.knows(since)) and (value is not None or built_in):
             shown.append(f"\t{keyword} {built_in if value is None else _quoted(value)}")
     return shown
+
+
+def _devices(daemon: Daemon, *, local: bool) -> list[tuple[str, str, str]]:
+    """Return the patterns of the entries. Those in use are in the order of their disks, as in get_used_hwes."""
+    if not local:
+        return list(daemon.configuration.devices)
+    arrays = (path.nexus.array for paths in daemon.kernel.by_wwid.values() for path in paths)
+    models = dict.fromkeys(
+        (each.vendor, each.product, each.revision) for each in arrays if each.transport != "nvme-tcp"
+    )
+    return list(dict.fromkeys(entry for model in models for entry in daemon.configuration.entries_for(model)))
+
+
+def _device(patterns: tuple[str, str, str], values: dict[str, str]) -> str:
+    named = zip(("vendor", "product", "revision"), patterns, strict=True)
+    lines = [f'\t\t{keyword} "{pattern}"\n' for keyword, pattern in named if pattern]
+    lines += [f"\t\t{keyword} {_quoted(value)}\n" for keyword, value in values.items()]
+    return f"\tdevice {{\n{''.join(lines)}\t}}"
 
 
 def _multipath(wwid: str, values: dict[str, str]) -> str:

@@ -11,8 +11,9 @@ from collections.abc import Collection
 
 from msgspec import Struct
 
-from pathfleet.core.config import reading
-from pathfleet.core.config.effective import LISTED, Settings, merged, outranked, settings
+from pathfleet.core.config import outranking, reading
+from pathfleet.core.config.effective import LISTED, Settings, merged, of_node, outranked, settings
+from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.syntax import Tree
 from pathfleet.core.facts import HIDDEN
@@ -24,11 +25,13 @@ _PRINTED_WRONG = frozenset(("force_sync", "retrigger_tries"))
 class Effective(Struct, frozen=True, rename="kebab"):
     """The effective values of a node: the output of `show config local`, and the version if it is known.
 
-    Reservation keys can be hidden, and then they are not compared.
+    Reservation keys can be hidden, and then they are not compared. `luns` are its maps, null if it does not report
+    them.
     """
 
     text: str
     version: str | None = None
+    luns: tuple[MappedLun, ...] | None = None
 
 
 class Difference(Struct, frozen=True, rename="kebab"):
@@ -60,11 +63,21 @@ class Difference(Struct, frozen=True, rename="kebab"):
 def differences(drop_ins: DropIns, effective: str) -> list[Difference]:
     """Return the differences between the drop-ins and the effective values.
 
-    Ignores `devices`, which multipathd merges with its hardware table, and LUNs without a map.
+    Ignores LUNs without a map, and `devices`, for which there is `by_devices`.
     """
     wanted, tree = _wanted(drop_ins), reading.of_output(effective)
     there = settings(tree)
     return _not_taken(wanted, there, _maps(tree)) + _outranking(wanted, there)
+
+
+def by_devices(drop_ins: DropIns, effective: Effective) -> list[Outranked] | None:
+    """Return the settings that a built-in or local `device` entry outranks, None if that is unknown."""
+    layers = Layers(of_node(effective.text, (drop_ins.baseline, drop_ins.overrides)), _wanted(drop_ins))
+    if effective.luns is not None:
+        return [*outranking.of_node(layers, effective.luns)]
+    entries = (key for key in layers.effective if key[0] == "devices" and key not in layers.cluster)
+    rivals = ((layers.effective[key], outranked(key, layers.cluster)) for key in entries)
+    return None if any(below and below[1] != value for value, below in rivals) else []
 
 
 def not_taken(drop_ins: DropIns, effective: str) -> list[Difference]:

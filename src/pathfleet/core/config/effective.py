@@ -41,12 +41,18 @@ class Model(Struct, frozen=True):
 class Choice(Struct, frozen=True):
     """The value of a keyword for a LUN, and the key of the setting that gives it. Both are None if nothing sets it.
 
-    Without `is_sure`, it depends on something unknown: a part of the model, or the protocol of a path.
+    `rival` is a setting with another value that may win. That depends on an unknown part of the model, or on the
+    protocol of a path.
     """
 
     value: str | None = None
     key: tuple[str, ...] | None = None
-    is_sure: bool = True
+    rival: tuple[str, ...] | None = None
+
+    @property
+    def is_sure(self) -> bool:
+        """Whether the LUN certainly has the value."""
+        return self.rival is None
 
 
 def model_of(map_: Map) -> Model:
@@ -136,20 +142,20 @@ class Resolver:
         if choice.value is None and keyword == "no_path_retry":
             features = self.choose(wwid, model, "features")
             if "queue_if_no_path" in (features.value or "").split():
-                return Choice("queue", features.key, choice.is_sure and features.is_sure)
+                return Choice("queue", features.key, choice.rival or features.rival)
         return choice
 
     def _for_model(self, model: Model, keyword: str) -> Choice:
         keys = *self._narrow["overrides", keyword], ("overrides", keyword), *self._narrow["devices", keyword]
-        possible: set[str] = set()
+        possible, chosen = [], None
         for key in (*keys, ("defaults", keyword)):
-            if key not in self._found:
-                continue
-            if (is_for := applies(key, "", model)) is None:
-                possible.add(self._found[key])
-            elif is_for:
-                return Choice(self._found[key], key, possible <= {self._found[key]})
-        return Choice(is_sure=not possible)
+            if key in self._found and (is_for := applies(key, "", model)) is not False:
+                if is_for:
+                    chosen = key
+                    break
+                possible.append(key)
+        value = self._found[chosen] if chosen else None
+        return Choice(value, chosen, next((key for key in possible if self._found[key] != value), None))
 
 
 def applies(key: tuple[str, ...], wwid: str, model: Model) -> bool | None:

@@ -8,10 +8,11 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import names, proxmox, reservations
+from pathfleet.core.config import names, outranking, proxmox, reservations
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
+from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
 from pathfleet.core.config.properties import STRICT
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.paths.maps import Map
@@ -59,11 +60,15 @@ class Effect(Struct, frozen=True):
 
 
 class Effects(Struct, frozen=True):
-    """All effects on a node. `renames` need a confirmation. In `taken`, another device already has the name."""
+    """All effects on a node. `renames` need a confirmation. In `taken`, another device already has the name.
+
+    `outranked` has the changed settings that some maps do not use.
+    """
 
     effects: tuple[Effect, ...]
     renames: tuple[Kept, ...] = ()
     taken: tuple[Kept, ...] = ()
+    outranked: tuple[Outranked, ...] = ()
 
 
 def of(
@@ -81,9 +86,8 @@ def of(
     fresh = [kept for kept in then.kept if kept not in known or kept.wwid == naming]
     effects = (*_names(setup, then), *_queueing(setup, before, after), *_luns(setup, before, after))
     effects += tuple(_left_out(setup, before, after))
-    return Effects(
-        effects, tuple(kept for kept in fresh if kept.taken is None), tuple(kept for kept in fresh if kept.taken)
-    )
+    free, taken = tuple(kept for kept in fresh if kept.taken is None), tuple(kept for kept in fresh if kept.taken)
+    return Effects(effects, free, taken, _outranked(setup, before, after))
 
 
 def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
@@ -92,7 +96,15 @@ def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
     renames = names.renamed(setup.names, before.drop_ins, after.drop_ins)
     free = tuple(each for each in renames if each.taken is None)
     taken = tuple(each for each in renames if each.taken is not None)
-    return Effects((*_queueing(setup, before, after), *_luns(setup, before, after)), free, taken)
+    effects = *_queueing(setup, before, after), *_luns(setup, before, after)
+    return Effects(effects, free, taken, _outranked(setup, before, after))
+
+
+def _outranked(setup: Setup, before: Configured, after: Configured) -> tuple[Outranked, ...]:
+    old, new = (merged((each.drop_ins.baseline, each.drop_ins.overrides)) for each in (before, after))
+    layers = Layers(_settings(setup, before, after)[1], new, merged(setup.names.later))
+    luns = [MappedLun(wwid, name, setup.model(wwid)) for wwid, name in setup.names.maps.items()]
+    return tuple(outranking.of_change(layers, old, luns))
 
 
 def _names(setup: Setup, then: Names) -> Iterator[Effect]:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.core.config import configuration, properties, syntax
+from pathfleet.core.config import configuration, editing, properties, syntax
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.names import Seen
 from pathfleet.core.config.properties import BY_NAME
@@ -110,21 +110,4 @@ def _defaults(overrides: str) -> Iterator[Assignment]:
 
 def with_defaults(overrides: str, changes: Mapping[str, str], delete: Collection[str] = ()) -> str:
     """Return the overrides with changed defaults. All other lines stay."""
-    keywords = {BY_NAME[name].keyword for name in (*changes, *delete)}
-    gone = {entry.line for entry in _defaults(overrides) if entry.keyword in keywords}
-    if not changes and not gone:
-        return overrides
-    lines = [line for number, line in enumerate(overrides.split("\n"), start=1) if number not in gone]
-    added = [f"\t{BY_NAME[name].keyword} {_value(value)}" for name, value in changes.items()]
-    heads = [at for at, line in enumerate(lines) if line.split() == [_DEFAULTS, "{"]]
-    if heads and added:
-        lines[heads[-1] + 1 : heads[-1] + 1] = added
-    elif added:
-        lines = [f"{_DEFAULTS} {{", *added, "}", *lines]
-    elif heads and lines[heads[-1] + 1].strip() == "}":
-        del lines[heads[-1] : heads[-1] + 2]
-    return "\n".join(lines)
-
-
-def _value(value: str) -> str:
-    return value if value.replace("_", "").isalnum() else syntax.quoted(value)
+    return editing.with_properties(overrides, _DEFAULTS, changes, delete)
