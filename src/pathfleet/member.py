@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from pathfleet.agent.collect import Collector, Snapshot
+from pathfleet.agent.examination import Examiner, context
 from pathfleet.agent.history import Recorder
 from pathfleet.agent.loop import NOT_COLLECTING, Agent, UeventSource
 from pathfleet.agent.users import Reader, publish_users
@@ -39,7 +40,7 @@ from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.large import LargeStore
 from pathfleet.system.deliver import deliver
-from pathfleet.system.examine import examine
+from pathfleet.system.examine import examine, signs
 from pathfleet.system.executor import Executor
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.notify import Notifier
@@ -74,6 +75,7 @@ class Member:
         recorder = Recorder(Path(settings.state_directory), live)
         self._settings = settings
         self._live = live
+        self._examiner = Examiner(store, self._facts, lambda: context(live.files, live.expectations))
         alerts = Alerts(
             store,
             live,
@@ -90,7 +92,7 @@ class Member:
             access,
             peers,
             self._executor,
-            self._examine,
+            self._examiner.examine,
             partial(drift.effective, Multipathd(settings.multipathd_socket)),
             partial(luns.of_this_node, Path(settings.sysfs)),
             self,
@@ -114,6 +116,9 @@ class Member:
             record = partial(recorder.run, holders.on_duty, partial(history.sources, holders, peers))
         users = users or LunUsers(Path(settings.sysfs)).read
         on_store["users"] = partial(publish_users, store, lambda: self.agent.snapshot, users)
+        on_store["examination"] = partial(
+            self._examiner.run, lambda: self.agent.snapshot, partial(signs, Path(settings.sysfs))
+        )
         self.agent: Agent = Agent(
             store,
             collector,
@@ -126,9 +131,10 @@ class Member:
                 "matrix": live.keep_judging,
                 "history": record,
             },
-            introduce=self._server.introduce,
+            introduce=lambda info: self._examiner.introduce(self._server.introduce(info)),
             is_outdated=self._server.has_new_partners,
             on_alive=live.heartbeat,
+            on_uevent=self._examiner.hear,
         )
 
     async def prepare(self) -> None:
@@ -147,7 +153,7 @@ class Member:
     def _check(self, stored: Mapping[str, bytes]) -> None:
         self.agent.check(stored)
 
-    async def _examine(self) -> NodeFacts:
+    async def _facts(self) -> NodeFacts:
         """Examine this node through the executor. Without one, this process does it and sees less."""
         try:
             return await self._executor.do(Examine())

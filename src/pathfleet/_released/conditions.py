@@ -7,7 +7,8 @@ from collections.abc import Collection, Iterator
 from pathfleet.core.alerts.conditions import DELAYS, Condition, of_problems
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import HANDLING, problems
+from pathfleet.core.doctor.problems import problems
+from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.document import CauseEntry
 
 
@@ -19,7 +20,7 @@ def of_causes(
     yield from of_problems(problems(examined), examined)
     for each in causes:
         if each.kind in ("daemon", "report"):  # their rules need the columns of the nodes
-            codes = {code for code, handling in HANDLING.items() if handling.cause == "node"}
+            codes = {rule.code for rule in RULES if rule.cause == "node"}
             muted = any(mute.code in codes and mute.subject in (None, *each.nodes) for mute in mutes)
             told = each.id, each.kind, each.severity, each.title, each.effect, each.remedy, each.since, each.nodes
             yield Condition(*told, DELAYS[each.severity], muted=muted, luns=each.luns)

@@ -65,7 +65,8 @@ class Agent:
 
     `on_store` are further tasks that need the open store, `beside` are those that do not. `introduce` completes the
     information that the node publishes. `on_alive` is called after each heartbeat, with the error if the store
-    rejected it or the values of the node. `is_outdated` tells whether `introduce` has news.
+    rejected it or the values of the node. `is_outdated` tells whether `introduce` has news. `on_uevent` gets
+    each uevent.
     """
 
     def __init__(
@@ -80,6 +81,7 @@ class Agent:
         introduce: Callable[[NodeInfo], NodeInfo] = lambda info: info,
         on_alive: Callable[[StoreError | None], None] = lambda _: None,
         is_outdated: Callable[[], bool] = lambda: False,
+        on_uevent: Callable[[Uevent], None] = lambda _: None,
     ) -> None:
         self._store = store
         self._collector = collector
@@ -91,6 +93,7 @@ class Agent:
         self._introduce = introduce
         self._on_alive = on_alive
         self._is_outdated = is_outdated
+        self._on_uevent = on_uevent
         #: The last reading, None before the first one and while the store fails.
         self.snapshot: Snapshot | None = None
         self._start = int(time.time())
@@ -218,6 +221,7 @@ class Agent:
                 event = await uevents.next()
                 log.debug("uevent action=%s device=%s dm-action=%s", event.action, event.device, event.dm_action)
                 self._collector.hear(event)
+                self._on_uevent(event)
                 if event.of_map or event.of_nvme:
                     self._wake.set()
 

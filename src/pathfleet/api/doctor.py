@@ -97,7 +97,7 @@ async def of_node(call: Call, node: str) -> NodeDiagnosis:
         return await forwarded(call, node, ("doctor",), NodeDiagnosis, deadline_seconds=PEER_SECONDS)
     facts = replace(await Executors(call).facts(node), node=node)
     found = await doctor.of_node(call.service.store, facts, time.time(), call.service.live)
-    return NodeDiagnosis(found.findings, found.muted, found.unexamined, found.examined, facts=facts)
+    return NodeDiagnosis(found.findings, found.muted, found.unexamined, found.examined, found.problems, facts=facts)
 
 
 @operation(

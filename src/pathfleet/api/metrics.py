@@ -249,9 +249,13 @@ class Scrape(Collector):
         causes = self._kept("cause", cluster.document.causes, lambda cause: cause.id)
         samples = [((each.id, each.kind, each.state), 1) for each in causes]
         yield gauge("pathfleet_cause", "1 for each cause of failures.", ("id", "kind", "state"), samples)
-        problems = cluster.document.problems if isinstance(cluster.document, Status) else ()
-        counts = Counter((each.code, each.severity, str(int(each.mute is not None))) for each in problems)
-        yield gauge("pathfleet_problems", "Current problems.", ("code", "severity", "muted"), counts.items())
+        status = cluster.document if isinstance(cluster.document, Status) else Status([], [], problems=())
+        for name, meaning, found in (
+            ("pathfleet_problems", "Current problems.", status.problems),
+            ("pathfleet_advice", "Current advice, which sends no alert.", status.advice),
+        ):
+            counts = Counter((each.code, each.severity, str(int(each.mute is not None))) for each in found)
+            yield gauge(name, meaning, ("code", "severity", "muted"), counts.items())
         ports = [(port.name, port.node, port.fabric, port.state) for port in cluster.fabric.host_ports]
         ports += [(port.name, "", port.fabric, port.state) for port in cluster.fabric.array_ports]
         yield gauge(

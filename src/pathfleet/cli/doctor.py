@@ -142,7 +142,7 @@ async def _diagnosis(current: Settings, *, here: bool) -> Diagnosis:
 def exit_code(found: Diagnosis) -> int:
     """Return the exit code of the command."""
     worst = max((_EXIT.get(finding.severity, 0) for finding in found.findings), default=0)
-    return worst or (_EXIT_UNEXAMINED if found.unexamined else 0)
+    return worst or (_EXIT_UNEXAMINED if any(each.counts for each in found.unexamined) else 0)
 
 
 def _lines(found: Diagnosis) -> Iterator[Line]:

@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections import Counter
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cli.remarks import name_of, number
 from pathfleet.cli.render import clean, moment
 from pathfleet.core.doctor.findings import listed
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.matrix.matrix import WORST_FIRST, Document, State
+from pathfleet.core.typed import in_order
 from pathfleet.core.view import status_of
 
 OK, WARNING, CRITICAL, UNKNOWN = range(4)
@@ -28,10 +30,13 @@ class Verdict(Struct, frozen=True):
     line: str
 
 
-def verdict(document: Document) -> Verdict:
-    """Return the state of the cluster. Muted problems count, because monitoring has acknowledgments of its own."""
-    found = sorted(status_of(document).problems, key=lambda each: _WORST_FIRST.index(each.plugin))
-    found = [each for each in found if each.plugin != "OK" or each.cause]
+def verdict(document: Document, *, skip_known: bool = False) -> Verdict:
+    """Return the state of the cluster. Muted problems and a rollout count unless `skip_known`, accepted ones never."""
+    status = status_of(document)
+    found = [each for each in status.problems if each.plugin != "OK" or each.cause or _is_accepted(each)]
+    if skip_known:
+        found = [replace(each, plugin="OK") if each.mute or each.code == "rollout" else each for each in found]
+    found.sort(key=lambda each: _WORST_FIRST.index(each.plugin))
     texts = [_text(each, document) for each in found[:_SHOWN]]
     texts += [f"and {len(found) - _SHOWN} more"] if found[_SHOWN:] else []
     word = found[0].plugin if found else "OK"
@@ -39,6 +44,9 @@ def verdict(document: Document) -> Verdict:
         word, texts = "UNKNOWN", ["no node has reported yet"]
     luns = f"{number(len(document.luns), 'LUN')} optimal" if document.luns else "no LUNs"
     text = "; ".join(texts) or f"{luns} on {number(len(document.nodes), 'node')}"
+    if word == "OK" and status.unexamined:
+        nodes = in_order({node for each in status.unexamined for node in each.nodes})
+        text += _safe(f"; not fully examined: {listed(nodes)}", 250)
     return Verdict(_WORDS.index(word), f"PATHFLEET {word} - {text} | {_performance(document)}")
 
 
@@ -53,7 +61,11 @@ def _text(problem: Problem, document: Document) -> str:
         text += "".join(f": {each.effect.rstrip('.')}" for each in document.causes if each.id == problem.cause)
     elif not problem.cause and len(luns := {*problem.luns}) > 1:
         text += f": {listed(name_of(lun) for lun in document.luns if lun.wwid in luns)}"
-    return _safe(text, 250) + (" (muted)" if problem.mute else "")
+    return _safe(text, 250) + (" (accepted)" if _is_accepted(problem) else " (muted)" if problem.mute else "")
+
+
+def _is_accepted(problem: Problem) -> bool:
+    return bool(problem.mute and problem.mute.accepted)
 
 
 def _performance(document: Document) -> str:

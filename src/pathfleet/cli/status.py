@@ -23,10 +23,18 @@ from pathfleet.store import open_store
     "--watch", "watching", is_flag=True, help="Update the page within a second of each change, until Ctrl-C."
 )
 @click.option("--one-line", "is_plugin", is_flag=True, help="Print one line and exit like a Nagios plug-in.")
+@click.option("--skip-known", is_flag=True, help="With --one-line, do not count muted problems and a running rollout.")
 @render.output_option()
 @click.pass_context
 def status(
-    ctx: click.Context, output: str, *, everything: bool, problems: bool, watching: bool, is_plugin: bool
+    ctx: click.Context,
+    output: str,
+    *,
+    everything: bool,
+    problems: bool,
+    watching: bool,
+    is_plugin: bool,
+    skip_known: bool = False,
 ) -> None:
     """Show the health of every LUN on every node. Also lists the nodes and all problems.
 
@@ -41,8 +49,10 @@ def status(
         raise click.UsageError(
             "--watch and --one-line have no other output format; `pathfleet events -o json` prints changes as JSON"
         )
+    if skip_known and not is_plugin:
+        raise click.UsageError("--skip-known needs --one-line")
     if is_plugin:
-        _answer_monitoring(ctx)
+        _answer_monitoring(ctx, skip_known=skip_known)
     current = local.settings(ctx)
     choice = Choice(everything, problems)
     if watching:
@@ -58,10 +68,10 @@ async def _look(current: Settings) -> Status:
     return await local.seen(current, "status", Status, Live.document)
 
 
-def _answer_monitoring(ctx: click.Context) -> None:
+def _answer_monitoring(ctx: click.Context, *, skip_known: bool) -> None:
     """Print the line and exit. An error is UNKNOWN, so that monitoring always gets a valid result."""
     try:
-        verdict = one_line.verdict(asyncio.run(_look(local.settings(ctx))))
+        verdict = one_line.verdict(asyncio.run(_look(local.settings(ctx))), skip_known=skip_known)
     except PathfleetError as error:
         verdict = one_line.unreadable(str(error))
     render.print_line(verdict.line)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 
 from msgspec import Struct
@@ -20,8 +20,9 @@ from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
 from pathfleet.core.doctor import mutes, subjects
-from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Finding
+from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Finding, Match, Rule
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.problems import Problem, of_matches, run
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
 from pathfleet.core.facts import NodeFacts, Unexamined, sharing
 from pathfleet.core.matrix.column import Column
@@ -49,12 +50,16 @@ class Muted(Struct, frozen=True, rename="kebab"):
 
 
 class Diagnosis(Struct, frozen=True, rename="kebab"):
-    """All findings: current failures, then errors, warnings and infos. `examined`: the nodes that responded."""
+    """All findings: current failures, then errors, warnings and infos. `examined`: the nodes that responded.
+
+    `problems` has the same, muted or not, as `status` groups them: problems first, then advice.
+    """
 
     findings: list[Finding]
     muted: list[Muted]
     unexamined: list[Unexamined]
     examined: list[str]
+    problems: tuple[Problem, ...] = ()
 
 
 async def of_cluster(store: Store, ask: Ask, now: Callable[[], float], seen: Live) -> Diagnosis:
@@ -80,15 +85,14 @@ async def of_node(
 ) -> Diagnosis:
     """Return the diagnosis of one node in the cluster that was `seen`. Without a store, only facts are examined."""
     alone = Examined(int(now), digest="", store_trouble=store_trouble)
-    examined, unread = await _stored(store, seen, lambda: now) if store else (alone, [])
+    whole, unread = await _stored(store, seen, lambda: now) if store else (alone, [])
+    whole = replace(whole, facts={facts.node: facts})
     examined = replace(
-        examined,
-        facts={facts.node: facts},
-        columns={node: each for node, each in examined.columns.items() if node == facts.node},
-        causes=tuple(cause for cause in examined.causes if facts.node in cause.nodes),
+        whole,
+        columns={node: each for node, each in whole.columns.items() if node == facts.node},
+        causes=tuple(cause for cause in whole.causes if facts.node in cause.nodes),
     )
-    # these need the columns of all nodes
-    return _diagnosis(examined, unread, without=("storage-names-unknown-node", "lun-names-unknown-node"))
+    return _diagnosis(examined, unread, whole)
 
 
 async def _stored(store: Store, seen: Live | None, now: Callable[[], float]) -> tuple[Examined, list[Unexamined]]:
@@ -120,19 +124,26 @@ async def _ask(ask: Ask, columns: Mapping[str, Column]) -> tuple[dict[str, NodeF
     return {node: replace(facts, node=node) for node, facts in found.items()}, unexamined
 
 
-def _diagnosis(examined: Examined, unexamined: list[Unexamined], *, without: Collection[str] = ()) -> Diagnosis:
+def _diagnosis(examined: Examined, unexamined: list[Unexamined], whole: Examined | None = None) -> Diagnosis:
+    """Return the diagnosis. If `examined` is one node, rules that compare nodes see the `whole` cluster."""
     facts = examined.facts
     if examined.store_trouble:
         unexamined.append(Unexamined("the cluster configuration", examined.store_trouble))
-    found, failed = look(examined, without=without)
+    found, failed = _run(examined, (rule for rule in RULES if not (whole and "cluster" in rule.needs)))
+    if whole:
+        compared, more = _run(whole, (rule for rule in RULES if "cluster" in rule.needs))
+        found += [(rule, match) for rule, match in compared if facts.keys() & match.nodes]
+        failed += more
     unexamined += failed
     for node, of_node in sorted(facts.items()):
         unexamined += [replace(each, node=node) for each in of_node.unexamined[:_UNEXAMINED_LIMIT]]
+    findings = _findings(found, examined)
     return Diagnosis(
-        [finding for finding, mute in found if mute is None],
-        [Muted(finding, mute) for finding, mute in found if mute is not None],
+        [finding for finding, mute in findings if mute is None],
+        [Muted(finding, mute) for finding, mute in findings if mute is not None],
         unexamined,
         sorted(facts),
+        problems=of_matches(found, examined, in_doctor=True),
     )
 
 
@@ -140,18 +151,20 @@ def look(
     examined: Examined, *, without: Collection[str] = ()
 ) -> tuple[list[tuple[Finding, Mute | None]], list[Unexamined]]:
     """Return all findings with their mutes, and the rules that failed. Current failures come first, by severity."""
-    found: list[tuple[Finding, Mute | None]] = []
-    failed: list[Unexamined] = []
-    aliases = examined.aliases()
-    for rule in RULES:
-        if rule.code in without:
-            continue
-        try:
-            found += rule.findings(examined, aliases)
-        except Exception as error:  # a defect in one rule must not hide the findings of others
-            log.exception("rule-failed code=%s", rule.code)
-            failed.append(Unexamined(f"rule {rule.code}", f"a defect of pathfleet: {error!r}"))
-    return sorted(found, key=lambda each: _place(each[0])), failed
+    found, failed = _run(examined, (rule for rule in RULES if rule.code not in without))
+    return _findings(found, examined), failed
+
+
+def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Match]], list[Unexamined]]:
+    found, failed = run(examined, rules)
+    for rule, error in failed:
+        log.error("rule-failed code=%s", rule.code, exc_info=error)
+    return found, [Unexamined(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
+
+
+def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Mute | None]]:
+    findings = ((rule.finding(match, examined.aliases()), match.mute) for rule, match in found)
+    return sorted(findings, key=lambda each: _place(each[0]))
 
 
 def _place(finding: Finding) -> tuple[object, ...]:

@@ -14,8 +14,9 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from pathfleet.core.cluster_files import ClusterFiles
-from pathfleet.core.doctor.findings import Examined, Noticed
-from pathfleet.core.doctor.problems import Problem, problems
+from pathfleet.core.doctor.findings import Captured, Examined, Noticed
+from pathfleet.core.doctor.harm import Harm, harm
+from pathfleet.core.doctor.problems import Problem, Unchecked, in_turn, judged, problems, unchecked
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
@@ -34,20 +35,33 @@ Values = Mapping[str, Mapping[str, bytes]]
 ROLLOUT_SECONDS: Final = 600
 #: Without a change, the rules run again after this time, because some depend on the time.
 _EXAMINED_SECONDS: Final = 10
+#: Advice about many cells is renewed less often: one second later for each this many of them.
+_ADVISED_CELLS: Final = 100
+_ADVISED_SECONDS: Final = 600
 
 
 class Status(Document, frozen=True, kw_only=True, rename="kebab"):
-    """The matrix with all `problems`, the worst first. `name`: what an admin called the cluster."""
+    """The matrix with all `problems`, the worst first. `name`: what an admin called the cluster.
+
+    `advice` has lost no redundancy and endangers no data yet. `unexamined`: what agents could not examine. `harm`:
+    what the problems mean for LUNs and their users.
+    """
 
     problems: tuple[Problem, ...]
     name: str | None = None
+    advice: tuple[Problem, ...] = ()
+    unexamined: tuple[Unchecked, ...] = ()
+    harm: tuple[Harm, ...] = ()
 
 
 class ProblemsChange(Struct, frozen=True):
-    """All problems, after one of them changed."""
+    """All problems with their harm, all advice and what is not examined, after one of them changed."""
 
     kind: ClassVar = "problems"
     problems: tuple[Problem, ...]
+    advice: tuple[Problem, ...] = ()
+    unexamined: tuple[Unchecked, ...] = ()
+    harm: tuple[Harm, ...] = ()
 
 
 Change = MatrixChange | ProblemsChange
@@ -76,7 +90,7 @@ class View:
     `online` has all members, each with None if its state is unknown. A node in `captured` is judged at that time
     (epoch seconds), so its values never become stale. `followed` is the status of a view that has watched the same
     cluster for longer: its causes count, and what it knows about the store and a rollout. `own` is the node whose
-    clock gives the time.
+    clock gives the time. `captures` has the nodes of an audit.
     """
 
     def __init__(self, own: str | None = None) -> None:
@@ -85,6 +99,7 @@ class View:
         self.online: Mapping[str, bool | None] = {}
         self.source = Source()
         self.captured: Mapping[str, int] = {}
+        self.captures: Mapping[str, Captured] | None = None
         self.followed: Status | None = None
         self.matrix = Matrix()
         self.fabric = Fabric()
@@ -94,16 +109,18 @@ class View:
         self._changes: list[MatrixChange] = []
         self._warnings: tuple[str, ...] = ()
         self._rolls_until = 0.0
-        self._problems: tuple[Problem, ...] = ()
+        self._problems = ProblemsChange(())
+        #: The last results of the rules for advice, what they were for, and until when they may stay.
+        self._advice: tuple[tuple[Problem, ...], object, float] = (), None, 0
         self._problems_for: object = None
-        self._told: list[Problem] = []
+        self._told = ProblemsChange(())
         self._pinned: Examined | None = None
 
     def copy(self) -> View:
         """Return a view that can be updated while this one is read."""
         other, noticed = copy(self), self.noticed
         cells = {node: dict(of_node) for node, of_node in noticed.cells.items()}
-        other.noticed = Noticed(cells, {*noticed.disputed}, dict(noticed.aliases))
+        other.noticed = Noticed(cells, {*noticed.disputed}, dict(noticed.aliases), {*noticed.luns})
         other.matrix, other.fabric, other.files = self.matrix.copy(), copy(self.fabric), copy(self.files)
         other._published, other._changes, other._pinned = dict(self._published), [*self._changes], None  # noqa: SLF001
         return other
@@ -120,6 +137,8 @@ class View:
             if published.torn and not whole:
                 torn.append(node)
             elif of_node:
+                if published.examination != self._published.get(node, _NOTHING).examination:
+                    self._problems_for = None
                 self._published[node] = published
             else:
                 self._published.pop(node, None)
@@ -170,11 +189,14 @@ class View:
         if isinstance(change, CellChange):
             cells = self.noticed.cells.setdefault(change.node, {})
             cells.pop(change.wwid, None)
-            if change.cell and (change.cell.state is not State.OPTIMAL or change.cell.flags):
+            if change.cell and (
+                change.cell.state is not State.OPTIMAL or change.cell.flags or change.cell.paths_total == 1
+            ):
                 cells[change.wwid] = change.cell
         elif isinstance(change, LunChange):
             self.noticed.aliases.pop(change.wwid, None)
             self.noticed.disputed.discard(change.wwid)
+            (self.noticed.luns.add if change.lun else self.noticed.luns.discard)(change.wwid)
             if change.lun and change.lun.alias:
                 self.noticed.aliases[change.wwid] = change.lun.alias
             if change.lun and change.lun.warnings:
@@ -208,35 +230,59 @@ class View:
             defects=(files.defect,) if files.defect else (),
             warnings=tuple(filter(None, (self.fabric.trouble, self.fabric.windows_trouble))),
             planned=self.fabric.planned,
+            weaknesses=self.fabric.weaknesses,
+            captures=self.captures,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:
         """Return all problems as of the last `update`, the worst first."""
-        return self._problems_of(self.examined(now))
+        return self._problems_of(self.examined(now)).problems
 
-    def _problems_of(self, examined: Examined) -> tuple[Problem, ...]:
+    def _problems_of(self, examined: Examined) -> ProblemsChange:
         period = examined.now // _EXAMINED_SECONDS
-        key = (period, examined.causes, examined.mutes, examined.planned, self.source, self.followed)
+        key = (
+            period,
+            examined.causes,
+            examined.mutes,
+            examined.planned,
+            examined.weaknesses,
+            self.source,
+            self.followed,
+        )
         if key != self._problems_for:
-            self._problems, self._problems_for = problems(replace(examined, noticed=self.noticed)), key
+            examined = replace(examined, noticed=self.noticed)
+            both = in_turn((*judged(examined, is_advice=False), *self._advised(examined)))
+            found, advice = (tuple(each for each in both if each.advice == kind) for kind in (False, True))
+            self._problems = ProblemsChange(found, advice, unchecked(examined), harm(found, examined))
+            self._problems_for = key
         return self._problems
+
+    def _advised(self, examined: Examined) -> tuple[Problem, ...]:
+        found, before, until = self._advice
+        key = examined.mutes, examined.configuration, examined.overrides
+        if key != before or not 0 < until - examined.now <= _ADVISED_SECONDS:
+            found = judged(examined, is_advice=True)
+            cells = sum(len(each.nodes) * len(each.luns) for problem in found for each in problem.cells)
+            self._advice = found, key, examined.now + min(cells // _ADVISED_CELLS, _ADVISED_SECONDS)
+        return found
 
     def news(self, now: float) -> list[Change]:
         """Return the problems if they changed since the last call. A new age in their evidence is no change."""
-        found = self.problems(now)
-        before, self._told = (
-            self._told,
-            [each if _is_ageless(each) else replace(each, seen="", detail="") for each in found],
-        )
-        return [ProblemsChange(found)] if self._told != before else []
+        found, before = self._problems_of(self.examined(now)), self._told
+        self._told = replace(found, problems=_ageless(found.problems), advice=_ageless(found.advice))
+        return [found] if self._told != before else []
 
     def status(self, now: float) -> Status:
         """Return matrix, causes and problems as of the last `update`."""
         found, examined = self.matrix.document(int(now)), self.examined(now)
         name = self.fabric.own_names.get(notes.CLUSTER)
         return Status(
-            found.luns, found.nodes, self._warnings, examined.causes, problems=self._problems_of(examined), name=name
+            found.luns, found.nodes, self._warnings, examined.causes, name=name, **asdict(self._problems_of(examined))
         )
+
+
+def _ageless(found: Iterable[Problem]) -> tuple[Problem, ...]:
+    return tuple(each if _is_ageless(each) else replace(each, seen="", detail="") for each in found)
 
 
 def _is_ageless(problem: Problem) -> bool:
@@ -268,7 +314,8 @@ def status_of(document: Document) -> Status:
     examined = Examined(
         0, columns, document.causes, digest=digest, noticed=noticed, warnings=(*warnings, *document.warnings)
     )
-    return Status(**asdict(document), problems=problems(examined))
+    found = problems(examined)
+    return Status(**asdict(document), problems=found, harm=harm(found, examined))
 
 
 def _shown(row: NodeRow, cells: Mapping[str, Cell]) -> Column:

@@ -193,12 +193,16 @@ def test_without_an_allowlist_every_map_is_allowed() -> None:
 
 
 def test_one_alias_for_two_luns_is_found_across_nodes() -> None:
-    examined = healthy(
-        facts={"a": facts("a", maps=(map_(WWID, "data"),)), "b": facts("b", maps=(map_(OTHER, "data"),))}
-    )
+    first = facts("a", maps=(map_(WWID, "data"),))
+    examined = healthy(facts={"a": first, "b": facts("b", maps=(map_(OTHER, "data"), map_(WWID, "logs")))})
     (finding,) = found(examined, "alias-conflict")
     assert WWID in finding.seen
     assert OTHER in finding.seen
+
+
+def test_boot_luns_may_have_the_same_friendly_name() -> None:
+    boot = {"a": facts("a", maps=(map_(WWID, "mpatha"),)), "b": facts("b", maps=(map_(OTHER, "mpatha"),))}
+    assert not codes(healthy(facts=boot)) & {"alias-conflict", "friendly-names"}
 
 
 def test_a_configured_name_is_not_a_friendly_name() -> None:

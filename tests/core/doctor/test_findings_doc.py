@@ -13,7 +13,7 @@ FLAT = " ".join(TEXT.split())
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.code)
 def test_every_finding_is_in_the_reference_with_its_severity_meaning_and_remedy(rule: Rule) -> None:
-    assert f"## `{rule.code}`: {rule.severity}\n" in TEXT
+    assert f"## `{rule.code}`: {rule.severity}{', advice' * rule.is_advice}\n" in TEXT
     assert " ".join(rule.meaning.split()) in FLAT
     assert f"Remedy: {' '.join(rule.remedy.split())}" in FLAT
 

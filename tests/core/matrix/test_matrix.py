@@ -298,8 +298,10 @@ class TestARow:
     def test_has_a_warning_about_an_alias_of_two_luns(self) -> None:
         found = rows(
             node("n1", {"w": OPTIMAL}, details={"w": named("mpatha")}),
-            node("n2", {"v": OPTIMAL, "u": OPTIMAL}, details={"v": named("mpatha"), "u": named("mpatha")}),
+            node("n2", dict.fromkeys("uvw", OPTIMAL), details={"v": named("mpatha"), "u": named("mpatha")}),
+            node("n3", {"boot": OPTIMAL}, details={"boot": named("mpatha")}),
         )
+        assert found["boot"].warnings == ()
         assert found["w"].warnings == ("its alias 'mpatha' is also the name of u and 1 more",)
         assert found["u"].warnings == ("its alias 'mpatha' is also the name of v and 1 more",)
 

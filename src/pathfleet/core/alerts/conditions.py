@@ -9,16 +9,16 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.core.doctor.findings import Examined, Match, Severity
-from pathfleet.core.doctor.problems import HANDLING, Problem, in_use, title
-from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.doctor.findings import PATHS, PROXMOX, Examined, Match, Severity
+from pathfleet.core.doctor.problems import Problem, in_use, title
+from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN
 from pathfleet.core.matrix.reason import shortened
 
 #: How long a cause must last before it is reported. Errors have settled, which takes 10 to 25 s.
 DELAYS: Final[Mapping[Severity, int]] = {"error": 0, "warning": 120, "info": 120}
-UNSTEADY_SECONDS: Final = HANDLING["part-unsteady"].delay or 0
+UNSTEADY_SECONDS: Final = BY_CODE["part-unsteady"].delay or 0
 #: The same for a part that is down, and is known to come and go.
 AGAIN_SECONDS: Final = 3600
 #: Other findings do not settle.
@@ -27,11 +27,11 @@ _FINDING_SECONDS: Final = 60
 _ROLLOUT_SECONDS: Final = 180
 
 #: `cluster/alert_outage.py` reports these, because it needs no store.
-_OF_STORE: Final = ("store-unavailable", "no-quorum")
+_OF_STORE: Final = tuple(rule.code for rule in RULES if rule.cause == "store")
 #: One loss of paths can turn from one of these into another, or into a cause.
-_OF_PATHS: Final = ("luns-failed", "luns-missing", "luns-degraded", "luns-below-expected")
+_OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
 #: Proxmox VE 9.3 reports these itself, LUN by LUN.
-_OF_PROXMOX: Final = ("lun", "path", "luns-failed", "luns-degraded")
+_OF_PROXMOX: Final = ("lun", "path", *(rule.code for rule in RULES if PROXMOX in rule.groups))
 #: More LUNs with one problem are one alert, because the record has a size limit.
 _LUNS_ALONE: Final = 50
 
@@ -100,7 +100,7 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
     found: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
     for problem in sorted(problems, key=lambda each: each.mute is not None):
-        if problem.severity == "info" or problem.code in _OF_STORE:
+        if problem.severity == "info" or problem.advice or problem.code in _OF_STORE:
             continue
         cause = causes.get(problem.cause or "")
         kind = cause.kind if cause else problem.code
@@ -120,14 +120,15 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             (cause or problem).luns,
             problem.cause,
         )
-        for each in _lun_by_lun(whole, problem, aliases, examined) if problem.cells and not cause else [whole]:
+        is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
+        for each in _lun_by_lun(whole, problem, aliases, examined) if is_of_luns else [whole]:
             found.setdefault(each.id, each)
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
 
 
 def _delay(problem: Problem, *, comes_back: bool) -> int:
-    if (delay := HANDLING[problem.code].delay) is not None:
+    if (delay := BY_CODE[problem.code].delay) is not None:
         return delay
     if comes_back and problem.severity != "error":
         return AGAIN_SECONDS
@@ -140,15 +141,17 @@ def _lun_by_lun(
     if len(whole.luns) > _LUNS_ALONE:
         yield replace(whole, id=f"{problem.code}:cluster")
         return
+    rule = BY_CODE[problem.code]
     for wwid in whole.luns:
         cells = [each for each in problem.cells if wwid in each.luns]
         nodes = tuple(sorted({node for each in cells for node in each.nodes}))
+        alone = rule.with_remedy(Match("lun", wwid, "", nodes), examined)
         yield replace(
             whole,
             id=f"{problem.code}:{wwid}",
             title=title(problem.code, [aliases.get(wwid, wwid)], nodes),
             effect=f"{problem.meaning} Reason: {shortened(cells[0].reason)}{in_use(problem, examined, wwid)}.",
-            remedy=BY_CODE[problem.code].finding(Match("lun", wwid, "", nodes), {}).remedy,
+            remedy=rule.finding(alone, {}).remedy if whole.luns[1:] else problem.remedy,
             nodes=nodes,
             luns=(wwid,),
         )

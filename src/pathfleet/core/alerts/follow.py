@@ -14,14 +14,15 @@ from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition
 from pathfleet.core.alerts.record import Alert, Event, Item, Message, Record
 from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.findings import SEVERITIES
+from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
+from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.typed import natural
 
 #: A problem is over after it was absent for this time, so that one that returns is not reported again.
 OVER_SECONDS: Final = 60
 #: Problems of these kinds often begin on many nodes at the same time. They share a message.
-_TOGETHER: Final = ("report", "daemon", "luns-failed", "luns-missing", "luns-degraded", "config-not-applied")
+_TOGETHER: Final = ("report", "daemon", *(rule.code for rule in RULES if TOGETHER in rule.groups))
 #: So do all alerts that are due within this time.
 _SOON_SECONDS: Final = 20
 _SHOWN: Final = 20

@@ -43,7 +43,10 @@ Effects = Mapping[str, Collection[str]]
 
 
 class Broken(Struct, frozen=True):
-    """A LUN on a node, with the code of its finding. LUNs with one problem have the same `common_reason`."""
+    """A LUN on a node, with the code of its finding. LUNs with one problem have the same `common_reason`.
+
+    `paths`: its usable ones.
+    """
 
     code: str
     wwid: str
@@ -52,6 +55,7 @@ class Broken(Struct, frozen=True):
     reason: str
     since: int | None = None
     has_paths: bool = True
+    paths: int = 0
 
 
 def effects(causes: Sequence[CauseEntry | Planned], *kinds: str) -> Effects:
@@ -80,7 +84,8 @@ def broken(
             for code in _codes(cell):
                 if code not in explained or wwid not in explained[code].get(node, ()):
                     common = reason.common_reason(cell.reason)
-                    yield Broken(code, wwid, node, common, cell.reason, cell.since, bool(cell.paths_total))
+                    paths = bool(cell.paths_total), cell.paths_active or 0
+                    yield Broken(code, wwid, node, common, cell.reason, cell.since, *paths)
 
 
 def _is_news(cell: Cell, wwid: str, column: Column | None) -> bool:

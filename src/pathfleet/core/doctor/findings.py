@@ -1,4 +1,4 @@
-"""Findings of the doctor: the facts that a rule examines and the findings that it returns.
+"""The form of a rule: the facts that it examines, the matches that it returns, and how all outputs treat them.
 
 The rules are in `core.doctor.rules`, one function each. Text from nodes is untrusted. It is shortened, and becomes
 part of a command only if it is a plain name.
@@ -9,50 +9,44 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property
-from typing import Literal
+from typing import Final, Literal, TypedDict, Unpack
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.doctor import traits
 from pathfleet.core.doctor.broken import Broken, Effects, broken, effects
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.maintenance import Planned
+from pathfleet.core.fabric.redundancy import Weakness
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.report import proxmox
+from pathfleet.core.report import examination, proxmox
+from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.typed import in_order
 
 Severity = Literal["error", "warning", "info"]
 Kind = Literal["cluster", "node", "lun", "storage", "cause"]
+Plugin = Literal["CRITICAL", "WARNING", "UNKNOWN", "OK"]
+#: What a rule needs: facts of a node, or the reports of the whole `cluster`. `answers`: the ids that disks gave.
+Need = Literal["maps", "disks", "lvm", "files", "wwids", "effective", "answers", "cluster"]
 
 SEVERITIES: tuple[Severity, ...] = ("error", "warning", "info")
 
 SUBJECT_LIMIT = 256
 _SEEN_LIMIT = 600
 _NAMES_SHOWN = 6
-#: Findings that are one alert, so that a mute of one covers the others.
-_MUTED_TOGETHER = (
-    ("daemon-not-running", "daemon-cannot-tell"),
-    ("node-not-reporting", "report-stale", "node-unknown"),
-)
-#: Findings about a node that stops or starts.
-_OF_REBOOT = (*_MUTED_TOGETHER[0], *_MUTED_TOGETHER[1], "executor-not-running", "last-report-failed")
-#: For NVMe namespaces, these replace remedies with commands for SCSI or multipathd.
-_NVME_REMEDIES = {
-    "luns-failed": "Run `pathfleet node NODE --paths` to see the controllers and ANA states. Check network and array.",
-    "luns-missing": "Check that the array maps the namespace to the host NQN of NODE, and that `nvme list-subsys` "
-    "there has its subsystem. If you removed the namespace on purpose, run `pathfleet baseline accept WWID`.",
-    "luns-read-only": "If that is not intended, remove the write protection on the array.",
-    "size-differs": "Run `pathfleet storage grow WWID`.",
-}
+#: Groups of rules. REBOOT: planned if the node is in maintenance. PATHS: one loss of paths can turn from one into
+#: another. PROXMOX: Proxmox VE 9.3 reports it itself. TOGETHER: it often begins on many nodes, which share a message.
+REBOOT, PATHS, PROXMOX, TOGETHER = "reboot", "paths", "proxmox", "together"
 #: Names that are safe to paste into a root shell.
-_PLAIN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+-]{0,127}")
+_PLAIN: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+-]{0,127}")
 
 
 class Match(Struct, frozen=True):
@@ -61,6 +55,9 @@ class Match(Struct, frozen=True):
     `names` has values for placeholders of the remedy, such as `DEV`. `mute` is set by rules about several LUNs and
     about causes. A cause has its own `severity` and `remedy`. `broken`: the cells of a rule about several LUNs.
     `detail`: its evidence without their number and nodes. `is_planned`: a maintenance window explains it.
+    `luns`: those of a match about something else. `key` tells matches with one subject apart. `is_advice`: this match
+    is only advice, although its rule is not. `note`: text that a user typed. `is_repeated`: another problem has the
+    same, so only the findings of the doctor list it.
     """
 
     kind: Kind
@@ -75,12 +72,24 @@ class Match(Struct, frozen=True):
     detail: str = ""
     is_planned: bool = False
     title: str = ""
+    luns: tuple[str, ...] = ()
+    key: str = ""
+    is_advice: bool = False
+    note: str = ""
+    is_repeated: bool = False
 
 
-class Finding(Struct, frozen=True, rename="kebab"):
+class _Advised(Struct, frozen=True, kw_only=True):
+    """A field by keyword, so that those of subclasses keep their positions."""
+
+    advice: bool = False
+
+
+class Finding(_Advised, frozen=True, rename="kebab"):
     """A problem with its evidence, meaning and remedy. `subject`: a node, WWID, storage, cause or `cluster`.
 
-    `alias`: the name of the LUN, if all nodes use the same one.
+    `alias`: the name of the LUN, if all nodes use the same one. `advice`: it has not lost redundancy or endangered
+    data yet, so it sends no alert.
     """
 
     code: str
@@ -115,12 +124,22 @@ class NodeMap(Struct, frozen=True):
 class Noticed(Struct, frozen=True):
     """What stands out in a matrix, so that rules can skip all healthy maps.
 
-    `cells`, by node and WWID, are not optimal or have flags. Nodes disagree on `disputed` LUNs.
+    `cells`, by node and WWID, are not optimal, have flags or have one path. Nodes disagree on `disputed` LUNs. `luns`
+    has all of them.
     """
 
     cells: dict[str, dict[str, Cell]] = {}
     disputed: set[str] = set()
     aliases: dict[str, str] = {}
+    luns: set[str] = set()
+
+
+class Captured(Struct, frozen=True):
+    """A node of an audit. `trouble`: why its capture cannot be used, and `earlier_trouble` its earlier one."""
+
+    time: int | None = None
+    trouble: str | None = None
+    earlier_trouble: str | None = None
 
 
 class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
@@ -157,6 +176,66 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     planned: Planned = Planned()
     #: The number of voting members of etcd, if known.
     voters: int | None = None
+    #: Where nodes have less redundancy than their peers.
+    weaknesses: tuple[Weakness, ...] = ()
+    #: The nodes of an audit, None for a cluster with agents.
+    captures: Mapping[str, Captured] | None = None
+
+    @cached_property
+    def results(self) -> Mapping[str, Examination]:
+        """The facts that nodes compare, by node: as examined now, or else as published."""
+        published = {node: found for node, each in self.columns.items() if (found := each.published.examination)}
+        return published | {node: traits.traits_of(facts) for node, facts in self.facts.items()}
+
+    @cached_property
+    def published(self) -> Mapping[str, list[tuple[str, LocalMatch]]]:
+        """The published matches with their nodes, by code. Current facts replace those that they can judge."""
+        found: dict[str, list[tuple[str, LocalMatch]]] = {}
+        for node, column in self.columns.items():
+            lacks = lacking(self.facts[node]) if node in self.facts else None
+            for each in column.published.examination.matches if column.published.examination else ():
+                if lacks is None or not lacks.isdisjoint(each.used):
+                    found.setdefault(each.code, []).append((node, each))
+        return found
+
+    @cached_property
+    def weak(self) -> Effects:
+        """The LUNs on each node that have a single point of failure, unlike on its peers. None in an audit."""
+        found: dict[str, set[str]] = {}
+        for each in self.weaknesses if self.captures is None else ():
+            found.setdefault(each.node, set()).update(each.luns if each.part else ())
+        return found
+
+    @cached_property
+    def luns(self) -> Collection[str]:
+        """The WWIDs of all LUNs that a node has or had."""
+        if self.noticed:
+            return self.noticed.luns
+        examined = (map_.wwid for facts in self.facts.values() for map_ in facts.maps or ())
+        return set(examined).union(*(of for each in self.columns.values() for of in (each.maps, each.had)))
+
+    @cached_property
+    def _marked(self) -> Mapping[str, str | None]:
+        found: dict[str, str | None] = {}
+        for wwid in self.luns:
+            mark = examination.mark(wwid)
+            found[mark] = None if mark in found else wwid
+        return found
+
+    def luns_of(self, marks: Iterable[str]) -> list[str]:
+        """Return the LUNs with these marks, without those that are unknown or share their mark."""
+        return [wwid for mark in marks if (wwid := self._marked.get(mark))]
+
+    def answers(self, trait: str, *, differing: bool = False) -> dict[str, traits.Answers]:
+        """Return the values of a trait with their nodes by WWID, or only those for which nodes are `differing`."""
+        found = traits.answers(self.results, trait, differing=differing)
+        return {wwid: values for mark, values in found.items() for wwid in self.luns_of([mark])}
+
+    @cached_property
+    def unlisted(self) -> Mapping[str, Collection[str]]:
+        """For each node whose `wwids` file was read, the LUNs of its maps that the file lacks."""
+        texts = ((node, each.traits.get(examination.UNLISTED)) for node, each in self.results.items())
+        return {node: self.luns_of(examination.split(text.partition("=")[0])) for node, text in texts if text}
 
     @cached_property
     def broken(self) -> tuple[Broken, ...]:
@@ -210,20 +289,25 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         """The names of all nodes with any data."""
         return in_order({*self.columns, *self.facts})
 
-    def maps(self) -> Iterator[NodeMap]:
-        """Yield every map on every node, as examined there or else as reported. Skips doubtful reports."""
+    def maps(self, luns: Collection[str] | None = None) -> Iterator[NodeMap]:
+        """Yield the maps of these LUNs on every node, as examined there or else as reported. Skips doubtful reports.
+
+        Without `luns`, it may skip those on which all nodes agree.
+        """
+        chosen = self.noticed.disputed if luns is None and self.noticed else luns
+        ordered = None if chosen is None else sorted(chosen)
         for node in self.nodes:
             facts, column = self.facts.get(node), self.columns.get(node)
             if facts is not None and facts.maps is not None:
-                for each in facts.maps:
+                for each in (each for each in facts.maps if chosen is None or each.wwid in chosen):
                     yield NodeMap(
                         node, each.wwid, each.name, each.size, each.paths_active, each.paths_total, each.flags
                     )
             for source in column.sources if column else ():
                 is_examined = column and source is column.dm and facts is not None and facts.maps is not None
                 if column and source.doubt is None and not is_examined:
-                    luns = sorted(self.noticed.disputed) if self.noticed else source.maps
-                    yield from _reported(column, filter(source.maps.__contains__, luns))
+                    wanted = source.maps if ordered is None else ordered
+                    yield from _reported(column, filter(source.maps.__contains__, wanted))
 
     def flagged(self, flag: str, but: Mapping[str, Collection[str]] = {}) -> Iterator[NodeMap]:
         """Yield every map with a flag, `but` not those of these LUNs by node."""
@@ -236,13 +320,30 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
     def aliases(self) -> dict[str, str]:
         """Return the names of LUNs by WWID, if all nodes use the same name."""
-        if self.noticed:
-            return self.noticed.aliases
+        return self.noticed.aliases if self.noticed else self._aliases
+
+    @cached_property
+    def _aliases(self) -> dict[str, str]:
         names: dict[str, set[str]] = {}
         for map_ in self.maps():
             if map_.name:
                 names.setdefault(map_.wwid, set()).add(map_.name)
         return {wwid: min(of) for wwid, of in names.items() if len(of) == 1 and of != {wwid}}
+
+
+def lacking(facts: NodeFacts) -> frozenset[str]:
+    """Return the needs of rules that these facts do not meet, or only in part."""
+    unread = {each.what for each in facts.unexamined}
+    lacks: Mapping[Need, object] = {
+        "maps": facts.maps is None,
+        "disks": facts.disks is None or "disks" in unread,
+        "lvm": "LVM" in unread,
+        "files": any(what.endswith((".conf", "conf.d")) for what in unread),
+        "wwids": facts.wwids is None,
+        "effective": facts.effective is None,
+        "answers": not any(disk.answered for disk in facts.disks or ()),
+    }
+    return frozenset(need for need, is_lacking in lacks.items() if is_lacking)
 
 
 def code_of(cause: CauseEntry) -> str:
@@ -268,41 +369,91 @@ def _reported(column: Column, luns: Iterable[str]) -> Iterator[NodeMap]:
 
 
 class Rule(Struct, frozen=True):
-    """A problem that the doctor detects. `remedy` has placeholders, such as NODE and WWID."""
+    """A kind of problem, and how all outputs treat it. Texts have placeholders, such as NODE and WWID."""
 
     code: str
     severity: Severity
     meaning: str
     remedy: str
     find: Callable[[Examined], Iterator[Match]]
+    #: It can name {luns} with their verbs {have} and {are}, {nodes}, {subject} and {seen}.
+    title: str = ""
+    #: The first step of the remedy, in a few words.
+    action: str = ""
+    #: The remedies in an audit, and for NVMe namespaces, if they differ.
+    without_agent: str = ""
+    for_nvme: str = ""
+    #: It counts only in the doctor and in an audit, and sends no alert.
+    is_advice: bool = False
+    needs: tuple[Need, ...] = ()
+    #: Each node runs it on its own facts, and publishes the matches that name only this node, without their remedies.
+    is_local: bool = False
+    #: The highest severity outside of the doctor, and the severity in an audit if that differs.
+    ceiling: Severity = "error"
+    in_audit: Severity | None = None
+    #: The result of `status --one-line` and the seconds before an alert, if they do not follow from the severity.
+    plugin: Plugin | None = None
+    delay: int | None = None
+    #: Whose cause is the same problem.
+    cause: Literal["node", "store"] | None = None
+    groups: tuple[str, ...] = ()
+    #: The codes that are the same alert, so that their mutes cover it.
+    muted_with: tuple[str, ...] = ()
 
     def findings(self, examined: Examined, aliases: Mapping[str, str]) -> Iterator[tuple[Finding, Mute | None]]:
         """Yield each finding with its mute. `aliases` are those of `examined`."""
         return ((self.finding(match, aliases), match.mute) for match in self.matches(examined))
 
     def matches(self, examined: Examined) -> Iterator[Match]:
-        """Yield each match with its mute."""
-        codes = next((each for each in _MUTED_TOGETHER if self.code in each), (self.code,))
-        for match in (self._as_planned(each, examined.planned) for each in self.find(examined)):
+        """Yield each match with its mute, including those that nodes published."""
+        codes = {self.code, *self.muted_with}
+        mutes = [each for each in examined.mutes if each.code in codes]
+        for match in self._found(examined):
+            planned = self._as_planned(match, examined.planned)
             subject = shortened(match.subject, SUBJECT_LIMIT)
-            covering = (each for each in examined.mutes for code in codes if each.covers(code, subject, match.nodes))
-            yield replace(
-                self._for_namespaces(match, examined), subject=subject, mute=match.mute or next(covering, None)
+            found = self.with_remedy(
+                planned if subject == match.subject else replace(planned, subject=subject), examined
             )
+            covering = (each for each in mutes if self._is_covered(found, each))
+            yield replace(found, mute=found.mute or next(covering, None)) if mutes else found
+
+    def _found(self, examined: Examined) -> Iterator[Match]:
+        found = [*self.find(examined)]
+        yield from found
+        known = {(each.subject, node) for each in found for node in each.nodes}
+        for node, each in examined.published.get(self.code, ()):
+            for subject in examined.luns_of(examination.split(each.luns)) if each.luns else [each.subject]:
+                if (subject, node) not in known:
+                    match = Match(each.kind, subject, each.seen, (node,), each.names, severity=each.severity)
+                    yield replace(match, is_advice=True) if each.advice else match
+
+    def _is_covered(self, match: Match, mute: Mute) -> bool:
+        if match.kind == "cause" or match.broken:  # their rules look for mutes
+            return False
+        if mute.accepted is None:
+            return mute.covers(mute.code, match.subject, match.nodes) or match.luns == (mute.subject,)
+        luns = (match.subject,) if match.kind == "lun" else match.luns
+        is_meant = match.kind == "lun" or mute.subject == (match.key or match.subject)
+        return is_meant and mute.accepts(self.shown(match.severity), match.nodes, luns)
+
+    def shown(self, severity: Severity | None) -> Severity:
+        """Return the severity of a match outside of the doctor."""
+        return max(severity or self.severity, self.ceiling, key=SEVERITIES.index)
 
     def _as_planned(self, match: Match, planned: Planned) -> Match:
         """Return a match as `info` if maintenance explains it."""
-        nodes: Collection[str] = planned.nodes if self.code in _OF_REBOOT else ()
+        nodes: Collection[str] = planned.nodes if REBOOT in self.groups else ()
         if self.code == "nvme-controller-gone":  # the loss of any other controller is also a cause
             nodes = {node for each in planned.cells for node in each.nodes}
         return replace(match, severity="info", is_planned=True) if match.subject in nodes else match
 
-    def _for_namespaces(self, match: Match, examined: Examined) -> Match:
-        """Return a match with the remedy for NVMe namespaces, if it has no other LUNs."""
-        remedy = _NVME_REMEDIES.get(self.code)
-        if remedy and examined.namespaces.issuperset([each.wwid for each in match.broken] or [match.subject]):
-            return replace(match, remedy=_filled(remedy, match))
-        return match
+    def with_remedy(self, match: Match, examined: Examined) -> Match:
+        """Return a match with the remedy for an audit, or for NVMe namespaces if it has no other LUNs."""
+        luns = [each.wwid for each in match.broken] or [match.subject]
+        remedy = self.for_nvme if self.for_nvme and examined.namespaces.issuperset(luns) else ""
+        if examined.captures is not None and not match.remedy and not (remedy and "`pathfleet " not in remedy):
+            remedy = self.without_agent
+        return replace(match, remedy=filled(remedy, match)) if remedy else match
 
     def finding(self, match: Match, aliases: Mapping[str, str]) -> Finding:
         """Return the finding of a match."""
@@ -315,19 +466,39 @@ class Rule(Struct, frozen=True):
             match.nodes,
             shortened(match.seen, _SEEN_LIMIT),
             self.meaning,
-            match.remedy or _filled(self.remedy, match),
+            match.remedy or filled(self.remedy, match),
             alias and shortened(alias, 128),
+            advice=self.is_advice or match.is_advice,
         )
 
 
+class RuleOptions(TypedDict, total=False):
+    """The optional fields of a Rule."""
+
+    title: str
+    action: str
+    without_agent: str
+    for_nvme: str
+    is_advice: bool
+    needs: tuple[Need, ...]
+    is_local: bool
+    ceiling: Severity
+    in_audit: Severity
+    plugin: Plugin
+    delay: int
+    cause: Literal["node", "store"]
+    groups: tuple[str, ...]
+    muted_with: tuple[str, ...]
+
+
 def rule(
-    code: str, severity: Severity, meaning: str, remedy: str
+    code: str, severity: Severity, meaning: str, remedy: str, **more: Unpack[RuleOptions]
 ) -> Callable[[Callable[[Examined], Iterator[Match]]], Rule]:
     """Turn a function that finds matches into a rule."""
-    return lambda find: Rule(code, severity, meaning, remedy, find)
+    return lambda find: Rule(code, severity, meaning, remedy, find, **more)
 
 
-def _filled(remedy: str, match: Match) -> str:
+def filled(remedy: str, match: Match) -> str:
     """Replace the placeholders of a remedy with plain names. Others stay."""
     names = dict(match.names)
     if match.kind == "lun":
@@ -335,7 +506,7 @@ def _filled(remedy: str, match: Match) -> str:
     if len(match.nodes) == 1:
         names["NODE"] = match.nodes[0]
     for placeholder, name in names.items():
-        if _PLAIN.fullmatch(name):
+        if placeholder.isupper() and placeholder.isalnum() and _PLAIN.fullmatch(name):
             remedy = re.sub(rf"\b{placeholder}\b", name, remedy)
     return remedy
 

@@ -1,8 +1,12 @@
-"""Muted findings, which the store has in `doctor-mutes.json`. Every mute ends, so that problems are reviewed."""
+"""Muted findings, which the store has in `doctor-mutes.json`.
+
+A mute ends at its date. One that accepts a problem also ends with the problem, so it needs a date only for an error.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from typing import Final, Literal
 
 import msgspec
 from msgspec import Struct
@@ -13,6 +17,9 @@ from pathfleet.errors import Malformed
 
 FILE = "doctor-mutes.json"
 LIMIT = 500
+#: The end of a mute without a date: the last day of the year 9999.
+FOREVER: Final = 253_402_128_000
+_WORST_FIRST: Final = ("error", "warning", "info")
 
 #: The findings about causes. Each cause is muted alone, so that a later one is reported.
 OF_CAUSES = ("part-down", "part-unsteady", "part-slow", "lun-not-served")
@@ -26,11 +33,12 @@ _MERGED = {"stale-map": "luns-failed", "storage-expects-missing": "luns-missing"
 FORMER_CODES = _RENAMED | _MERGED
 
 
-class Affected(Struct, frozen=True):
-    """LUNs with the same problem on the same nodes."""
+class Affected(Struct, frozen=True, omit_defaults=True):
+    """LUNs with the same problem on the same nodes. `paths`: how many were usable when the problem was accepted."""
 
     nodes: frozenset[str]
     luns: frozenset[str]
+    paths: int = 0
 
 
 class Mute(Struct, frozen=True, rename="kebab"):
@@ -40,6 +48,9 @@ class Mute(Struct, frozen=True, rename="kebab"):
     later is reported. A finding about a cause is muted only for this cause, which is the subject.
 
     `author` is the token or user that muted it, None if unknown.
+
+    `accepted`: the severity with which the problem was accepted. It is then OK in `status --one-line`, until it has a
+    higher severity, a further node or LUN, or fewer usable paths.
     """
 
     code: str
@@ -48,6 +59,7 @@ class Mute(Struct, frozen=True, rename="kebab"):
     subject: str | None = None
     affected: tuple[Affected, ...] = ()
     author: str | None = None
+    accepted: Literal["error", "warning", "info"] | None = None
 
     @property
     def finding(self) -> str:
@@ -60,11 +72,21 @@ class Mute(Struct, frozen=True, rename="kebab"):
             return False
         return self.subject in (None, subject) or nodes == (self.subject,)
 
-    def covers_lun(self, wwid: str, node: str, *, has_paths: bool = True) -> bool:
+    def accepts(self, severity: str, nodes: Collection[str], luns: Collection[str]) -> bool:
+        """Return whether a problem is no worse than when it was accepted. Other mutes have no such limit."""
+        if self.accepted is None:
+            return True
+        if _WORST_FIRST.index(severity) < _WORST_FIRST.index(self.accepted):
+            return False
+        of_nodes = [[each.luns for each in self.affected if node in each.nodes] for node in nodes]
+        known = of_nodes or [[each.luns for each in self.affected]]
+        return all(of and frozenset[str]().union(*of).issuperset(luns) for of in known)
+
+    def covers_lun(self, wwid: str, node: str, *, has_paths: bool = True, paths: int = 0) -> bool:
         """Return whether a finding about LUNs is muted for this LUN on this node. Failed paths count as paths."""
         if self.code in _MERGED:
             return self.subject in (None, wwid, node) and not (self.code == "stale-map" and has_paths)
-        return any(node in each.nodes and wwid in each.luns for each in self.affected)
+        return any(node in each.nodes and wwid in each.luns and paths >= each.paths for each in self.affected)
 
     def covers_cause(self, code: str, subject: str, luns: Iterable[str], nodes: Iterable[str] = ()) -> bool:
         """Return whether the finding about a cause is muted. If the cause is LUNs, no other LUN may have joined."""
@@ -107,7 +129,12 @@ def decode(content: bytes | None) -> tuple[Mute, ...]:
         raise Malformed(
             f"cannot read {FILE}, so nothing is muted: {error}; `pathfleet store repair` moves it aside"
         ) from error
-    return tuple(replace(mute, code=mute_code(mute.code)) for mute in found)
+    return tuple(replace(mute, code=mute_code(mute.code), accepted=_accepted(mute)) for mute in found)
+
+
+def _accepted(mute: Mute) -> Literal["error", "warning", "info"] | None:
+    """Return what a mute accepts. Release 0.3 drops that when it writes the file, and the mute would never end."""
+    return mute.accepted or ("warning" if mute.until == FOREVER else None)
 
 
 def encode(mutes: Iterable[Mute]) -> bytes | None:

@@ -1,99 +1,45 @@
-"""What is wrong now: the findings that need only reports and files. Every output filters and prints this one list."""
+"""Run the rules, and make problems and advice of their matches. Every output filters and prints these two lists."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Final, Literal
+import hashlib
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
+from pathfleet._released import names_of
 from pathfleet.core.doctor.broken import Broken
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Finding, Match, Rule, Severity, listed, subject_of
-from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.rules import BY_CODE
-from pathfleet.core.doctor.rules.now import together
-from pathfleet.core.fabric.document import STORE_TITLE, CauseEntry
+from pathfleet.core.doctor.findings import (
+    SEVERITIES,
+    Examined,
+    Finding,
+    Match,
+    Rule,
+    Severity,
+    filled,
+    listed,
+    subject_of,
+)
+from pathfleet.core.doctor.findings import Plugin as Plugin  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.doctor.mutes import Affected, Mute
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules.now import check_failed, together
+from pathfleet.core.fabric.actions import action_of
+from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.users import used_by
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
-
-Plugin = Literal["CRITICAL", "WARNING", "UNKNOWN", "OK"]
+from pathfleet.core.typed import hint, in_order
+from pathfleet.errors import BadRequest, NotFound
 
 _PLUGIN: Final[Mapping[Severity, Plugin]] = {"error": "CRITICAL", "warning": "WARNING", "info": "OK"}
-
-
-class Handling(Struct, frozen=True):
-    """How all outputs treat the problems with one code. Everything that is None follows from the severity.
-
-    `title` can name {luns} with their verbs {have} and {are}, {nodes}, {subject} and {seen}. `severity`: the highest
-    outside of the doctor. `plugin`: the result of `status --one-line`. `delay`: the seconds before an alert. `cause`:
-    whose cause is the same problem.
-    """
-
-    title: str = ""
-    severity: Severity = "error"
-    plugin: Plugin | None = None
-    delay: int | None = None
-    cause: Literal["node", "store"] | None = None
-
-
-_SILENT: Final = Handling("{nodes} does not report", plugin="UNKNOWN", cause="node")
-
-#: The codes of all problems, in their order within a severity. Only the doctor has other findings.
-HANDLING: Final[Mapping[str, Handling]] = {
-    "store-unavailable": Handling(STORE_TITLE, plugin="UNKNOWN", cause="store"),
-    "no-quorum": Handling("The cluster store has no quorum", plugin="UNKNOWN", cause="store"),
-    "duplicate-wwid": Handling("{luns} {have} the WWID of another LUN on {nodes}", delay=0),
-    "maintenance-overdue": Handling(delay=0),
-    "maintenance": Handling(),
-    "part-down": Handling(),
-    "lun-not-served": Handling(),
-    "part-unsteady": Handling(delay=600),
-    "part-slow": Handling(delay=300),
-    "luns-failed": Handling("{luns} {have} no working path on {nodes}"),
-    "luns-missing": Handling("{luns} {are} missing on {nodes}"),
-    "last-report-failed": Handling("The last report of {nodes} had LUNs that it could not use"),
-    "daemon-not-running": Handling("multipathd does not run on {nodes}", "warning", "WARNING", cause="node"),
-    "daemon-cannot-tell": Handling("multipathd does not respond on {nodes}", "warning", "UNKNOWN", cause="node"),
-    "luns-suspended": Handling("{luns} {are} suspended on {nodes}"),
-    "luns-standby-only": Handling("{luns} {have} only standby paths on {nodes}"),
-    "luns-degraded": Handling("{luns} {have} lost paths on {nodes}"),
-    "luns-below-expected": Handling("{luns} {have} fewer paths than expected on {nodes}"),
-    "nvme-controller-gone": Handling("{nodes} needs a new NVMe connect"),
-    "luns-marginal": Handling("{luns} {have} marginal paths on {nodes}", delay=600),
-    "luns-non-optimal": Handling("{luns} {are} not on the best paths on {nodes}", delay=3600),
-    "luns-mixed-priorities": Handling("{luns} {have} mixed priorities in a path group on {nodes}", delay=3600),
-    "luns-read-only": Handling("{luns} {are} read-only on {nodes}"),
-    "unmanaged-map": Handling("{luns} {are} not managed by multipathd on {nodes}", plugin="WARNING"),
-    "node-not-reporting": _SILENT,
-    "report-stale": _SILENT,
-    "node-unknown": replace(_SILENT, title="The state of {nodes} is unknown"),
-    "own-clock-wrong": replace(_SILENT, title="The clock of {nodes} differs"),
-    "state-unreadable": Handling("{nodes} cannot read its state files"),
-    "report-unreadable": Handling("The report of {nodes} is invalid", plugin="UNKNOWN"),
-    "luns-unknown": Handling("{luns} {are} in an unknown state on {nodes}", plugin="UNKNOWN"),
-    "node-warning": Handling("{nodes} needs attention"),
-    "cluster-warning": Handling("The cluster needs attention"),
-    # nodes follow a resize or a rename one after the other
-    "size-differs": Handling("{luns} {have} another size on {nodes}", plugin="WARNING", delay=600),
-    "alias-differs": Handling("{luns} {have} different names on {nodes}", delay=600),
-    "alias-conflict": Handling("{luns} {have} the name of another LUN on {nodes}", plugin="WARNING"),
-    "nvme-host-nqn-shared": Handling("{nodes} have the same host NQN"),
-    "config-not-applied": Handling("{nodes} has not applied the cluster configuration", plugin="WARNING"),
-    "executor-not-running": Handling("The executor of {nodes} has stopped"),
-    "configuration-problem": Handling("{subject} has invalid lines", plugin="WARNING"),
-    "store-file-damaged": Handling("A file of the cluster store is damaged", plugin="WARNING"),
-    "storage-lun-not-configured": Handling("{luns} of a storage {are} not on the allowlist", plugin="WARNING"),
-    "storage-type-unknown": Handling("Proxmox VE does not support the storage {subject}", plugin="WARNING"),
-    "storage-names-unknown-node": Handling("Storage {subject} names an unknown node"),
-    "lun-names-unknown-node": Handling("{luns} {are} expected on an unknown node"),
-    "certificate-expires": Handling("A certificate of {nodes} is about to expire"),
-    "rollout": Handling("Rollout: {seen}", plugin="WARNING"),
-    "single-domain": Handling("{luns} {have} all paths through one port on {nodes}", "info"),
-    "node-without-agent": Handling("Only Proxmox VE reports {nodes}"),
-    "check-failed": Handling("pathfleet cannot check everything", plugin="UNKNOWN"),
-}
+#: Short ids alternate between these, which have no characters that look alike.
+_LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
+_SHORT, _LONG = 3, 12
+_PLACES: Final = {rule.code: (rule.cause != "store", rule.delay != 0, place) for place, rule in enumerate(RULES)}
 
 
 class Concerned(Struct, frozen=True):
@@ -105,10 +51,11 @@ class Concerned(Struct, frozen=True):
 
 
 class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
-    """A finding about the present. Its `id` stays while it lasts. All LUNs with one code are one problem.
+    """A finding as all outputs show it. Its `id` stays while it lasts. All LUNs with one code are one problem.
 
     `detail` continues the `title`. `plugin`: what `status --one-line` makes of it. `cause`: the id of the cause that
     it is. `since`: epoch seconds, null if unknown. `settled`: only a further failure can change it.
+    `short-id` stands for `id` in commands. `action`: the first step of the remedy. `note`: text that a user typed.
     """
 
     id: str
@@ -120,6 +67,9 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     since: int | None = None
     settled: bool = True
     mute: Mute | None = None
+    short_id: str = ""
+    action: str = ""
+    note: str = ""
 
     @property
     def luns(self) -> tuple[str, ...]:
@@ -131,22 +81,134 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
 Problem = ClusterProblem
 
 
+class Unchecked(Struct, frozen=True):
+    """Something that these nodes have not examined, and the reason."""
+
+    what: str
+    why: str
+    nodes: tuple[str, ...]
+
+
+def run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Match]], list[tuple[Rule, Exception]]]:
+    """Return the matches of these rules, and the rules that failed."""
+    found, failed = list[tuple[Rule, Match]](), list[tuple[Rule, Exception]]()
+    for rule in rules:
+        try:
+            found += [(rule, match) for match in rule.matches(examined)]
+        except Exception as error:  # noqa: BLE001 - a defect in one rule must not hide other problems
+            failed.append((rule, error))
+    return found, failed
+
+
 def problems(examined: Examined) -> tuple[Problem, ...]:
     """Return all problems, the worst first."""
-    found: list[Problem] = []
-    causes, aliases = {subject_of(cause): cause for cause in examined.causes}, examined.aliases()
-    for code in HANDLING:
-        try:
-            found += [_problem(BY_CODE[code], each, causes, aliases) for each in _matches(BY_CODE[code], examined)]
-        except Exception as error:  # noqa: BLE001 - a defect in one rule must not hide other problems
-            examined = replace(examined, defects=(*examined.defects, f"rule {code}: {error!r}"))
-    found = [replace(each, detail=each.detail + in_use(each, examined)) for each in found]
-    return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
+    return tuple(each for each in judged(examined, is_advice=False) if not each.advice)
+
+
+def advice(examined: Examined) -> tuple[Problem, ...]:
+    """Return all advice, the most urgent first."""
+    found = (*judged(examined, is_advice=False), *judged(examined, is_advice=True))
+    return in_turn(each for each in found if each.advice)
+
+
+def judged(examined: Examined, *, is_advice: bool) -> tuple[Problem, ...]:
+    """Return the results of the rules for problems, of which some can be advice, or of the rules for advice."""
+    found, failed = run(examined, (rule for rule in RULES if rule.is_advice == is_advice and rule is not check_failed))
+    known = () if is_advice else examined.defects
+    if defects := (*known, *(f"rule {rule.code}: {error!r}" for rule, error in failed)):
+        matches = check_failed.matches(Examined(examined.now, mutes=examined.mutes, defects=defects))
+        found += [(check_failed, replace(each, is_advice=is_advice)) for each in matches]
+    return of_matches(found, examined)
+
+
+def of_matches(
+    found: Iterable[tuple[Rule, Match]], examined: Examined, *, in_doctor: bool = False
+) -> tuple[Problem, ...]:
+    """Return the problems and advice of these matches, the worst first."""
+    causes, by_code = {subject_of(cause): cause for cause in examined.causes}, dict[str, tuple[Rule, list[Match]]]()
+    for rule, match in (each for each in found if not each[1].is_repeated):
+        by_code.setdefault(rule.code, (rule, []))[1].append(match)
+    made = [
+        _problem(rule, match, causes, examined, in_doctor=in_doctor)
+        for rule, matches in by_code.values()
+        for match in _joined(rule, matches, examined)
+    ]
+    return in_turn(replace(each, detail=each.detail + in_use(each, examined)) for each in made)
+
+
+def in_turn(found: Iterable[Problem]) -> tuple[Problem, ...]:
+    """Return problems before advice, each the worst first, and with short ids that differ."""
+    ordered = sorted(
+        found, key=lambda each: (each.advice, SEVERITIES.index(each.severity), _PLACES.get(each.code, ()))
+    )
+    digests = [_digest(each.id) for each in ordered]
+    starts = Counter(each[:length] for each in {*digests} for length in range(_SHORT, _LONG))
+    short = (next((each[:n] for n in range(_SHORT, _LONG) if starts[each[:n]] == 1), each) for each in digests)
+    return tuple(replace(each, short_id=text) for each, text in zip(ordered, short, strict=True))
+
+
+def _digest(name: str) -> str:
+    alphabets = (_LETTERS, _DIGITS) * (_LONG // 2)
+    numbers = hashlib.sha256(name.encode(errors="replace")).digest()
+    return "".join(of[number % len(of)] for of, number in zip(alphabets, numbers, strict=False))
+
+
+def named(text: str, found: Collection[Problem]) -> Problem:
+    """Return the problem with this id or short id. Raises NotFound, BadRequest."""
+    typed = text.strip().lower()
+    fitting = [each for each in found if each.id.lower() == typed]
+    fitting = fitting or [each for each in found if len(typed) >= _SHORT and _digest(each.id).startswith(typed)]
+    if not fitting:
+        known = [each.short_id for each in found]
+        raise NotFound(f"no problem has the id {text!r} now{hint(typed, known)}; `pathfleet status` lists all")
+    if fitting[1:]:
+        raise BadRequest({"id": f"{text!r} fits several problems: {listed(each.short_id for each in fitting)}"})
+    return fitting[0]
+
+
+def acceptance(problem: Problem, examined: Examined, until: int, reason: str) -> Mute:
+    """Return the mute that covers a problem until it gets worse. `mutes.FOREVER` stands for no date."""
+    paths = {(each.node, each.wwid): each.paths for each in examined.broken if each.code == problem.code}
+    cause = next((each for each in examined.causes if each.id == problem.cause and problem.kind == "cause"), None)
+    affected = [Affected(frozenset(problem.nodes), frozenset(cause.luns if cause else ()))]
+    subject = problem.id.removeprefix(f"{problem.code}:") if problem.kind == "cluster" else problem.subject
+    if problem.cells and not problem.cause:
+        luns: dict[tuple[str, int], set[str]] = {}
+        for node, wwid in ((node, wwid) for each in problem.cells for node in each.nodes for wwid in each.luns):
+            luns.setdefault((node, paths.get((node, wwid), 0)), set()).add(wwid)
+        nodes: dict[tuple[frozenset[str], int], set[str]] = {}
+        for (node, count), of in luns.items():
+            nodes.setdefault((frozenset(of), count), set()).add(node)
+        affected = [Affected(frozenset(of), *key) for key, of in nodes.items()]
+    if problem.id.removesuffix(":advice") == problem.code or ":muted:" in problem.id:
+        # all LUNs of a rule; release 0.3 would take a mute without a subject for one of any LUN
+        subject = f"luns-{_digest(repr(sorted((sorted(each.nodes), sorted(each.luns)) for each in affected)))[:5]}"
+    return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity)
+
+
+def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
+    """Return what the agents that report have not examined."""
+    nodes: dict[tuple[str, str], list[str]] = {}
+    for node, column in examined.columns.items():
+        info, found = column.published.info, column.published.examination
+        if not column.online or column.by_proxmox or info is None:
+            continue
+        gaps = [*found.unexamined] if found else []
+        if found is None:
+            why = "the first examination has not finished" if info.examines else "upgrade pathfleet there"
+            gaps.append(("disks, LVM and local files", why))
+        elif found.cut:
+            gaps.append(("further findings", "they do not fit into the report; run `pathfleet doctor`"))
+        later = {each.code for each in found.matches if each.code not in BY_CODE} if found else ()
+        gaps += [(f"the finding {shortened(code, 60)}", "only a later release has it") for code in sorted(later)]
+        for gap in gaps:
+            nodes.setdefault(gap, []).append(node)
+    return tuple(Unchecked(*gap, tuple(in_order(of))) for gap, of in nodes.items())
 
 
 def in_use(problem: Problem, examined: Examined, wwid: str | None = None) -> str:
     """Return a clause with the users of a problem's LUNs, or of one of them. A cause names its users itself."""
-    if not problem.code.startswith("luns-"):
+    if problem.cause or problem.advice or not problem.code.startswith(("luns-", "single-point-")):
         return ""
     cells = (each for each in problem.cells if wwid is None or wwid in each.luns)
     places = ((node, [wwid] if wwid else each.luns) for each in cells for node in each.nodes)
@@ -158,50 +220,78 @@ def title(code: str, names: Sequence[str], nodes: Iterable[str], subject: str = 
     luns, have, are = (
         (f"LUN {listed(names)}", "has", "is") if len(names) == 1 else (f"{len(names)} LUNs", "have", "are")
     )
-    return HANDLING[code].title.format(luns=luns, have=have, are=are, nodes=listed(nodes), subject=subject, seen=seen)
+    return BY_CODE[code].title.format(luns=luns, have=have, are=are, nodes=listed(nodes), subject=subject, seen=seen)
 
 
-def _matches(rule: Rule, examined: Examined) -> Iterator[Match]:
-    """Yield the matches of a rule. Those about single LUNs become one for each mute."""
-    alone: dict[Mute | None, list[Match]] = {}
-    for match in rule.matches(examined):
-        if match.kind == "lun" and not match.broken:
-            alone.setdefault(match.mute, []).append(match)
-        else:
-            yield match
-    for mute, matches in alone.items():
+def _joined(rule: Rule, matches: Iterable[Match], examined: Examined) -> Iterator[Match]:
+    """Yield one match for each id. Those about single LUNs become one for each mute."""
+    alike: dict[object, list[Match]] = {}
+    for match in matches:
+        is_alone = match.kind == "lun" and not match.broken
+        key = (match.is_advice,) if is_alone else id(match) if match.broken else match.key or match.subject
+        alike.setdefault((key, match.mute), []).append(match)
+    for first, *others in alike.values():
+        of = first, *others
+        worst = min((each.severity or rule.severity for each in of), key=SEVERITIES.index)
+        if first.kind != "lun" or first.broken:
+            seen, nodes = "; ".join(dict.fromkeys(each.seen for each in of)), {n for each in of for n in each.nodes}
+            yield replace(first, seen=seen, nodes=tuple(in_order(nodes)), severity=worst) if others else first
+            continue
         cells = [
             Broken(rule.code, each.subject, node, each.detail or each.seen, each.seen)
-            for each in matches
+            for each in of
             for node in each.nodes or examined.nodes
         ]
-        yield from together(cells, examined, mute) if matches[1:] else [replace(matches[0], broken=tuple(cells))]
+        whole = next(together(cells, examined, first.mute), first) if others else replace(first, broken=tuple(cells))
+        names = {key: name for key, name in first.names.items() if all(each.names.get(key) == name for each in of)}
+        whole = replace(whole, severity=worst, is_advice=first.is_advice, names=names)
+        yield rule.with_remedy(whole, examined) if others else whole
 
 
-def _problem(rule: Rule, match: Match, causes: dict[str, CauseEntry], aliases: Mapping[str, str]) -> Problem:
+def _problem(
+    rule: Rule, match: Match, causes: dict[str, CauseEntry], examined: Examined, *, in_doctor: bool
+) -> Problem:
     """Return the problem of a match. It takes its cause out of `causes`."""
-    handling, finding = HANDLING[rule.code], rule.finding(match, aliases)
-    severity = max(finding.severity, handling.severity, key=SEVERITIES.index)
-    names = [aliases.get(wwid, wwid) for wwid in {each.wwid for each in match.broken}]
-    of_luns = f":muted:{match.mute.subject or ''}" if match.mute else ""
+    aliases = examined.aliases()
+    finding = rule.finding(match, aliases)
+    severity, plugin = _judged(rule, match, is_audit=examined.captures is not None)
+    names = [aliases.get(wwid, wwid) for wwid in {each.wwid for each in match.broken}.union(match.luns)]
+    of_luns = (f":muted:{match.mute.subject or ''}" if match.mute else "") + ":advice" * (
+        finding.advice > rule.is_advice
+    )
     found = Problem(
-        **asdict(replace(finding, severity=severity)),
-        id=rule.code + (of_luns if match.broken else f":{finding.subject}"),
-        title=match.title or title(rule.code, names, finding.nodes, finding.subject, finding.seen),
-        detail=finding.meaning if "{seen}" in handling.title else shortened(match.detail or match.seen, 600),
-        plugin="OK" if match.is_planned else handling.plugin or _PLUGIN[severity],
-        cells=_cells(match.broken),
+        **asdict(finding if in_doctor else replace(finding, severity=severity)),
+        id=rule.code + (of_luns if match.broken else f":{match.key or finding.subject}"),
+        title=match.title or title(rule.code, names, finding.nodes or ["All nodes"], finding.subject, finding.seen),
+        detail=finding.meaning if "{seen}" in rule.title else shortened(match.detail or match.seen, 600),
+        plugin=plugin,
+        cells=(Concerned(match.nodes, match.luns, rule.code),) if match.luns else _cells(match.broken),
         since=min((each.since for each in match.broken if each.since), default=None),
         mute=match.mute and replace(match.mute, affected=()),
+        action=filled(rule.action, match),
+        note=match.note,
     )
     ids = {"store": ["store"], "node": [f"daemon:{match.subject}", f"report:{match.subject}"], None: []}
-    same = [match.subject] if match.kind == "cause" else ids[handling.cause]
+    same = [match.subject] if match.kind == "cause" else ids[rule.cause]
     cause = next((causes.pop(name) for name in same if name in causes), None)
     if cause is None:
         return found
     cells = tuple(Concerned(each.nodes, each.luns, each.effect) for each in cause.cells)
     found = replace(found, id=cause.id, cause=cause.id, title=cause.title, since=cause.since, settled=cause.settled)
-    return replace(found, cells=cells, detail=cause.effect, remedy=cause.remedy)
+    action = action_of(cause) if match.kind == "cause" else found.action
+    return replace(found, cells=cells, detail=cause.effect, remedy=cause.remedy, action=action)
+
+
+def _judged(rule: Rule, match: Match, *, is_audit: bool) -> tuple[Severity, Plugin]:
+    """Return the severity of a match, and its result in `status --one-line` or in an audit."""
+    severity = rule.shown(match.severity)
+    if is_audit and rule.in_audit:
+        return rule.in_audit, _PLUGIN[rule.in_audit]
+    is_advice = (rule.is_advice or match.is_advice) and not is_audit
+    if match.is_planned or is_advice or (match.mute and match.mute.accepted):
+        return severity, "OK"
+    plugin = rule.plugin or _PLUGIN[severity]
+    return "warning" if is_audit and (plugin, severity) == ("WARNING", "error") else severity, plugin
 
 
 def _cells(broken: Iterable[Broken]) -> tuple[Concerned, ...]:
@@ -212,3 +302,7 @@ def _cells(broken: Iterable[Broken]) -> tuple[Concerned, ...]:
     for (wwid, reason), of in sorted(nodes.items()):
         luns.setdefault((tuple(of), reason), []).append(wwid)
     return tuple(Concerned(of, tuple(wwids), reason) for (of, reason), wwids in luns.items())
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -143,6 +143,8 @@ class Graph(Struct, frozen=True, dict=True):
     impaired: tuple[Impaired, ...] = ()
     even: int = 0
     pauses: Mapping[int, int | None] = {}
+    #: The LUNs of nodes that are not current, as last reported.
+    last_luns: tuple[LunGroup, ...] = ()
 
     def of_node(self, node: str) -> int:
         """Return the connections of a node."""
@@ -263,6 +265,7 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         impaired=tuple(replace(one, over=start + one.over) for each, start in current for one in each.report.impaired),
         even=union(_set(each.report.even) << start for each, start in current),
         pauses={number: pause for each, start in current for number, pause in enumerate(each.report.pauses, start)},
+        last_luns=tuple(group for each in placed if not each[0].current for group in _luns(*each)),
     )
 
 

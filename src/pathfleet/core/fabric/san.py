@@ -16,6 +16,7 @@ from pathfleet.core.fabric.lookup import find
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
 from pathfleet.core.fabric.naming import UNPLACED, Names, listed, part_name
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
+from pathfleet.core.fabric.redundancy import Weakness, weaknesses
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
@@ -52,6 +53,7 @@ class Fabric:
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
         self._causes: tuple[object, CausesDocument] = None, CausesDocument((), ())
+        self._weaknesses: tuple[object, tuple[Weakness, ...]] = None, ()
 
     def note(self, content: bytes | None) -> None:
         """Take the content of the store's file `notes.FILE` for the next `follow`."""
@@ -89,6 +91,13 @@ class Fabric:
         if key != self._planned[0]:
             self._planned = key, self._maintenance.planned(self.names, self._columns, self.unknown)
         return self._planned[1]
+
+    @property
+    def weaknesses(self) -> tuple[Weakness, ...]:
+        """Where nodes have less redundancy than their peers."""
+        if self._weaknesses[0] is not self._graph:
+            self._weaknesses = self._graph, weaknesses(self._graph, self.names)
+        return self._weaknesses[1]
 
     def all_windows(self) -> list[MaintenanceWindow]:
         """Return the open maintenance windows, then the ended ones from the latest on. Raises Malformed."""

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.disagreement import LunFacts, lun_facts
+from pathfleet.core.matrix.disagreement import LunFacts, lun_facts, meeting
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import (
     Cell,
@@ -101,6 +101,8 @@ class Matrix:
         self._cells: dict[str, dict[str, Cell]] = {}
         self._rows: dict[str, _Row] = {}
         self._aliases: dict[str, set[str]] = {}
+        #: The LUNs of each alias that also have a node in common.
+        self._twins: dict[str, set[str]] = {}
         self._expectations: Expectations = {}
 
     @property
@@ -119,6 +121,7 @@ class Matrix:
         other._columns, other._cells, other._expectations = dict(self._columns), dict(self._cells), self._expectations
         other._rows = {wwid: replace(row, cells=dict(row.cells)) for wwid, row in self._rows.items()}
         other._aliases = {alias: {*luns} for alias, luns in self._aliases.items()}
+        other._twins = dict(self._twins)
         return other
 
     def place(self, *columns: Column) -> list[Change]:
@@ -216,20 +219,25 @@ class Matrix:
         return lun_facts(wwid, row.cells, self._columns)
 
     def _realiased(self, said: Mapping[str, LunFacts]) -> set[str]:
-        """Update the aliases of these rows. Return all rows with an alias that was added or removed."""
+        """Update the aliases of these rows. Return all rows that began or ceased to conflict over one."""
         moved: set[str] = set()
         for wwid, each in said.items():
             row, new = self._rows[wwid], frozenset(each.names)
+            moved |= row.aliases | new
             if new == row.aliases:
                 continue
             for alias in row.aliases - new:
                 self._aliases[alias].discard(wwid)
             for alias in new - row.aliases:
                 self._aliases.setdefault(alias, set()).add(wwid)
-            moved |= row.aliases ^ new
             row.aliases = new
-        rows = {wwid for alias in moved for wwid in self._aliases[alias]}
+        rows: set[str] = set()
         for alias in moved:
+            before, luns = self._twins.pop(alias, set()), self._aliases[alias]
+            if len(luns) > 1:
+                self._twins[alias] = meeting({wwid: self._rows[wwid].cells for wwid in luns})
+            if (twins := self._twins.get(alias, set())) != before:
+                rows |= (twins | before) & self._rows.keys()
             if not self._aliases[alias]:
                 del self._aliases[alias]
         return rows
@@ -240,7 +248,7 @@ class Matrix:
             del self._rows[wwid]
             return LunChange(wwid, None) if row.head else None
         before = row.head
-        row.head = head(wwid, row.cells.values(), said, expected, nodes=self._columns, aliases=self._aliases)
+        row.head = head(wwid, row.cells.values(), said, expected, nodes=self._columns, aliases=self._twins)
         return LunChange(wwid, row.head) if row.head != before else None
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from typing import TypeVar
 
@@ -15,7 +16,7 @@ from pathfleet.core.typed import in_order
 
 V = TypeVar("V", int, str)
 
-#: The WWIDs of each alias on any node.
+#: The WWIDs of each alias on any node, without those that have no node in common with another one.
 Aliases = Mapping[str, Collection[str]]
 
 _NODES_SHOWN = 4
@@ -84,6 +85,12 @@ def taken(answers: Mapping[V, list[str]]) -> V | None:
     return min(answers, key=lambda answer: (-len(answers[answer]), answer))
 
 
+def meeting(nodes: Mapping[str, Collection[str]]) -> set[str]:
+    """Return those LUNs that have a node in common with another one. The boot LUNs of nodes have none."""
+    counts = Counter(node for of in nodes.values() for node in of) if len(nodes) > 1 else Counter[str]()
+    return {wwid for wwid, of in nodes.items() if any(counts[node] > 1 for node in of)}
+
+
 def warnings(
     wwid: str, said: LunFacts, expected: Expected | None, nodes: Collection[str], aliases: Aliases
 ) -> tuple[str, ...]:
@@ -99,7 +106,7 @@ def warnings(
         )
     for name in sorted(said.names):
         twins = aliases.get(name, ())
-        if len(twins) > 1:
+        if len(twins) > 1 and wwid in twins:
             other = min(twin for twin in twins if twin != wwid)
             more = f" and {len(twins) - 2} more" if len(twins) > 2 else ""
             found.append(f"its alias {_quoted(name)} is also the name of {shortened(other, 100)}{more}")

@@ -14,9 +14,10 @@ from pathfleet.core.config import applied
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.fabric import report as fabric
 from pathfleet.core.fabric.report import FabricReport
-from pathfleet.core.report import detail, node, proxmox, report, users
+from pathfleet.core.report import detail, examination, node, proxmox, report, users
 from pathfleet.core.report import nvme as nvme_keys
 from pathfleet.core.report.detail import Detail, MapDetail
+from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.report.users import Users
@@ -58,6 +59,7 @@ class Published(Struct, frozen=True):
     values: Mapping[str, bytes] = {}
     nvme: Published | None = None
     users: Users | None = None
+    examination: Examination | None = None
 
 
 def read(values: Mapping[str, bytes], before: Published | None = None) -> Published:
@@ -73,8 +75,14 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
     # after a downgrade, the values about namespaces stay in the store
     if info and info.nvme and info.nvme.version == nvme_keys.VERSION:
         nvme = _source(values, before.nvme or Published(), nvme_keys.KEY, nvme_keys.EXPECTED_KEY, nvme_keys.DETAIL_KEY)
-    is_known = before.users and users.KEY in values and values[users.KEY] == before.values.get(users.KEY)
-    used = before.users if is_known else _of_key(values, users.KEY, users.decode, warnings)
+
+    def kept(key: str, known: T | None, decode: Callable[[bytes], T]) -> T | None:
+        is_known = known and key in values and values[key] == before.values.get(key)
+        return known if is_known else _of_key(values, key, decode, warnings)
+
+    used = kept(users.KEY, before.users, users.decode)
+    examines = info and info.examines == examination.VERSION
+    examined = kept(examination.KEY, before.examination, examination.decode) if examines else None
     fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
     return replace(
         found,
@@ -86,6 +94,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         torn=found.torn or bool(nvme and nvme.torn),
         has_names=found.has_names and info is not None,
         nvme=nvme,
+        examination=examined,
     )
 
 

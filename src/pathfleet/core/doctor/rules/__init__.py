@@ -1,18 +1,27 @@
-"""All rules of the doctor. Each problem that it detects is one function in one of these modules."""
+"""The catalog of rules for status, doctor, audit and alerts. Each is one function in one of these modules."""
 
 from __future__ import annotations
 
 from types import ModuleType
 
 from pathfleet.core.doctor.findings import Rule
-from pathfleet.core.doctor.rules import files, luns, lvm, nodes, now, nvme
+from pathfleet.core.doctor.rules import compared, files, luns, lvm, nodes, now, nvme, settings
 
 
 def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
     return tuple(each for module in modules for each in vars(module).values() if isinstance(each, Rule))
 
 
-RULES = _rules(now, lvm, luns, nvme, nodes, files)
+RULES = _rules(
+    now,
+    lvm,
+    compared,
+    luns,
+    settings,
+    nvme,
+    nodes,
+    files,
+)
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _rules(now))
 BY_CODE = {rule.code: rule for rule in RULES}

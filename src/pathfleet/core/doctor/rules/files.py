@@ -10,9 +10,11 @@ from pathfleet.core.config.effective import LISTED, Settings, merged, of_file, o
 from pathfleet.core.config.lint import lint
 from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
 from pathfleet.core.config.syntax import Tree
+from pathfleet.core.doctor import traits
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.facts import HIDDEN, ConfFile, NodeFacts
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report import examination
 from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
 from pathfleet.core.storage.storagecfg import volume
 
@@ -35,6 +37,11 @@ def _local(facts: NodeFacts) -> list[ConfFile]:
     "A local file overrides the cluster configuration, so the node uses other values than the rest.",
     "Remove these lines from the local file, and run `multipathd reconfigure` on NODE. If all nodes need them, first "
     "run `pathfleet config import` on NODE.",
+    title="A local file of {nodes} overrides the cluster configuration",
+    action="remove these lines",
+    is_advice=True,
+    is_local=True,
+    needs=("files",),
 )
 def local_config_conflict(examined: Examined) -> Iterator[Match]:
     if examined.by_proxmox or (examined.configuration.empty and not examined.overrides.strip()):
@@ -70,6 +77,11 @@ def _conflicts(file: ConfFile, wanted: Settings) -> Iterator[str]:
     "error",
     "multipathd misreads lines of a local file. Some of them stop or hang it at its next start or reconfigure.",
     "Correct the lines, and check that `timeout 10 multipath -t` exits. Then run `multipathd reconfigure` on NODE.",
+    title="multipathd misreads a local file of {nodes}",
+    action="correct the lines",
+    plugin="WARNING",
+    is_local=True,
+    needs=("files",),
 )
 def config_lint(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -90,6 +102,11 @@ def config_lint(examined: Examined) -> Iterator[Match]:
     "error",
     "A blacklist in a local file hides a LUN of the allowlist. The node gets no map of it.",
     "Remove the line, or add the LUN to `blacklist_exceptions`. Then run `multipathd reconfigure` on NODE.",
+    title="A blacklist hides {luns} on {nodes}",
+    action="remove the line",
+    plugin="WARNING",
+    is_local=True,
+    needs=("files",),
 )
 def lun_blacklisted(examined: Examined) -> Iterator[Match]:
     luns = tuple(examined.configuration.wwids)
@@ -108,6 +125,9 @@ def lun_blacklisted(examined: Examined) -> Iterator[Match]:
     "error",
     "Lines of a cluster file are invalid and ignored. If multipath.cfg is invalid, no node applies a change.",
     "Run `pathfleet config show` and correct the lines. On Proxmox VE, the files are in /etc/pve.",
+    title="{subject} has invalid lines",
+    action="correct the lines",
+    plugin="WARNING",
 )
 def configuration_problem(examined: Examined) -> Iterator[Match]:
     files = {CONFIGURATION_FILE: examined.configuration.problems, STORAGES_FILE: examined.storages.problems}
@@ -122,6 +142,9 @@ def configuration_problem(examined: Examined) -> Iterator[Match]:
     "error",
     "A storage uses a LUN that is not on the allowlist. Nodes can lose its map at a restart.",
     "Run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs of a node.",
+    title="{luns} of a storage {are} not on the allowlist",
+    action="run `pathfleet config lun add WWID`",
+    plugin="WARNING",
 )
 def storage_lun_not_configured(examined: Examined) -> Iterator[Match]:
     if not examined.configuration.wwids or not proxmox.is_strict(examined.configuration, examined.overrides):
@@ -137,6 +160,10 @@ def storage_lun_not_configured(examined: Examined) -> Iterator[Match]:
     "Several nodes have the same reservation key for a LUN. fence_mpath cannot fence one of them without the others.",
     "Give each node its own `reservation_key` in its /etc/multipath.conf, and remove the key from the cluster "
     "configuration. Then register the new keys, as your fencing requires.",
+    title="{nodes} have the same reservation key",
+    action="give each node its own key",
+    is_advice=True,
+    without_agent="Give each node its own `reservation_key`, and register the new keys.",
 )
 def reservation_key_shared(examined: Examined) -> Iterator[Match]:
     ours = render(examined.configuration, examined.overrides, "")
@@ -144,13 +171,9 @@ def reservation_key_shared(examined: Examined) -> Iterator[Match]:
     if len(examined.columns) > 1 and any(reservations.is_key(key[-1], value) for key, value in merged(texts).items()):
         yield Match("cluster", "cluster", "the cluster configuration gives one key to all nodes")
         return
-    users: dict[tuple[str, str], list[str]] = {}
-    for node, facts in examined.facts.items():
-        for key in facts.key_checksums.items():
-            users.setdefault(key, []).append(node)
-    for (wwid, _), nodes in users.items():
-        if len(nodes) > 1:
-            yield Match("lun", wwid, f"the same key on {listed(nodes)}", tuple(nodes))
+    for mark, nodes in traits.shared(examined.results, examination.KEY_CHECKSUM):
+        for wwid in examined.luns_of([mark]):
+            yield Match("lun", wwid, f"the same key on {listed(nodes)}", nodes)
 
 
 @rule(
@@ -158,6 +181,9 @@ def reservation_key_shared(examined: Examined) -> Iterator[Match]:
     "warning",
     "The node list of a storage has an unknown name. The node was removed, or the name is misspelled.",
     "Correct `nodes` of the storage in storage.cfg.",
+    title="Storage {subject} names an unknown node",
+    action="correct the node list",
+    needs=("cluster",),
 )
 def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
     storages = examined.storages.storages
@@ -174,6 +200,9 @@ def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
     "warning",
     "Older files of pathfleet override the multipath configuration of Proxmox VE on this node.",
     "Run `pathfleet config migrate` on a node. It moves the settings to Proxmox VE, and then removes the files.",
+    title="Files of pathfleet on {nodes} override those of Proxmox VE",
+    action="run `pathfleet config migrate`",
+    is_advice=True,
 )
 def drop_ins_outrank_proxmox(examined: Examined) -> Iterator[Match]:
     for node in examined.proxmox_nodes:
@@ -193,6 +222,9 @@ def drop_ins_outrank_proxmox(examined: Examined) -> Iterator[Match]:
     "multipath.cfg has settings that Proxmox VE ignores. It removes them when it next writes the file.",
     "Run `pathfleet config migrate` on a node. It moves the defaults to Proxmox VE, and lists the settings that it "
     "does not support.",
+    title="Proxmox VE ignores settings in multipath.cfg",
+    action="run `pathfleet config migrate`",
+    is_advice=True,
 )
 def settings_ignored_by_proxmox(examined: Examined) -> Iterator[Match]:
     if not examined.by_proxmox:
@@ -213,6 +245,9 @@ def settings_ignored_by_proxmox(examined: Examined) -> Iterator[Match]:
     "Storages that use them as `base` then fail.",
     "In /etc/pve/storage.cfg, remove `base` from the LVM storages that name this storage, and set `shared 1` there. "
     "Then remove the section.",
+    title="Proxmox VE does not support the storage {subject}",
+    action="remove it from storage.cfg",
+    plugin="WARNING",
 )
 def storage_type_unknown(examined: Examined) -> Iterator[Match]:
     storages = examined.storages.storages.values() if examined.on_proxmox else ()

@@ -3,17 +3,27 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
+from pathfleet._released import names_of
 from pathfleet.core import typed
 from pathfleet.core.config.proxmox import is_strict
 from pathfleet.core.doctor.findings import Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
+from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts import Disk
-from pathfleet.core.matrix.disagreement import taken
+from pathfleet.core.matrix.disagreement import meeting, taken
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag
+from pathfleet.core.report import examination
 
 _FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
+#: Nodes follow a resize or a rename one after the other.
+_FOLLOW_SECONDS = 600
+_ALIASES = "Give each LUN the same `alias` on all nodes, or open LUNs only by WWID."
+_RESIZE = "If the LUN grew on the array, rescan its paths, and run `multipathd resize map NAME`."
 
 
 @rule(
@@ -21,10 +31,30 @@ _FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
     "warning",
     "The LUN has only one path. If this path fails, the LUN fails.",
     "Log in to the other portals or zone the other ports. Then check `pathfleet node NODE --paths`.",
+    title="{luns} {have} only one path on {nodes}",
+    action="add a second path",
+    muted_with=("single-point-of-failure",),
+    is_advice=True,
+    without_agent="Log in to the other portals, or zone the other ports.",
 )
 def single_path(examined: Examined) -> Iterator[Match]:
-    alone = (map_ for map_ in examined.maps() if map_.total == 1)
-    return per_lun((map_ for map_ in alone if map_.wwid not in examined.explained.get(map_.node, ())), "one path")
+    noticed = examined.noticed.cells.values() if examined.noticed else None
+    luns = None if noticed is None else {w for of in noticed for w, cell in of.items() if cell.paths_total == 1}
+    alone = (map_ for map_ in examined.maps(luns) if map_.total == 1)
+    return _weak(
+        (map_ for map_ in alone if map_.wwid not in examined.explained.get(map_.node, ())), "one path", examined
+    )
+
+
+def _weak(maps: Iterable[NodeMap], seen: str, examined: Examined) -> Iterator[Match]:
+    """Yield the matches of these maps. Those that `single-point-of-failure` also has are apart, for each node."""
+    usual: list[NodeMap] = []
+    for map_ in maps:
+        if map_.wwid in examined.weak.get(map_.node, ()):
+            yield from (replace(each, is_repeated=True) for each in per_lun([map_], seen))
+        else:
+            usual.append(map_)
+    yield from per_lun(usual, seen)
 
 
 @rule(
@@ -34,6 +64,11 @@ def single_path(examined: Examined) -> Iterator[Match]:
     "not help.",
     "If it is, add six lines to /etc/multipath.conf on NODE, which hide all disks of this type: `blacklist {`, "
     '`device {`, `vendor "IET"`, `product "VIRTUAL-DISK"`, `}`, `}`. Then run `multipathd reconfigure`.',
+    title="{luns} on {nodes} may belong to Longhorn",
+    action="blacklist these disks",
+    is_advice=True,
+    is_local=True,
+    needs=("disks",),
 )
 def longhorn_volume(examined: Examined) -> Iterator[Match]:
     disks = (disk for facts in examined.facts.values() for disk in facts.disks or ())
@@ -46,10 +81,16 @@ def longhorn_volume(examined: Examined) -> Iterator[Match]:
     "warning",
     "All usable paths share one initiator port or one target port. This port is a single point of failure.",
     "Run `pathfleet node NODE --paths`, and compare the ports with your cables, zones and portals.",
+    title="{luns} {have} all paths through one port on {nodes}",
+    action="check cables, zones and portals",
+    muted_with=("single-point-of-failure",),
+    ceiling="info",
+    in_audit="warning",
+    without_agent="On NODE, compare the ports of the paths with your cables, zones and portals.",
 )
 def single_domain(examined: Examined) -> Iterator[Match]:
     flagged = (map_ for map_ in examined.flagged(Flag.SINGLE_DOMAIN, examined.explained) if map_.total > 1)
-    return per_lun(flagged, "all paths share one port")
+    return _weak(flagged, "all paths share one port", examined)
 
 
 @rule(
@@ -57,6 +98,12 @@ def single_domain(examined: Examined) -> Iterator[Match]:
     "error",
     "Nodes see the LUN with different sizes. I/O beyond the old size fails, or two LUNs have the same WWID.",
     "If the LUN grew on the array, run `pathfleet storage grow WWID`.",
+    title="{luns} {have} another size on {nodes}",
+    action="run `pathfleet storage grow WWID`",
+    plugin="WARNING",
+    delay=_FOLLOW_SECONDS,
+    for_nvme="Run `pathfleet storage grow WWID`.",
+    without_agent=_RESIZE,
 )
 def size_differs(examined: Examined) -> Iterator[Match]:
     for wwid, maps in by_lun(map_ for map_ in examined.maps() if map_.size is not None).items():
@@ -75,6 +122,11 @@ def size_differs(examined: Examined) -> Iterator[Match]:
     "The LUN was resized on the array, but the map or some of its paths still have the old size.",
     "If the LUN grew, run `pathfleet storage grow WWID`. If it shrank, this is an error: enlarge it again on the "
     "array, because I/O beyond its end fails.",
+    title="{luns} {have} another size than the map on {nodes}",
+    action="grow the map, or enlarge the LUN again",
+    is_local=True,
+    needs=("disks",),
+    without_agent=_RESIZE,
 )
 def map_size_differs(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -84,7 +136,10 @@ def map_size_differs(examined: Examined) -> Iterator[Match]:
             if map_.size and paths and paths != {map_.size}:
                 of_paths = listed(f"{size} bytes" for size in sorted(paths))
                 seen = f"on {node} the map has {map_.size} bytes, its paths {of_paths}"
-                yield Match("lun", map_.wwid, seen, (node,), severity="error" if min(paths) < map_.size else None)
+                shrank = min(paths) < map_.size
+                yield Match(
+                    "lun", map_.wwid, seen, (node,), severity="error" if shrank else None, is_advice=not shrank
+                )
 
 
 @rule(
@@ -93,12 +148,16 @@ def map_size_differs(examined: Examined) -> Iterator[Match]:
     "Different LUNs have the same WWID. Writing to this map destroys data.",
     "Stop using the LUN. Give each LUN its own identity on the arrays, because a copied or restored array often keeps "
     'the old one. On NODE, compare `multipathd show paths format "%w %d %s %z"`.',
+    title="{luns} {have} the WWID of another LUN on {nodes}",
+    action="stop using the LUN",
+    delay=0,
+    is_local=True,
+    needs=("disks",),
 )
 def duplicate_wwid(examined: Examined) -> Iterator[Match]:
     identities: dict[str, dict[str, dict[str, set[str]]]] = {}
     for node, facts in examined.facts.items():
-        # arrays with `group_by_serial` report a serial number for each controller
-        by_serial = "group_by_serial" in (facts.effective or "")
+        by_serial = has_serial_by_controller(facts)
         for disk in facts.disks or ():
             if wwid := disk.map or disk.wwid:
                 for what, value in _identity(disk, with_serial=not by_serial):
@@ -111,6 +170,11 @@ def duplicate_wwid(examined: Examined) -> Iterator[Match]:
             nodes = {node for values in differing.values() for of in values.values() for node in of}
             found.add(wwid)
             yield Match("lun", wwid, seen, tuple(typed.in_order(nodes)))
+    for wwid, answers in examined.answers(examination.IDENTITY, differing=True).items():
+        if wwid not in found:
+            seen = "vendor, product or serial number differ between " + " and ".join(map(listed, answers.values()))
+            found.add(wwid)
+            yield Match("lun", wwid, seen, tuple(typed.in_order(node for of in answers.values() for node in of)))
     flagged = (map_ for map_ in examined.flagged(Flag.DUPLICATE_WWID) if map_.wwid not in found)
     yield from per_lun(flagged, "two LUN numbers at one port")
 
@@ -128,6 +192,12 @@ def _identity(disk: Disk, *, with_serial: bool) -> Iterator[tuple[str, str]]:
     "The LUN is neither on the allowlist nor in /etc/multipath/wwids. After the next restart, its map is gone.",
     "To keep the map, run `pathfleet config lun add WWID`. Otherwise stop its users, and run `multipath -f WWID` "
     "there.",
+    title="{luns} on {nodes} will have no map after a restart",
+    action="run `pathfleet config lun add WWID`",
+    is_advice=True,
+    is_local=True,
+    needs=("wwids",),
+    without_agent="To keep the map, run `multipath -a WWID` on NODE.",
 )
 def map_not_allowed(examined: Examined) -> Iterator[Match]:
     if not is_strict(examined.configuration, examined.overrides):
@@ -147,12 +217,15 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
     "Nodes have maps of a LUN that is not on the allowlist. It may be the boot disk of a node.",
     "If the cluster shares the LUN, run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs "
     "of a node.",
+    title="{luns} {are} not on the allowlist",
+    action="add shared LUNs to the allowlist",
+    is_advice=True,
 )
 def lun_not_configured(examined: Examined) -> Iterator[Match]:
     allowed = examined.configuration.wwids if is_strict(examined.configuration, examined.overrides) else {}
     # `storage-lun-not-configured` names the LUNs of storages
     known = {*allowed, *examined.provided, *(wwid for wwid, each in examined.expectations.items() if each.storages)}
-    return per_lun((map_ for map_ in examined.maps() if allowed and map_.wwid not in known), "maps")
+    return per_lun(examined.maps({*examined.luns} - known if allowed else ()), "maps")
 
 
 @rule(
@@ -160,6 +233,9 @@ def lun_not_configured(examined: Examined) -> Iterator[Match]:
     "warning",
     "The node list of a LUN has an unknown name. The node was removed, or the name is misspelled.",
     "Correct the list with `pathfleet config lun set WWID nodes=NAMES`.",
+    title="{luns} {are} expected on an unknown node",
+    action="correct the node list",
+    needs=("cluster",),
 )
 def lun_names_unknown_node(examined: Examined) -> Iterator[Match]:
     for wwid, expected in examined.expectations.items() if examined.columns else ():
@@ -173,6 +249,9 @@ def lun_names_unknown_node(examined: Examined) -> Iterator[Match]:
     "The kernel uses a map that multipathd does not manage. Its paths are not checked, and failed paths stay failed.",
     "On NODE, run `multipathd show blacklist` to see whether a blacklist hides the LUN, and check "
     "/etc/multipath/wwids. Then run `multipathd add map WWID`.",
+    title="{luns} {are} not managed by multipathd on {nodes}",
+    action="add the map to multipathd",
+    plugin="WARNING",
 )
 def unmanaged_map(examined: Examined) -> Iterator[Match]:
     return per_lun(examined.flagged(Flag.UNMANAGED), "only the kernel has the map")
@@ -183,12 +262,21 @@ def unmanaged_map(examined: Examined) -> Iterator[Match]:
     "warning",
     "Each node names this map on its own (mpatha, …). On another node, the name may belong to a different LUN.",
     "Run `pathfleet config lun add WWID`. To give the LUN a name, run `pathfleet config alias WWID NAME`.",
+    title="{luns} {have} a name such as mpatha on {nodes}",
+    action="give shared LUNs an alias",
+    is_advice=True,
+    ceiling="info",
+    needs=("cluster",),
+    without_agent=_ALIASES,
 )
 def friendly_names(examined: Examined) -> Iterator[Match]:
     given = {properties.get("alias") for properties in examined.configuration.wwids.values()}
-    named = (m for m in examined.maps() if m.name and _FRIENDLY.fullmatch(m.name) and m.name not in given)
-    for wwid, maps in by_lun(named).items():
-        yield of_lun(wwid, maps, _names(maps))
+    friendly = (wwid for wwid, name in examined.aliases().items() if _FRIENDLY.fullmatch(name))
+    luns = examined.noticed.disputed.union(friendly) if examined.noticed else None
+    for wwid, maps in by_lun(examined.maps(luns)).items():
+        named = [m for m in maps if m.name and _FRIENDLY.fullmatch(m.name) and m.name not in given]
+        if named and (maps[1:] or not examined.nodes[1:]):  # no other node opens a boot LUN
+            yield of_lun(wwid, named, _names(named))
 
 
 @rule(
@@ -196,16 +284,25 @@ def friendly_names(examined: Examined) -> Iterator[Match]:
     "error",
     "Several LUNs have the same name. Programs that open a LUN by this name may write to the wrong one.",
     "Run `pathfleet config alias WWID NAME` for each LUN, and remove aliases from the local files of nodes.",
+    title="{luns} {have} the name of another LUN on {nodes}",
+    action="give each LUN its own alias",
+    plugin="WARNING",
+    without_agent=_ALIASES,
 )
 def alias_conflict(examined: Examined) -> Iterator[Match]:
     owners: dict[str, list[NodeMap]] = {}
+    nodes: dict[str, set[str]] = {}
     for map_ in examined.maps():
+        nodes.setdefault(map_.wwid, set()).add(map_.node)
         if map_.name and map_.name != map_.wwid:
             owners.setdefault(map_.name, []).append(map_)
     for name, maps in owners.items():
-        wwids = sorted({map_.wwid for map_ in maps})
-        if len(wwids) > 1:
-            yield of_lun(wwids[0], maps, f"{shortened(name, 128)!r} is the name of {listed(wwids)}")
+        if wwids := sorted(meeting({map_.wwid: nodes[map_.wwid] for map_ in maps})):
+            yield of_lun(
+                wwids[0],
+                (map_ for map_ in maps if map_.wwid in wwids),
+                f"{shortened(name, 128)!r} is the name of {listed(wwids)}",
+            )
 
 
 @rule(
@@ -213,6 +310,10 @@ def alias_conflict(examined: Examined) -> Iterator[Match]:
     "warning",
     "Nodes have different names for the LUN. A reference by name works only on some nodes.",
     "Run `pathfleet config alias WWID NAME`. To use no alias, run `pathfleet config unset --wwid WWID alias`.",
+    title="{luns} {have} different names on {nodes}",
+    action="give the LUN one alias",
+    delay=_FOLLOW_SECONDS,
+    without_agent=_ALIASES,
 )
 def alias_differs(examined: Examined) -> Iterator[Match]:
     for wwid, maps in by_lun(map_ for map_ in examined.maps() if map_.name).items():
@@ -227,25 +328,5 @@ def _names(maps: list[NodeMap]) -> str:
     return "; ".join(f"{shortened(name, 128)!r} on {listed(nodes)}" for name, nodes in sorted(names.items()))
 
 
-@rule(
-    "queues-for-ever",
-    "info",
-    "If all paths fail, I/O to the LUN is queued indefinitely. Programs hang instead of moving to another node.",
-    "If programs can move to another node, set a number of retries. Run `pathfleet config lun set WWID "
-    "no-path-retry=30`, or for all LUNs `pathfleet config set no-path-retry=30`.",
-)
-def queues_for_ever(examined: Examined) -> Iterator[Match]:
-    configuration = examined.configuration
-    by_default = configuration.defaults.get("no-path-retry") == "queue"
-    queued = [wwid for wwid, properties in configuration.wwids.items() if properties.get("no-path-retry") == "queue"]
-    if by_default:
-        yield Match("cluster", "cluster", "no-path-retry is `queue` for all LUNs")
-    for wwid in queued:
-        yield Match("lun", wwid, "no-path-retry is `queue` in the cluster configuration")
-    found: dict[str, list[str]] = {}
-    for node, facts in examined.facts.items():
-        for map_ in facts.maps or ():
-            if map_.queues and not by_default and map_.wwid not in queued:
-                found.setdefault(map_.wwid, []).append(node)
-    for wwid, nodes in found.items():
-        yield Match("lun", wwid, f"its map queues I/O indefinitely on {listed(nodes)}", tuple(nodes))
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

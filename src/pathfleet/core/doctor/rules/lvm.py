@@ -34,6 +34,10 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     "use, data can be destroyed.",
     "On NODE, stop everything that uses the volume group, and run `vgchange -an GROUP`. Reject path devices in "
     "lvm.conf (finding `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`.",
+    title="LVM uses a single path of {luns} on {nodes}",
+    action="move the volume group to the map",
+    is_local=True,
+    needs=("disks", "lvm"),
 )
 def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -60,6 +64,10 @@ def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
     "If a blacklist on NODE hides the LUN, remove that line. Stop what `lsblk /dev/DEV` shows. Run "
     "`multipath -a WWID` and `multipathd reconfigure`, so that the LUN has a map with all its paths. Then use "
     "/dev/disk/by-id/dm-uuid-mpath-WWID instead.",
+    title="{luns} {are} in use through a single path on {nodes}",
+    action="use the map instead of the path",
+    is_local=True,
+    needs=("disks",),
 )
 def component_device_in_use(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -92,6 +100,11 @@ def _without_map(facts: NodeFacts, wwid: str) -> str:
     "that accepts maps and rejects path devices. If LVM has a devices file, it ignores filters: remove each path with "
     "`lvmdevices --deldev`, and add its map with `lvmdevices --adddev`. Then run `update-initramfs -u` or "
     "`dracut -f`.",
+    title="LVM scans single paths on {nodes}",
+    action="reject paths in lvm.conf",
+    is_advice=True,
+    is_local=True,
+    needs=("disks", "lvm"),
 )
 def lvm_filter_missing(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -113,6 +126,11 @@ def lvm_filter_missing(examined: Examined) -> Iterator[Match]:
     "warning",
     "LVM's devices file lacks the LUN of a storage. `vgs` and other programs on the node do not see its volume group.",
     "On NODE, run `lvmdevices --adddev /dev/disk/by-id/dm-uuid-mpath-WWID`.",
+    title="LVM does not see {luns} on {nodes}",
+    action="add the map to LVM's devices file",
+    is_advice=True,
+    is_local=True,
+    needs=("lvm",),
 )
 def lvm_device_unlisted(examined: Examined) -> Iterator[Match]:
     storages = examined.storages.storages
@@ -143,6 +161,10 @@ def _is_unlisted(facts: NodeFacts, wwid: str, group: str | None) -> bool:
     "LVM finds one physical volume on a path and its map, or on a LUN and its snapshot, and uses only one of them.",
     "On NODE, run `pvs -a -o pv_name,pv_uuid,pv_duplicate`. Reject path devices (finding `lvm-filter-missing`). Give "
     "a snapshot its own identity with `vgimportclone`.",
+    title="LVM finds a physical volume twice on {nodes}",
+    action="reject paths, or import the clone",
+    is_local=True,
+    needs=("lvm",),
 )
 def duplicate_pv(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -164,6 +186,11 @@ def duplicate_pv(examined: Examined) -> Iterator[Match]:
     "an active volume cannot be resized or deleted safely.",
     "With lvm2 2.03.12 or newer, run `vgchange --setautoactivation n GROUP` on one node. With older releases, leave "
     "the group out of `auto_activation_volume_list` in lvm.conf on every node.",
+    title="The volumes of storage {subject} are activated at boot",
+    action="turn autoactivation off",
+    is_advice=True,
+    is_local=True,
+    needs=("lvm",),
 )
 def lvm_autoactivation(examined: Examined) -> Iterator[Match]:
     shared = {

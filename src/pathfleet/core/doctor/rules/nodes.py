@@ -11,7 +11,7 @@ from pathfleet.core.cluster_size import MOST_VOTERS
 from pathfleet.core.config import drift, render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.config.rollout import proves
-from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.matrix import node_head
 from pathfleet.core.matrix.published import CUT
@@ -36,6 +36,9 @@ _DEFECTS = (
     "warning",
     "Nodes run different releases of multipath-tools, which may handle an array differently.",
     "Upgrade multipath-tools on the nodes with the older release, one node at a time.",
+    title="Nodes run different releases of multipath-tools",
+    action="upgrade the older ones",
+    is_advice=True,
 )
 def version_spread(examined: Examined) -> Iterator[Match]:
     minors: dict[tuple[int, ...], dict[str, str]] = {}
@@ -65,6 +68,10 @@ def _versions(examined: Examined) -> Iterator[tuple[str, str]]:
     "This release of multipath-tools has a known defect. Your distribution may have fixed it under the same number.",
     "Upgrade multipath-tools on NODE. If your distribution has the fix, run `pathfleet doctor mute version-defects "
     "--subject NODE --days 365 --reason fixed`.",
+    title="multipath-tools on {nodes} has a known defect",
+    action="upgrade multipath-tools",
+    is_advice=True,
+    without_agent="Upgrade multipath-tools on NODE, unless your distribution has the fix.",
 )
 def version_defects(examined: Examined) -> Iterator[Match]:
     for node, version in _versions(examined):
@@ -79,6 +86,10 @@ def version_defects(examined: Examined) -> Iterator[Match]:
     "warning",
     "Values that the node published are invalid. Another release or program may have written them.",
     "Install the same release of pathfleet on NODE as on the others. Then run `systemctl restart pathfleet-agent`.",
+    title="The report of {nodes} is invalid",
+    action="install the same release there",
+    plugin="UNKNOWN",
+    without_agent="Capture the node again.",
 )
 def report_unreadable(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -93,6 +104,8 @@ def report_unreadable(examined: Examined) -> Iterator[Match]:
     "The node cannot read which LUNs and paths it had, so it does not notice those that are gone.",
     "On NODE, restore the file and restart pathfleet-agent. Or check that it has all its LUNs and paths, and run "
     "`pathfleet baseline accept --all` there.",
+    title="{nodes} cannot read its state files",
+    action="restore the file",
 )
 def state_unreadable(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -105,6 +118,9 @@ def state_unreadable(examined: Examined) -> Iterator[Match]:
     "warning",
     "The node has a problem of its own, so what it reports may be incomplete.",
     "Repair what the finding names. On NODE, `journalctl -u pathfleet-agent` has the details.",
+    title="{nodes} needs attention",
+    action="run `pathfleet node NODE`",
+    without_agent="Repair what the finding names.",
 )
 def node_warning(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -120,6 +136,9 @@ def node_warning(examined: Examined) -> Iterator[Match]:
     "warning",
     "Data of the cluster is invalid or contradicts itself, so what is shown may be incomplete.",
     "Repair what the finding names. `pathfleet store check` examines the files of the store.",
+    title="The cluster needs attention",
+    action="run `pathfleet store check`",
+    without_agent="Repair what the finding names.",
 )
 def cluster_warning(examined: Examined) -> Iterator[Match]:
     if examined.warnings:
@@ -131,6 +150,8 @@ def cluster_warning(examined: Examined) -> Iterator[Match]:
     "info",
     "No agent of pathfleet reports the node, and Proxmox VE leaves out the LUNs that it does not manage.",
     "Install pathfleet on NODE.",
+    title="Only Proxmox VE reports {nodes}",
+    action="install pathfleet there",
 )
 def node_without_agent(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -143,6 +164,9 @@ def node_without_agent(examined: Examined) -> Iterator[Match]:
     "warning",
     "The clock of the node differs from the others, so the ages of reports are wrong.",
     "On NODE, run `timedatectl` and `chronyc tracking`, and repair the time synchronization.",
+    title="The clock of {nodes} differs",
+    action="repair the time synchronization",
+    is_advice=True,
 )
 def clock_skew(examined: Examined) -> Iterator[Match]:
     for node in (node for node in examined.nodes if node not in examined.captured):
@@ -161,6 +185,8 @@ def clock_skew(examined: Examined) -> Iterator[Match]:
     "The certificate of the API is about to expire. After that, browsers and other clients reject it.",
     "On NODE, replace the file in the setting `api-certificate`, or remove `/var/lib/pathfleet/api.crt` if there is "
     "none. Then run `systemctl restart pathfleet-agent`.",
+    title="A certificate of {nodes} is about to expire",
+    action="replace it",
 )
 def certificate_expires(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -177,6 +203,10 @@ def certificate_expires(examined: Examined) -> Iterator[Match]:
     "After a change, nodes need some minutes to apply it one after the other. If this stays, run `pathfleet config "
     "status` and repair what it names. Then run `pathfleet config apply --retry`. On NODE, check `systemctl status "
     "pathfleet-executor`.",
+    title="{nodes} has not applied the cluster configuration",
+    action="run `pathfleet config status`",
+    plugin="WARNING",
+    groups=(TOGETHER,),
 )
 def config_not_applied(examined: Examined) -> Iterator[Match]:
     return (on_node(node, why) for node, why in _behind(examined).items() if not _awaits_turn(node, examined))
@@ -187,6 +217,9 @@ def config_not_applied(examined: Examined) -> Iterator[Match]:
     "info",
     "Nodes are applying a new configuration, one after the other.",
     "Wait. `pathfleet config status` shows each node.",
+    title="Rollout: {seen}",
+    action="wait",
+    plugin="WARNING",
 )
 def rollout(examined: Examined) -> Iterator[Match]:
     behind = _behind(examined)
@@ -201,6 +234,9 @@ def rollout(examined: Examined) -> Iterator[Match]:
     "warning",
     "The executor of the node has stopped or hangs. The node applies no configuration and runs no storage task.",
     "On NODE, check `journalctl -u pathfleet-executor`, and run `systemctl restart pathfleet-executor`.",
+    title="The executor of {nodes} has stopped",
+    action="restart pathfleet-executor",
+    groups=(REBOOT,),
 )
 def executor_not_running(examined: Examined) -> Iterator[Match]:
     behind = _behind(examined)
@@ -258,6 +294,9 @@ def _short(digest: str | None) -> str:
     "warning",
     "Maps on the node keep names that differ from the configuration until you confirm the rename.",
     "Run `pathfleet config alias WWID NAME`. It lists each rename and what uses the map, and asks for confirmation.",
+    title="Maps on {nodes} keep their old names",
+    action="confirm the rename",
+    is_advice=True,
 )
 def name_kept(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items() if not examined.by_proxmox else ():
@@ -271,6 +310,11 @@ def name_kept(examined: Examined) -> Iterator[Match]:
     "warning",
     "The node has applied the cluster configuration, but effective values of its multipathd differ.",
     "Repair the local file that `local-config-conflict` names. Otherwise run `multipathd reconfigure` on NODE.",
+    title="The effective configuration of {nodes} differs",
+    action="repair its local file",
+    is_advice=True,
+    is_local=True,
+    needs=("files", "effective"),
 )
 def config_drifted(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items() if examined.digest else ():
@@ -294,6 +338,9 @@ def config_drifted(examined: Examined) -> Iterator[Match]:
     "Each write waits for most members of etcd, which is made for at most seven. More make it slow and less stable.",
     "Keep five members. Run `pathfleet cluster demote` on the others, one at a time, then `pathfleet cluster settings`"
     " on all nodes.",
+    title="etcd has too many voting members",
+    action="keep five members",
+    is_advice=True,
 )
 def too_many_voters(examined: Examined) -> Iterator[Match]:
     if examined.voters and examined.voters > MOST_VOTERS:

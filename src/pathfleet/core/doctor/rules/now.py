@@ -8,12 +8,28 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
+from typing import Unpack
 
 from msgspec.structs import replace
 
 from pathfleet.core.doctor.broken import Broken
-from pathfleet.core.doctor.findings import Examined, Match, Rule, Severity, listed, on_node, rule, subject_of
+from pathfleet.core.doctor.findings import (
+    PATHS,
+    PROXMOX,
+    REBOOT,
+    TOGETHER,
+    Examined,
+    Match,
+    Rule,
+    RuleOptions,
+    Severity,
+    listed,
+    on_node,
+    rule,
+    subject_of,
+)
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.fabric.document import STORE_TITLE
 from pathfleet.core.fabric.report import DOWN, GONE
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
@@ -25,24 +41,25 @@ from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
 
 _CAUSES_SHOWN = 3
+_SILENT = ("node-not-reporting", "report-stale", "node-unknown")
+_CAPTURE_AGAIN = "Capture the node with `pathfleet audit --sudo ssh://HOST`."
 
 
-def _of_causes(code: str, severity: Severity, meaning: str, remedy: str) -> Rule:
+def _of_causes(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpack[RuleOptions]) -> Rule:
     """Return the rule that makes a finding of each cause with this code."""
 
     def find(examined: Examined) -> Iterator[Match]:
         for cause in examined.causes_of(code):
             subject, settling = subject_of(cause), "" if cause.settled else " Not settled yet."
-            mute = next(
-                (each for each in examined.mutes if each.covers_cause(code, subject, cause.luns, cause.nodes)), None
-            )
+            covering = (each for each in examined.mutes if each.covers_cause(code, subject, cause.luns, cause.nodes))
+            mute = next((each for each in covering if each.accepts(cause.severity, cause.nodes, cause.luns)), None)
             seen = f"{shortened(cause.title, 300)}. {cause.effect}{settling}"
             yield Match("cause", subject, seen, cause.nodes, {}, mute, cause.severity, cause.remedy)
 
-    return Rule(code, severity, meaning, remedy, find)
+    return Rule(code, severity, meaning, remedy, find, **more)
 
 
-def _luns(code: str, severity: Severity, meaning: str, remedy: str) -> Rule:
+def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpack[RuleOptions]) -> Rule:
     """Return the rule about all LUNs with one problem. Those that are muted are a finding of their own.
 
     LUNs that are unknown because their whole node is, are left to the finding about the node or the store.
@@ -52,12 +69,16 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str) -> Rule:
         named = {node for node, column in examined.columns.items() if column.doubt and code == "luns-unknown"}
         found = [each for each in examined.broken if each.code == code and each.node not in named]
         for mute in (each for each in examined.mutes if each.finding == code):
-            muted = [each for each in found if mute.covers_lun(each.wwid, each.node, has_paths=each.has_paths)]
-            found = [each for each in found if not mute.covers_lun(each.wwid, each.node, has_paths=each.has_paths)]
+            muted = [each for each in found if _covers(mute, each)]
+            found = [each for each in found if not _covers(mute, each)]
             yield from together(muted, examined, mute)
         yield from together(found, examined, None)
 
-    return Rule(code, severity, meaning, remedy, find)
+    return Rule(code, severity, meaning, remedy, find, **more)
+
+
+def _covers(mute: Mute, cell: Broken) -> bool:
+    return mute.covers_lun(cell.wwid, cell.node, has_paths=cell.has_paths, paths=cell.paths)
 
 
 def together(found: list[Broken], examined: Examined, mute: Mute | None) -> Iterator[Match]:
@@ -94,6 +115,10 @@ def _causes(found: list[Broken], *, one: bool = False) -> str:
     "error",
     "The cluster store cannot be read or written. Other nodes are shown as last read, and nothing can be changed.",
     "Run `pathfleet store check`. It names the problem.",
+    title=STORE_TITLE,
+    action="run `pathfleet store check`",
+    plugin="UNKNOWN",
+    cause="store",
 )
 def store_unavailable(examined: Examined) -> Iterator[Match]:
     if examined.store_trouble:
@@ -105,6 +130,10 @@ def store_unavailable(examined: Examined) -> Iterator[Match]:
     "error",
     "Most members of the store are offline. Nothing can be changed, and the state of other nodes is unknown.",
     "Start the missing members. List them with `pathfleet cluster members`, or on Proxmox VE with `pvecm status`.",
+    title="The cluster store has no quorum",
+    action="start the missing members",
+    plugin="UNKNOWN",
+    cause="store",
 )
 def no_quorum(examined: Examined) -> Iterator[Match]:
     if not examined.quorate:
@@ -116,6 +145,9 @@ def no_quorum(examined: Examined) -> Iterator[Match]:
     "error",
     "A file of the store cannot be decoded, so its tokens, alert routes, mutes or records do not work.",
     "Restore a backup with `pathfleet store restore`, or move the file aside with `pathfleet store repair`.",
+    title="A file of the cluster store is damaged",
+    action="restore a backup",
+    plugin="WARNING",
 )
 def store_file_damaged(examined: Examined) -> Iterator[Match]:
     if examined.damaged:
@@ -136,6 +168,8 @@ def _windows(examined: Examined, state: str, verb: str) -> Iterator[Match]:
     "warning",
     "A maintenance window has expired, and paths that worked before it are not back.",
     "Repair the paths. If the work goes on, run `pathfleet maintenance extend WINDOW --for 1h`.",
+    action="repair the paths, or extend it",
+    delay=0,
 )
 def maintenance_overdue(examined: Examined) -> Iterator[Match]:
     return _windows(examined, "overdue", "is overdue")
@@ -146,6 +180,7 @@ def maintenance_overdue(examined: Examined) -> Iterator[Match]:
     "info",
     "Parts are in maintenance. They count as gone, and their loss sends no warning.",
     "After the work, run `pathfleet maintenance end WINDOW`.",
+    action="end it after the work",
 )
 def maintenance(examined: Examined) -> Iterator[Match]:
     return _windows(examined, "active", "is in progress")
@@ -170,6 +205,7 @@ part_unsteady = _of_causes(
     "warning",
     "Connections through this part of the SAN fail again and again. I/O is delayed each time.",
     "Check the cable, the transceiver and the error counters of the port.",
+    delay=600,
 )
 
 part_slow = _of_causes(
@@ -177,6 +213,7 @@ part_slow = _of_causes(
     "warning",
     "I/O through this part of the SAN is much slower than on other paths, or its error counters keep growing.",
     "Check the cable, the transceiver and the switch port. `pathfleet top` shows latency and errors.",
+    delay=300,
 )
 
 luns_failed = _luns(
@@ -185,6 +222,12 @@ luns_failed = _luns(
     "No path to the LUN works. Its I/O fails or is queued.",
     "Run `pathfleet node NODE --paths` to see the failed paths. Check the ports, cables and switches that they share, "
     "and the array. If the LUN is gone for good, run `pathfleet storage retire WWID`.",
+    title="{luns} {have} no working path on {nodes}",
+    action="check ports, cables and array",
+    groups=(PATHS, PROXMOX, TOGETHER),
+    for_nvme="Run `pathfleet node NODE --paths` to see the controllers and ANA states. Check network and array.",
+    without_agent="On NODE, check the ports, cables and switches that the failed paths share, and the array. If the "
+    "LUN is gone for good, flush its map with `multipath -f WWID`.",
 )
 
 luns_missing = _luns(
@@ -193,6 +236,12 @@ luns_missing = _luns(
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
     "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`. "
     "If you removed the LUN on purpose, run `pathfleet baseline accept WWID`.",
+    title="{luns} {are} missing on {nodes}",
+    action="check the mapping on the array",
+    groups=(PATHS, TOGETHER),
+    for_nvme="Check that the array maps the namespace to the host NQN of NODE, and that `nvme list-subsys` there has "
+    "its subsystem. If you removed the namespace on purpose, run `pathfleet baseline accept WWID`.",
+    without_agent="Check that the array maps the LUN to NODE. Then run `rescan-scsi-bus.sh`.",
 )
 
 
@@ -201,6 +250,10 @@ luns_missing = _luns(
     "error",
     "The state of the node is unknown, and its last report had LUNs that it could not use.",
     "Make NODE report again. If it is gone for good, run `pathfleet store forget NODE`.",
+    title="The last report of {nodes} had LUNs that it could not use",
+    action="make the node report again",
+    groups=(REBOOT,),
+    without_agent="Check these LUNs on the node with `multipath -ll`.",
 )
 def last_report_failed(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -257,6 +310,13 @@ def _unusable(column: Column) -> set[str]:
     "multipathd does not run, although the node has or needs maps. Failed paths are not detected.",
     "On NODE, run `systemctl enable --now multipathd`. `journalctl -u multipathd` shows why it stopped. On RHEL, "
     "it starts only with /etc/multipath.conf, which `mpathconf --enable` creates.",
+    title="multipathd does not run on {nodes}",
+    action="enable and start multipathd",
+    ceiling="warning",
+    plugin="WARNING",
+    cause="node",
+    groups=(REBOOT,),
+    muted_with=("daemon-cannot-tell",),
 )
 def daemon_not_running(examined: Examined) -> Iterator[Match]:
     for node in examined.nodes:
@@ -294,6 +354,13 @@ def _needed(examined: Examined, node: str) -> str | None:
     "multipathd runs but gives no valid reply. The state of its paths is unknown.",
     "On NODE, run `systemctl status multipathd` and `ps -C multipathd -o stat,wchan`. If it hangs, run `systemctl "
     "restart multipathd`. I/O continues during the restart.",
+    title="multipathd does not respond on {nodes}",
+    action="restart multipathd if it hangs",
+    ceiling="warning",
+    plugin="UNKNOWN",
+    cause="node",
+    groups=(REBOOT,),
+    muted_with=("daemon-not-running",),
 )
 def daemon_cannot_tell(examined: Examined) -> Iterator[Match]:
     for node in examined.nodes:
@@ -307,6 +374,8 @@ luns_suspended = _luns(
     "warning",
     "The map is suspended. The kernel holds its I/O, whatever the state of its paths.",
     "Find out what suspended the map. Unless it is a running reload, run `dmsetup resume NAME` on NODE.",
+    title="{luns} {are} suspended on {nodes}",
+    action="find out what suspended the map",
 )
 
 luns_standby_only = _luns(
@@ -314,6 +383,8 @@ luns_standby_only = _luns(
     "warning",
     "All usable paths to the LUN are standby paths. Its I/O stops until the array fails over.",
     "Repair a path to the active controller, or make a controller active for this LUN on the array.",
+    title="{luns} {have} only standby paths on {nodes}",
+    action="repair a path to the active controller",
 )
 
 luns_degraded = _luns(
@@ -321,6 +392,10 @@ luns_degraded = _luns(
     "warning",
     "Some paths to the LUN do not work. If the others fail, the LUN fails.",
     "Run `pathfleet node NODE --paths` to see the failed paths. Check the ports, cables and switches that they share.",
+    title="{luns} {have} lost paths on {nodes}",
+    action="check ports, cables and switches",
+    groups=(PATHS, PROXMOX, TOGETHER),
+    without_agent="On NODE, check the ports, cables and switches that the failed paths share.",
 )
 
 luns_below_expected = _luns(
@@ -328,6 +403,10 @@ luns_below_expected = _luns(
     "warning",
     "The LUN has fewer paths than expected. The others have disappeared from the node.",
     "Repair sessions, cables or zones. To accept fewer paths, run `pathfleet baseline accept WWID`.",
+    title="{luns} {have} fewer paths than expected on {nodes}",
+    action="check sessions, cables and zones",
+    groups=(PATHS,),
+    without_agent="Another node or the earlier capture has more paths. Check sessions, cables and zones.",
 )
 
 luns_marginal = _luns(
@@ -335,6 +414,10 @@ luns_marginal = _luns(
     "warning",
     "A path loses I/O from time to time. multipathd uses it only if no better path works.",
     "Run `pathfleet node NODE --paths` to see the marginal paths. Check their cables, transceivers and port counters.",
+    title="{luns} {have} marginal paths on {nodes}",
+    action="check cables and transceivers",
+    delay=600,
+    without_agent="On NODE, check the cables, transceivers and port counters of the marginal paths.",
 )
 
 luns_non_optimal = _luns(
@@ -342,6 +425,9 @@ luns_non_optimal = _luns(
     "warning",
     "I/O uses a path group with a lower priority, although a better one works.",
     "On NODE, run `multipathd switch map WWID group N` with the best path group, or set `failback immediate`.",
+    title="{luns} {are} not on the best paths on {nodes}",
+    action="switch to the best path group",
+    delay=3600,
 )
 
 luns_mixed_priorities = _luns(
@@ -349,6 +435,9 @@ luns_mixed_priorities = _luns(
     "warning",
     "A path group has paths of different priorities, so I/O also uses the slow paths.",
     "Set `path_grouping_policy group_by_prio` for this array, and run `multipathd reconfigure` on NODE.",
+    title="{luns} {have} mixed priorities in a path group on {nodes}",
+    action="group the paths by priority",
+    delay=3600,
 )
 
 luns_read_only = _luns(
@@ -357,6 +446,9 @@ luns_read_only = _luns(
     "The map is read-only, so writes fail.",
     "If that is not intended, remove the write protection on the array. Then rescan the paths, and run `multipathd "
     "reload map WWID` on NODE.",
+    title="{luns} {are} read-only on {nodes}",
+    action="check the write protection",
+    for_nvme="If that is not intended, remove the write protection on the array.",
 )
 
 
@@ -365,6 +457,12 @@ luns_read_only = _luns(
     "warning",
     "The node is offline or has never reported. The state of its LUNs is unknown.",
     "Start the node and its pathfleet-agent. If the node is gone for good, run `pathfleet store forget NODE`.",
+    title="{nodes} does not report",
+    action="check the node and its agent",
+    plugin="UNKNOWN",
+    cause="node",
+    groups=(REBOOT,),
+    muted_with=_SILENT,
 )
 def node_not_reporting(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -379,6 +477,12 @@ def node_not_reporting(examined: Examined) -> Iterator[Match]:
     "warning",
     "The node is online, but its report is stale. The state of its LUNs is unknown.",
     "On NODE, check `systemctl status pathfleet-agent` and `journalctl -u pathfleet-agent`.",
+    title="{nodes} does not report",
+    action="check its agent",
+    plugin="UNKNOWN",
+    cause="node",
+    groups=(REBOOT,),
+    muted_with=_SILENT,
 )
 def report_stale(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -393,6 +497,13 @@ def report_stale(examined: Examined) -> Iterator[Match]:
     "warning",
     "The report of the node cannot be used. The state of its LUNs is unknown.",
     "Run `pathfleet node NODE`. It shows the reason and the last report.",
+    title="The state of {nodes} is unknown",
+    action="run `pathfleet node NODE`",
+    plugin="UNKNOWN",
+    cause="node",
+    groups=(REBOOT,),
+    muted_with=_SILENT,
+    without_agent=_CAPTURE_AGAIN,
 )
 def node_unknown(examined: Examined) -> Iterator[Match]:
     others = (daemon_not_running, daemon_cannot_tell, node_not_reporting, report_stale)
@@ -411,6 +522,10 @@ def node_unknown(examined: Examined) -> Iterator[Match]:
     "warning",
     "The clock of this node differs from most others, so it cannot tell whether their reports are current.",
     "On NODE, run `timedatectl` and `chronyc tracking`, and repair the time synchronization.",
+    title="The clock of {nodes} differs",
+    action="repair the time synchronization",
+    plugin="UNKNOWN",
+    cause="node",
 )
 def own_clock_wrong(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -423,6 +538,10 @@ luns_unknown = _luns(
     "warning",
     "The state of the LUN is unknown, because its node or multipathd does not report it.",
     "Run `pathfleet node NODE`. It shows the reason and the last report.",
+    title="{luns} {are} in an unknown state on {nodes}",
+    action="run `pathfleet node NODE`",
+    plugin="UNKNOWN",
+    without_agent=_CAPTURE_AGAIN,
 )
 
 
@@ -431,6 +550,9 @@ luns_unknown = _luns(
     "warning",
     "A check failed because of a defect of pathfleet, so problems may be missing.",
     "Report the defect with the text of this finding.",
+    title="pathfleet cannot check everything",
+    action="report the defect",
+    plugin="UNKNOWN",
 )
 def check_failed(examined: Examined) -> Iterator[Match]:
     if examined.defects:

@@ -30,6 +30,9 @@ def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
     "An NVMe controller was disconnected, or its `ctrl_loss_tmo` has ended. The kernel never connects it again.",
     "Repair the connection, then run `nvme connect` on NODE. If the controller is gone on purpose, run `pathfleet "
     "baseline accept` for its namespaces.",
+    title="{nodes} needs a new NVMe connect",
+    action="repair the connection, then connect",
+    without_agent="Repair the connection, then run `nvme connect` on NODE.",
 )
 def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
     for node, told in _reported(examined):
@@ -51,6 +54,8 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
     "Several nodes have the same host NQN. An array takes them for one host, so it cannot give them different access.",
     "On all but one of the nodes, run `nvme gen-hostnqn > /etc/nvme/hostnqn` and `uuidgen > /etc/nvme/hostid`. Allow "
     "the new NQN on the array, then restart the node.",
+    title="{nodes} have the same host NQN",
+    action="give each node its own NQN",
 )
 def nvme_host_nqn_shared(examined: Examined) -> Iterator[Match]:
     nodes = defaultdict[str, list[str]](list)
@@ -68,13 +73,15 @@ def nvme_host_nqn_shared(examined: Examined) -> Iterator[Match]:
     "Nodes spread the I/O to one NVMe subsystem in different ways. A guest changes its speed when it migrates.",
     "Write the policy that the vendor recommends to /sys/class/nvme-subsystem/*/iopolicy on every node. To keep it, "
     "add `nvme_core.iopolicy=POLICY` to the kernel's command line.",
+    title="{nodes} differ in their NVMe I/O policy",
+    action="set one policy on all nodes",
+    is_advice=True,
 )
 def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
     policies = defaultdict[str, dict[str, set[str]]](dict)
-    for node, facts in examined.facts.items():
-        for each in facts.subsystems:
-            if each.iopolicy:
-                policies[each.nqn].setdefault(each.iopolicy, set()).add(node)
+    for node, result in examined.results.items():
+        for nqn, policy in result.iopolicies.items():
+            policies[nqn].setdefault(policy, set()).add(node)
     for nqn, of in sorted(policies.items()):
         if len(of) > 1:
             seen = "; ".join(f"{shortened(policy, 40)} on {listed(in_order(of[policy]))}" for policy in sorted(of))
@@ -88,6 +95,12 @@ def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
     "that is in use, and its users need a restart.",
     "On NODE, run `echo -1 | tee /sys/class/nvme/nvme*/ctrl_loss_tmo`. To keep it, add `--ctrl-loss-tmo=-1` where the "
     "node connects, such as /etc/nvme/discovery.conf. If I/O must fail instead of waiting, set `fast_io_fail_tmo`.",
+    title="{nodes} gives up NVMe paths after a long outage",
+    action="set `ctrl_loss_tmo` to -1",
+    is_advice=True,
+    ceiling="info",
+    is_local=True,
+    needs=("disks",),
 )
 def nvme_ctrl_loss_tmo(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():

@@ -1,0 +1,145 @@
+"""Examine this node automatically, and publish the result. It is a task of its own, so it never delays a report."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.cluster_files import ClusterFiles
+from pathfleet.core.config import applied
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.facts import NodeFacts, Unexamined
+from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.report import examination
+from pathfleet.core.report.examination import Examination
+from pathfleet.core.report.node import NodeInfo
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.errors import CannotTell, Malformed, PathfleetError
+from pathfleet.store import Store
+from pathfleet.system import waiting
+from pathfleet.system.examine import LIMIT_SECONDS
+from pathfleet.system.uevents import Uevent
+
+log = logging.getLogger(__name__)
+
+#: The time between two examinations of a node on which nothing changes.
+PERIOD_SECONDS: Final = 900.0
+#: The same while the node has a problem, or after a part could not be examined for the first time.
+_AGAIN_SECONDS: Final = 60.0
+_STEP_SECONDS: Final = 2.0
+_SIGNS_SECONDS: Final = 10.0
+#: An examination waits until changes have stopped, but no longer than this.
+_SETTLE_SECONDS: Final = 20.0
+#: After an examination, the next one waits this many times as long as it took, up to `_AGAIN_SECONDS`.
+_REST: Final = 20
+#: The executor and then the agent itself can each need their whole time.
+_DEADLINE_SECONDS: Final = 3 * LIMIT_SECONDS
+
+
+def context(files: ClusterFiles, expectations: Expectations) -> Examined:
+    """Return what local rules need of the cluster."""
+    return Examined(
+        0,
+        configuration=files.configuration,
+        overrides=files.overrides,
+        digest=files.digest,
+        storages=files.storages,
+        expectations=expectations,
+    )
+
+
+class Examiner:
+    """The examinations of one node. `facts` raises PathfleetError."""
+
+    def __init__(
+        self, store: Store, facts: Callable[[], Awaitable[NodeFacts]], cluster: Callable[[], Examined]
+    ) -> None:
+        self._store = store
+        self._facts = facts
+        self._cluster = cluster
+        self._last: Examination | None = None
+        #: Facts that a doctor has just requested.
+        self._fresh: NodeFacts | None = None
+        self._uevents = 0
+
+    def introduce(self, info: NodeInfo) -> NodeInfo:
+        """Return the information of a node that publishes its examinations."""
+        return replace(info, examines=examination.VERSION)
+
+    def hear(self, event: Uevent) -> None:
+        """Note a uevent. A path that returns may lead to another LUN, even if no report saw it fail."""
+        self._uevents += event.dm_action != "PATH_FAILED"
+
+    async def examine(self) -> NodeFacts:
+        """Return the current facts, and publish their result soon. Raises PathfleetError."""
+        found = self._fresh = await self._facts()
+        return found
+
+    async def once(self) -> Examination:
+        """Examine the node and publish the result."""
+        facts, self._fresh = self._fresh, None
+        try:
+            async with waiting.deadline(_DEADLINE_SECONDS, CannotTell("the examination did not finish")):
+                facts = facts or await self._facts()
+        except PathfleetError as error:
+            facts = NodeFacts("", 0, unexamined=tuple(Unexamined(what, str(error)) for what in ("disks", "LVM")))
+        node, stored = self._store.node or "", await self._stored()
+        cluster = self._cluster()
+        if self._store.has_proxmox_multipath:
+            cluster = replace(cluster, digest="", by_proxmox=True)
+        with suppress(Malformed, KeyError):
+            own = Published(applied=applied.decode((stored or {})[applied.KEY]))
+            cluster = replace(cluster, columns={node: Column(node, True, own)})
+        found = self._last = await asyncio.to_thread(local.examination, replace(facts, node=node), cluster, self._last)
+        await self._publish(stored)
+        return found
+
+    async def run(self, snapshot: Callable[[], Snapshot | None], signs: Callable[[], object]) -> None:
+        """Examine the node periodically and after changes, until cancelled. `signs` changes with its files."""
+        loop = asyncio.get_running_loop()
+        seen: tuple[object, ...] = ()
+        files: object = None
+        looked = checked = rests_until = -math.inf
+        due = overdue = loop.time()
+        while True:
+            await asyncio.sleep(_STEP_SECONDS if self._last else _STEP_SECONDS / 10)
+            now, current, cluster = loop.time(), snapshot(), self._cluster()
+            if current is None or cluster.digest == "":
+                continue
+            if now - looked >= _SIGNS_SECONDS:
+                looked, files = now, await waiting.begun(signs)
+            before, seen = seen, (current.verdicts, current.nvme, current.daemon, cluster, files, self._uevents)
+            if before and before != seen:
+                overdue = min(overdue, now + _SETTLE_SECONDS)
+                due = min(overdue, now + _STEP_SECONDS / 2)
+            if self._fresh or now >= max(due, rests_until):
+                unread, found = self._last and self._last.unexamined, await self.once()
+                is_unwell = any(not each.advice for each in found.matches) or found.unexamined != (unread or ())
+                checked = loop.time()
+                due = overdue = checked + (_AGAIN_SECONDS if is_unwell else PERIOD_SECONDS)
+                rests_until = checked + min(_REST * (checked - now), _AGAIN_SECONDS)
+            elif now - checked >= _AGAIN_SECONDS:  # the store may have rejected or lost the value
+                checked = now
+                await self._publish(await self._stored())
+
+    async def _stored(self) -> Mapping[str, bytes] | None:
+        try:
+            return await self._store.values(self._store.node or "")
+        except PathfleetError:  # the publisher of the report logs the errors of the store
+            return None
+
+    async def _publish(self, stored: Mapping[str, bytes] | None) -> None:
+        value = self._last and examination.encode(self._last)
+        if value and stored is not None and value != stored.get(examination.KEY):
+            try:
+                await self._store.put(examination.KEY, value)
+            except PathfleetError as error:
+                log.warning("examination-not-published error=%s", error)

@@ -1,0 +1,67 @@
+"""Run the rules that need the facts of one node, and return what the node publishes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, lacking
+from pathfleet.core.doctor.problems import run
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.doctor.traits import traits_of
+from pathfleet.core.facts import NodeFacts
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.examination import TEXT_LIMIT, Examination, LocalMatch, marks
+
+_UNEXAMINED_LIMIT: Final = 10
+#: More LUNs with one match are named by their marks.
+_LUNS_ALONE: Final = 3
+
+
+def examination(facts: NodeFacts, context: Examined | None = None, before: Examination | None = None) -> Examination:
+    """Return the result of a node. `context` has the files of the cluster.
+
+    A match from `before` stays if the facts that it rests on cannot be read now.
+    """
+    # reports have the flags, and are newer
+    maps = facts.maps and tuple(replace(map_, flags=()) if map_.flags else map_ for map_ in facts.maps)
+    examined = replace(context or Examined(facts.time), facts={facts.node: replace(facts, maps=maps)}, mutes=())
+    (found, failed), lacks = run(examined, (rule for rule in RULES if rule.is_local)), lacking(facts)
+    matches = [
+        LocalMatch(
+            rule.code,
+            match.severity or rule.severity,
+            match.kind,
+            shortened(match.subject, SUBJECT_LIMIT),
+            shortened(match.seen, TEXT_LIMIT),
+            {key: name for key, name in match.names.items() if len(name) <= TEXT_LIMIT},
+            tuple(need for need in rule.needs if need not in lacks),
+            advice=rule.is_advice or match.is_advice,
+        )
+        for rule, match in found
+        if match.nodes == (facts.node,) and match.kind != "cause"
+    ]
+    matches = [*_grouped(matches, {map_.wwid for map_ in facts.maps or ()})]
+    new = {(each.code, each.subject) for each in matches}
+    earlier = (each for each in (before.matches if before else ()) if not lacks.isdisjoint(each.used))
+    matches += [each for each in earlier if (each.code, each.subject) not in new]
+    unexamined = [(each.what, each.why) for each in facts.unexamined[:_UNEXAMINED_LIMIT]]
+    unexamined += [(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
+    return replace(
+        traits_of(facts),
+        matches=tuple(sorted(matches, key=lambda each: (each.advice, SEVERITIES.index(each.severity)))),
+        unexamined=tuple((shortened(what), shortened(why, 300)) for what, why in unexamined),
+    )
+
+
+def _grouped(matches: Iterable[LocalMatch], mapped: set[str]) -> Iterator[LocalMatch]:
+    """Yield the matches, with one for many maps that have the same evidence."""
+    alike: dict[object, list[LocalMatch]] = {}
+    for each in matches:
+        is_of_map = each.kind == "lun" and each.subject in mapped and not each.names
+        alike.setdefault((each.code, each.severity, each.seen) if is_of_map else id(each), []).append(each)
+    for of in alike.values():
+        many = of[_LUNS_ALONE:] and [replace(of[0], subject="", luns=marks(each.subject for each in of))]
+        yield from many or of

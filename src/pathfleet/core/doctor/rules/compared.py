@@ -1,0 +1,145 @@
+"""Rules that compare a node with its peers: its paths, its settings and its name."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.fabric.naming import count
+from pathfleet.core.fabric.redundancy import Weakness
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report import examination
+from pathfleet.core.typed import in_order
+
+#: Admins add paths to one node after the other.
+_SET_UP_SECONDS = 600
+
+
+@rule(
+    "single-point-of-failure",
+    "warning",
+    "All paths of the node to the LUN share one part, unlike those of other nodes. If this part fails, the LUN fails.",
+    "Compare the cables, zones and portals of NODE with those of the other nodes, and add the missing paths. Then run "
+    "`pathfleet storage rescan`.",
+    action="compare its cables and zones",
+    delay=_SET_UP_SECONDS // 2,
+    muted_with=("single-path", "single-domain"),
+    needs=("cluster",),
+    without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
+)
+def single_point_of_failure(examined: Examined) -> Iterator[Match]:
+    for node, luns, found in _by_node((each for each in examined.weaknesses if each.part), examined):
+        parts = listed(dict.fromkeys(each.part or "" for each in found))
+        title = f"{node} reaches {count(len(luns), 'LUN')} only through {parts}"
+        yield Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
+
+
+@rule(
+    "luns-below-peers",
+    "warning",
+    "The node has fewer paths to the LUN than other nodes. This is only advice if most nodes have as few.",
+    "Compare the cables, zones and portals of NODE with those of the other nodes, and add the missing paths. Then run "
+    "`pathfleet storage rescan`.",
+    action="compare its cables and zones",
+    delay=_SET_UP_SECONDS,
+    needs=("cluster",),
+    without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
+)
+def luns_below_peers(examined: Examined) -> Iterator[Match]:
+    fewer = (each for each in examined.weaknesses if not each.part)
+    declared = {wwid for wwid, expected in examined.expectations.items() if expected.paths}
+    for node, luns, found in _by_node(fewer, examined, but=declared):
+        title = f"{node} has fewer paths to {count(len(luns), 'LUN')} than other nodes"
+        seen, is_usual = _evidence(found, luns, examined), all(each.is_usual for each in found)
+        yield Match("node", node, seen, (node,), title=title, luns=luns, is_advice=is_usual)
+
+
+def _by_node(
+    weaknesses: Iterable[Weakness], examined: Examined, but: Iterable[str] = ()
+) -> Iterator[tuple[str, tuple[str, ...], list[Weakness]]]:
+    """Yield each node with its weak LUNs. Those that have lost paths for good are left to `luns-below-expected`."""
+    luns, found = defaultdict[str, set[str]](set), defaultdict[str, list[Weakness]](list)
+    for each in weaknesses:
+        column = examined.columns.get(each.node)
+        maps, details = (column.maps, column.details) if column else ({}, {})
+        counted = (wwid for wwid in each.luns.difference(but) if wwid in maps and maps[wwid].paths_total <= each.paths)
+        if whole := {wwid for wwid in counted if wwid not in details or details[wwid].expected <= each.paths}:
+            luns[each.node] |= whole
+            found[each.node].append(each)
+    return ((node, tuple(sorted(luns[node])), found[node]) for node in in_order(luns))
+
+
+def _evidence(found: Iterable[Weakness], luns: Iterable[str], examined: Examined) -> str:
+    names = examined.aliases()
+    counts = dict.fromkeys(f"{count(each.paths, 'path')} where another node has {each.best}" for each in found)
+    return f"{listed(counts)}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+
+
+@rule(
+    "no-optimized-path",
+    "warning",
+    "The node does not reach the controller that owns the LUN. The kernel may have removed those paths.",
+    "Check the controllers of the array, and the zones or connections to them.",
+    title="{luns} {have} no optimized path on {nodes}",
+    action="check the array's controllers",
+    delay=_SET_UP_SECONDS,
+    needs=("maps",),
+)
+def no_optimized_path(examined: Examined) -> Iterator[Match]:
+    troubled = {(each.node, each.wwid) for each in examined.broken}
+    for wwid, values in examined.answers(examination.NON_OPTIMIZED).items():
+        nodes = (node for of in values.values() for node in of if wwid not in examined.explained.get(node, ()))
+        if whole := tuple(in_order(node for node in nodes if (node, wwid) not in troubled)):
+            detail = "all paths are non-optimized"
+            yield Match("lun", wwid, f"{detail} on {listed(whole)}", whole, detail=detail)
+
+
+@rule(
+    "iscsi-initiator-name-shared",
+    "warning",
+    "Several nodes have the same iSCSI initiator name. An array takes them for one host, and their logins can end "
+    "each other's sessions.",
+    "On all but one of the nodes, write the output of `iscsi-iname` after `InitiatorName=` in "
+    "/etc/iscsi/initiatorname.iscsi. Allow the new name on the array, then restart the node.",
+    title="{nodes} have the same iSCSI initiator name",
+    action="give each node its own name",
+    needs=("cluster",),
+)
+def iscsi_initiator_name_shared(examined: Examined) -> Iterator[Match]:
+    nodes = defaultdict[str, set[str]](set)
+    for node, result in examined.results.items():
+        for name in result.initiators:
+            nodes[name.lower()].add(node)  # RFC 3722
+    if shared := {name: in_order(of) for name, of in sorted(nodes.items()) if len(of) > 1}:
+        seen = "; ".join(f"{shortened(name)} on {listed(of)}" for name, of in shared.items())
+        yield Match("cluster", "cluster", seen, tuple(in_order({node for of in shared.values() for node in of})))
+
+
+@rule(
+    "settings-differ",
+    "warning",
+    "The nodes react differently when a path fails.",
+    "Compare `multipathd show config` on these nodes.",
+    action="compare `multipathd show config`",
+    is_advice=True,
+    needs=("effective", "cluster"),
+)
+def settings_differ(examined: Examined) -> Iterator[Match]:
+    if examined.is_rolling:
+        return
+    alike = defaultdict[tuple[tuple[str, tuple[str, ...]], ...], list[str]](list)
+    for wwid, values in sorted(examined.answers(examination.SETTINGS, differing=True).items()):
+        alike[tuple(values.items())].append(wwid)
+    names = examined.aliases()
+    for answers, luns in alike.items():
+        told = defaultdict[str, dict[str, list[str]]](dict)
+        for settings, nodes in answers:
+            for key, _, value in (each.partition("=") for each in settings.split(";")):
+                told[key].setdefault(value, []).extend(nodes)
+        for key, of in ((shortened(key, 40), of) for key, of in told.items() if len(of) > 1):
+            seen = "; ".join(f"{value[:60]!r} on {listed(in_order(nodes))}" for value, nodes in of.items())
+            seen += f". LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+            concerned = tuple(in_order(node for each in of.values() for node in each))
+            title = f"Nodes differ in {key}"
+            yield Match("cluster", "cluster", seen, concerned, title=title, luns=tuple(luns), key=f"{key}:{luns[0]}")

@@ -1,0 +1,91 @@
+"""The few facts that nodes compare with each other, in the form in which they publish them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+
+from pathfleet.core.facts import NodeFacts
+from pathfleet.core.report import examination
+from pathfleet.core.report.examination import TEXT_LIMIT, VERSION, Examination, mark, trait, values_in
+
+#: The nodes by value.
+Answers = Mapping[str, tuple[str, ...]]
+_MOST = 32
+
+
+def traits_of(facts: NodeFacts) -> Examination:
+    """Return the examination of a node without its matches."""
+    keys = defaultdict[str, list[str]](list)
+    for wwid, checksum in facts.key_checksums.items():
+        keys[checksum].append(wwid)
+    settings = defaultdict[str, list[str]](list)
+    for values, wwids in facts.settings:
+        settings[";".join(f"{key}={value[:60].replace(';', ',')}" for key, value in values.items())] += wwids
+    texts = {
+        examination.IDENTITY: trait(_identities(facts)),
+        examination.SETTINGS: trait(settings),
+        examination.KEY_CHECKSUM: trait(keys),
+        examination.NON_OPTIMIZED: trait({"": facts.non_optimized}) if facts.non_optimized else "",
+    }
+    traits = {name: text for name, text in texts.items() if text}
+    if facts.wwids is not None and facts.maps is not None:
+        traits[examination.UNLISTED] = trait({"": {map_.wwid for map_ in facts.maps}.difference(facts.wwids)})
+    return Examination(
+        VERSION,
+        traits=traits,
+        iopolicies={each.nqn[:TEXT_LIMIT]: each.iopolicy[:40] for each in facts.subsystems if each.iopolicy},
+        initiators=tuple(name[:TEXT_LIMIT] for name in facts.initiator_names[:_MOST]),
+    )
+
+
+def has_serial_by_controller(facts: NodeFacts) -> bool:
+    """Return whether an array of the node may report another serial number through each controller."""
+    return "group_by_serial" in (facts.effective or "")
+
+
+def _identities(facts: NodeFacts) -> dict[str, list[str]]:
+    """Return the LUNs by the checksum of vendor, product and serial number, if all their disks have the same."""
+    known = defaultdict[str, set[tuple[str, str, str]]](set)
+    for disk in facts.disks or () if not has_serial_by_controller(facts) else ():
+        if disk.map and disk.vendor and disk.product and disk.serial:
+            known[disk.map].add((disk.vendor, disk.product, disk.serial))
+    found = defaultdict[str, list[str]](list)
+    for wwid, (identity, *others) in known.items():
+        if not others:
+            found[mark("\n".join(identity))[:4]].append(wwid)
+    return found
+
+
+def answers(results: Mapping[str, Examination], name: str, *, differing: bool = False) -> Mapping[str, Answers]:
+    """Return the values of a trait by the mark of each LUN, or only of those for which nodes are `differing`."""
+    return _answers(
+        tuple((node, each.traits[name]) for node, each in results.items() if name in each.traits), differing
+    )
+
+
+def shared(results: Mapping[str, Examination], name: str) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yield the mark of each LUN for which several nodes have the same value of a trait, with these nodes."""
+    nodes = defaultdict[str, list[str]](list)
+    for node, each in results.items():
+        for entry in each.traits.get(name, "").split("|"):
+            nodes[entry.partition("=")[2]].append(node)
+    suspects = {node: results[node] for value, of in nodes.items() if value and of[1:] for node in of}
+    return ((lun, of) for lun, values in answers(suspects, name).items() for of in values.values() if of[1:])
+
+
+@lru_cache(maxsize=8)
+def _answers(texts: tuple[tuple[str, str], ...], differing: bool) -> Mapping[str, Answers]:
+    alike = defaultdict[str, list[str]](list)
+    for node, text in texts:
+        alike[text].append(node)
+    if differing and len(alike) < 2:
+        return {}
+    found = defaultdict[str, dict[str, list[str]]](dict)
+    for text, nodes in alike.items():
+        for value, luns in values_in(text):
+            for lun in luns:
+                found[lun].setdefault(value, []).extend(nodes)
+    kept = (each for each in found.items() if len(each[1]) > differing)
+    return {lun: {value: tuple(nodes) for value, nodes in values.items()} for lun, values in kept}

@@ -1,0 +1,79 @@
+"""Compare how nodes are connected to the same LUNs. Paths count whether they work or not."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.graph import Graph, LunGroup
+from pathfleet.core.fabric.naming import Names, part_name
+from pathfleet.core.fabric.parts import DIRECT_CABLES, Part
+
+#: The parts of which a node should use two. The first one that has all paths names the weakness best.
+_KINDS: Final = ("connection", "host-port", "array-port", "interface", "controller", "fabric", "switch", "adapter")
+
+
+class Weakness(Struct, frozen=True):
+    """LUNs to which a node has only this number of `paths`, or all of them through one `part`, unlike its peers.
+
+    `best`: the paths of the best peer. `is_usual`: most nodes with these LUNs have no more paths.
+    """
+
+    node: str
+    luns: frozenset[str]
+    paths: int
+    best: int
+    part: str | None = None
+    is_usual: bool = False
+
+
+#: The number of paths, and the kinds of parts that have all of them.
+_Shape = tuple[int, frozenset[str]]
+
+
+def weaknesses(graph: Graph, names: Names) -> tuple[Weakness, ...]:
+    """Return where nodes have less redundancy than others. Nodes that do not report now count as last reported."""
+    parts = [part for part in graph.parts.values() if part.kind in _KINDS and part.id != DIRECT_CABLES]
+    own = defaultdict[str | None, list[Part]](list)
+    for part in parts:
+        own[part.node].append(part)
+    shaped: list[tuple[LunGroup, _Shape, dict[str, Part]]] = []
+    luns = defaultdict[_Shape, set[str]](set)
+    for group in (each for each in (*graph.luns, *graph.last_luns) if each.paths):
+        near = (*own[group.node], *own[None])
+        single = {part.kind: part for part in near if part.through & group.paths == group.paths}
+        shaped.append((group, shape := (group.paths.bit_count(), frozenset(single)), single))
+        luns[shape].update(group.luns)
+    if len(luns) < 2:
+        return ()
+    uneven = {wwid for wwid, shapes in Counter(w for of in luns.values() for w in of).items() if shapes > 1}
+    nodes = defaultdict[str, Counter[_Shape]](Counter)
+    for group, shape, _ in shaped:
+        for wwid in uneven.intersection(group.luns):
+            nodes[wwid][shape] += 1
+    peers = {wwid: frozenset(of.items()) for wwid, of in nodes.items()}
+    return tuple(
+        Weakness(group.node, luns, shape[0], best, part_name(single[kind], graph, names) if kind else None, is_usual)
+        for group, shape, single in shaped
+        for luns, best, kind, is_usual in _compared(group, shape, peers)
+    )
+
+
+def _compared(
+    group: LunGroup, shape: _Shape, peers: Mapping[str, frozenset[tuple[_Shape, int]]]
+) -> Iterator[tuple[frozenset[str], int, str | None, bool]]:
+    """Yield weak LUNs with the paths of the best peer, the kind of their single part, and whether that is usual."""
+    alike = defaultdict[frozenset[tuple[_Shape, int]], list[str]](list)
+    for wwid in peers.keys() & group.luns:
+        alike[peers[wwid]].append(wwid)
+    paths = shape[0]
+    for shapes, wwids in alike.items():
+        # a peer that depends on another kind of part is only different
+        spared = {kind for (_, kinds), _ in shapes if kinds < shape[1] for kind in shape[1] - kinds}
+        better = sum(nodes for (count, _), nodes in shapes if count > paths)
+        if spared or better:
+            best, is_usual = max(count for (count, _), _ in shapes), 2 * better < sum(nodes for _, nodes in shapes)
+            yield frozenset(wwids), best, next((kind for kind in _KINDS if kind in spared), None), is_usual

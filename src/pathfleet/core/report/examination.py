@@ -1,0 +1,114 @@
+"""The node key `pathfleet-examined`: what a node found when it examined itself, and the facts that nodes compare.
+
+It is written only when it changes. It holds while the node's information has this `VERSION` under `examines`.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import sys
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Annotated, Final, Literal
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from pathfleet.core import wire
+from pathfleet.core.wire import Count
+
+KEY: Final = "pathfleet-examined"
+VERSION: Final = 1
+#: The facts that nodes compare. Each is a text as `trait` returns it.
+IDENTITY, SETTINGS, KEY_CHECKSUM, NON_OPTIMIZED, UNLISTED = "identity", "settings", "key", "non-optimized", "unlisted"
+TEXT_LIMIT: Final = 600
+_MARK: Final = 6
+
+_Text = Annotated[str, Meta(max_length=TEXT_LIMIT)]
+
+
+class LocalMatch(Struct, frozen=True, omit_defaults=True):
+    """A match of a rule on this node: about its `subject`, or else about each LUN in `luns`, which are marks.
+
+    `used`: the facts that it rests on. `names` fill the placeholders of the remedy.
+    """
+
+    code: _Text
+    severity: Literal["error", "warning", "info"]
+    kind: Literal["cluster", "node", "lun", "storage"]
+    subject: _Text
+    seen: _Text
+    names: dict[_Text, _Text] = {}
+    used: tuple[_Text, ...] = ()
+    luns: str = ""
+    advice: bool = False
+
+
+class Examination(Struct, frozen=True, omit_defaults=True):
+    """The result of a node. `unexamined` has subjects with reasons. `cut`: the matches without room in the value.
+
+    `iopolicies` is by NVMe subsystem. `initiators`: its iSCSI initiator names.
+    """
+
+    version: int
+    matches: tuple[LocalMatch, ...] = ()
+    unexamined: tuple[tuple[_Text, _Text], ...] = ()
+    traits: dict[str, str] = {}
+    iopolicies: dict[_Text, _Text] = {}
+    initiators: tuple[_Text, ...] = ()
+    cut: Count = 0
+
+
+def mark(text: str) -> str:
+    """Return 36 bits that stand for a WWID, because 1,000 of these must fit into the value several times."""
+    return base64.b64encode(hashlib.sha256(text.encode(errors="replace")).digest()[:6]).decode()[:_MARK]
+
+
+def marks(wwids: Iterable[str]) -> str:
+    """Return the marks of LUNs as one text."""
+    return "".join(sorted(map(mark, wwids)))
+
+
+def split(text: str) -> list[str]:
+    """Return the single marks in a text of `marks`."""
+    return [text[start : start + _MARK] for start in range(0, len(text), _MARK)]
+
+
+def trait(luns: Mapping[str, Iterable[str]]) -> str:
+    """Return the text for these values, each with its LUNs: `MARKS=VALUE|MARKS=VALUE`."""
+    return "|".join(sorted(f"{marks(of)}={value.replace('|', '/')}" for value, of in luns.items()))
+
+
+def values_in(text: str) -> Iterator[tuple[str, list[str]]]:
+    """Yield each value of a `trait` with the marks of its LUNs."""
+    for entry in filter(None, text.split("|")):
+        luns, _, value = entry.partition("=")
+        yield value, split(luns)
+
+
+def encode(found: Examination, limit: int = wire.VALUE_LIMIT) -> bytes:
+    """Return the value. Where room is short, the largest trait goes first, then the last matches."""
+    while len(value := msgspec.json.encode(found, order="sorted")) >= limit:
+        kept = len(found.matches) * 9 // 10
+        if sum(map(len, found.traits.values())) > limit // 2:
+            largest = max(found.traits, key=lambda name: len(found.traits[name]))
+            why = f"the {largest} of LUNs, compared with other nodes", "the node has too many LUNs"
+            traits = {name: text for name, text in found.traits.items() if name != largest}
+            found = replace(found, traits=traits, unexamined=(*found.unexamined, why))
+        elif kept:
+            found = replace(found, matches=found.matches[:kept], cut=found.cut + len(found.matches) - kept)
+        else:
+            why = "most facts", "they exceed the size limit of a value"
+            first = [replace(each, luns=each.luns[: limit // 4 // _MARK * _MARK]) for each in found.matches]
+            return msgspec.json.encode(Examination(VERSION, tuple(first), (why,), cut=found.cut), order="sorted")
+    return value
+
+
+_decoder = msgspec.json.Decoder(Examination)
+
+
+def decode(value: bytes) -> Examination:
+    """Decode the value. Nodes with the same LUNs share the texts of their traits. Raises Malformed."""
+    found = wire.read(_decoder, value, KEY)
+    return replace(found, traits={name: sys.intern(text) for name, text in found.traits.items()})
