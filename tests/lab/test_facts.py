@@ -26,7 +26,7 @@ def test_the_facts_equal_those_of_the_written_tree(tmp_path: Path, transport: st
     Tree(node.kernel, tmp_path).write()
     real, simulated = facts.facts_of("pve1", 0, Sysfs(tmp_path), facts.Outputs()), facts_of(node)
     assert len(simulated.disks or ()) == len(node.kernel.paths)
-    assert real.disks == tuple(replace(disk, holders=()) for disk in simulated.disks or ())
+    assert real.disks == tuple(replace(disk, holders=(), answered=None) for disk in simulated.disks or ())
     assert all([holder.uuid for holder in disk.holders] == [f"mpath-{disk.map}"] for disk in simulated.disks or ())
     names = ("iqn.2026-01.org.example:pve1",) if transport == "iscsi" else ()
     assert real.initiator_names == simulated.initiator_names == names

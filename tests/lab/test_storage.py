@@ -172,6 +172,15 @@ async def test_a_storage_on_a_new_lun_can_be_removed_and_its_lun_retired(demo: D
         assert len(node.kernel.by_wwid[lun]) == len(node.kernel.by_wwid[wwid(demo, "vm1")])
 
 
+async def test_a_rescan_warns_of_a_reused_lun_number(demo: Demo) -> None:
+    inflict(demo.san, "reuse", "vm1")
+    other = demo.san.fabric.lun("vm1").successor
+    warning = f"warning: path sda of LUN {wwid(demo, 'vm1')} leads to LUN {other}"
+    assert warning in await done(demo, "pve1", "storage", "rescan")
+    relieve(demo.san, "reuse", "vm1")
+    assert "warning" not in await done(demo, "pve1", "storage", "rescan")
+
+
 async def test_a_lun_in_use_is_not_retired(demo: Demo) -> None:
     assert "pve2: vm-102-disk-0 is active" in (await on(demo, "pve1", "storage", "remove", "vm1")).err
     ran = await on(demo, "pve1", "storage", "retire", wwid(demo, "vm1"), "--force")

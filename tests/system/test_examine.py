@@ -234,6 +234,29 @@ async def test_lvm_does_not_run_while_a_map_has_no_path(node: Node, state: str) 
     assert "LVM" in [each.what for each in facts.unexamined]
 
 
+@pytest.mark.parametrize("holder", ["suspended map", "blocked path", "unmanaged map"])
+async def test_lvm_does_not_run_while_a_device_holds_io(node: Node, holder: str) -> None:
+    runner, maps = FakeRunner(), reply(map_(WWID, group(path("sda"), path("sdb"))))
+    if holder == "suspended map":
+        maps = maps.replace(b'"active"', b'"suspend"', 1)
+    elif holder == "blocked path":
+        node.write("sys/block/sda/device/state", "blocked\n")
+    else:
+        node.dm("dm-1", f"mpath-{OTHER}")
+    async with node.daemon(maps):
+        facts = await node.examine(run=runner, lvm=LVM)
+    assert runner.asked == []
+    assert ["would hang" in each.why for each in facts.unexamined if each.what == "LVM"] == [True]
+
+
+async def test_a_disk_with_two_names_has_that_of_its_map(node: Node) -> None:
+    node.disk("sda", OTHER)
+    names = b"".join(b"\x01\x03\0\x10" + bytes.fromhex(each[1:]) for each in (WWID, OTHER))
+    node.write("sys/block/sda/device/vpd_pg83", b"\0\x83\0\x28" + names)
+    node.disk("sdb", OTHER)
+    assert [disk.wwid for disk in (await node.examine()).disks or ()] == [WWID, OTHER]
+
+
 async def test_lvm_is_unexamined_where_storage_tasks_are_turned_off(node: Node) -> None:
     async with node.daemon():
         facts = await node.examine(run=None, lvm=LVM)

@@ -13,6 +13,7 @@ import click
 
 from pathfleet.cli import local, logs
 from pathfleet.cli.apply import follower_of
+from pathfleet.core.facts import NodeFacts
 from pathfleet.errors import PathfleetError
 from pathfleet.executor.group_tasks import GroupWork
 from pathfleet.executor.map_tasks import MapWork
@@ -23,7 +24,7 @@ from pathfleet.executor.store_work import StoreWork
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.pmxcfs import PmxcfsStore
-from pathfleet.system import program
+from pathfleet.system import memory, program
 from pathfleet.system.dropins import ROOT, Files
 from pathfleet.system.examine import examine
 from pathfleet.system.lvm import LVM
@@ -35,6 +36,8 @@ from pathfleet.system.wwids import Wwids
 
 #: The agent's user and group in packaging/pathfleet.sysusers.
 _NAME = "pathfleet"
+#: A reply has been sent after this time.
+_SENT_SECONDS = 2.0
 
 
 @click.command()
@@ -57,6 +60,7 @@ def executor(ctx: click.Context, directory: Path) -> None:
     current = local.settings(ctx)
     local.refuse_others(Path(current.executor_socket))
     logs.to_stderr(current.log_level)
+    memory.return_when_freed()
     asyncio.run(_run(current, directory))
 
 
@@ -64,13 +68,14 @@ async def _run(current: Settings, directory: Path) -> None:
     multipathd = Multipathd(current.multipathd_socket)
     socket = Path(current.executor_socket)
     maps = MapWork(multipathd, lvm=LVM(change=Changes(socket.with_name("changes.lock"))))
-    look = partial(
-        examine,
-        current.node,
-        multipathd=multipathd,
-        sysfs=Path(current.sysfs),
-        run=program.ended if current.storage_tasks else None,
-    )
+
+    async def look() -> NodeFacts:
+        # a client of its own, because a client keeps the last reply
+        own, run = Multipathd(current.multipathd_socket), program.ended if current.storage_tasks else None
+        facts = await examine(current.node, multipathd=own, sysfs=Path(current.sysfs), run=run)
+        asyncio.get_running_loop().call_later(_SENT_SECONDS, memory.release)
+        return facts
+
     state, sysfs = current.root_directory, Path(current.sysfs)
     files, wwids = Files(directory, state), Wwids(directory, state)
     read = partial(read_setup, multipathd, files, wwids, Sysfs(sysfs), sysfs)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Collection
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -15,10 +17,10 @@ from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply
-from pathfleet.core.storage.tasks import Task
+from pathfleet.core.storage.tasks import Examine, Task
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
-from pathfleet.system.examine import LIMIT_SECONDS, examine
+from pathfleet.system.examine import LIMIT_SECONDS, SYSFS, examine
 from pathfleet.system.executor import Executor
 from pathfleet.system.multipathd import Multipathd
 
@@ -79,6 +81,9 @@ class Peers:
         """Examine a node for the doctor."""
         current = self._settings
         if node == current.node:
+            if os.geteuid() != 0 or Path(current.sysfs) != SYSFS:  # only the executor can ask these disks
+                with suppress(PathfleetError):
+                    return await self.do(node, Examine())
             return await examine(node, multipathd=Multipathd(current.multipathd_socket), sysfs=Path(current.sysfs))
         client = Client(current.api_socket_file, deadline_seconds=LIMIT_SECONDS + 5.0)
         return await client.get(("nodes", node, "doctor", "facts"), NodeFacts)

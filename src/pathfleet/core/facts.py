@@ -27,8 +27,8 @@ class Holder(Struct, frozen=True, rename="kebab"):
 class Disk(Struct, frozen=True, gc=False, rename="kebab"):
     """A path device or another disk. `map` is the WWID of the map that uses it, and `size` is in bytes.
 
-    `holders` and `mounts` include those of its partitions. `answered`: the WWID that the disk itself gave just now,
-    null if it was not queried or gave none. `wwid` is the kernel's copy, which stays when a LUN number is reused.
+    `holders` and `mounts` include those of its partitions. `answered`: the WWID that the disk itself gave, null if
+    it was not queried or gave none. `wwid` is the kernel's copy, which stays when a LUN number is reused.
     """
 
     device: str

@@ -18,10 +18,12 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from pathfleet.core.config.effects import Setup
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage import messages, tasks, volumes
+from pathfleet.core.storage.identity import strays
 from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, EndTrial, HandOver, TrySettings, Unlist
 from pathfleet.core.storage.store_tasks import AnyStoreTask, StoreTask
@@ -102,11 +104,21 @@ class Executor:
             case tasks.ReadSetup():
                 return await self._setup()
             case tasks.Discover():
-                return await self._maps.discover(dry_run=task.dry_run)
+                found = await self._maps.discover(dry_run=task.dry_run)
+                return found if task.dry_run else replace(found, warnings=await self._strays())
             case tasks.LunTask():
                 return await self._run_on_lun(task)
             case _:
                 return await self._run_on_group(task, await self._maps.lvm())
+
+    async def _strays(self) -> tuple[str, ...]:
+        """Return a sentence for each path that leads to another LUN. A scan skips the LUN numbers that it knows."""
+        try:
+            async with asyncio.timeout(waiting.left(tasks.Examine.deadline_seconds)):
+                facts = await self._examine()
+        except TimeoutError:
+            return ("no time was left to check which LUN each path leads to",)
+        return tuple(f"path {each.device} of LUN {each.wwid} leads to LUN {each.other}" for each in strays(facts))
 
     async def _run_on_lun(self, task: tasks.AnyLunTask) -> object:
         match task:

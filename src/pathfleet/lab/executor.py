@@ -195,7 +195,7 @@ def counter(
 
     async def look() -> NodeFacts:
         outputs = await of_daemon(multipathd)
-        return await with_lvm(facts_of(node, int(time.time()), outputs), tools, Path("lvm"))
+        return await with_lvm(facts_of(node, int(time.time()), outputs), node.sysfs, tools, Path("lvm"))
 
     read = partial(read_setup, multipathd, files, wwids, node.sysfs, sysfs)
     work = GroupWork(maps, run=tools, zero=lambda *_: None)

@@ -75,13 +75,17 @@ class Nexus(Struct, eq=False):
 
 
 class LiveLun(Struct, eq=False):
-    """A LUN as its array presents it now. `hidden_from`: hosts that do not see it. `access`: by target port."""
+    """A LUN as its array presents it now. `hidden_from`: hosts that do not see it. `access`: by target port.
+
+    `successor`: the WWID of another LUN that has its number now, which no host has noticed.
+    """
 
     lun: Lun
     size: int
     wwid: str
     hidden_from: frozenset[str] = frozenset()
     access: dict[str, Access] = {}
+    successor: str | None = None
 
 
 class Change(Struct, frozen=True):

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
+from pathfleet.core.paths.nvme import is_namespace
 from pathfleet.errors import SettingsError
 from pathfleet.lab import identity
 from pathfleet.lab.fabric import Access
@@ -54,6 +55,15 @@ def _resize(san: San, name: str, value: str, there: bool) -> None:
 
 def _clone(san: San, name: str, value: str, there: bool) -> None:
     san.fabric.set_wwid(name, san.fabric.lun(value if there else name).lun.wwid)
+
+
+def _reuse(san: San, name: str, _: str, there: bool) -> None:
+    live = san.fabric.lun(name)
+    if is_namespace(live.lun.wwid):
+        raise SettingsError(f"reuse {name}: this fault needs a LUN of SCSI; the kernel detects it for NVMe")
+    # of the same type as its own WWID
+    other = live.lun.wwid[:2] + identity.lun_wwid(f"{live.lun.name}/successor", "fc")[2 : len(live.lun.wwid)]
+    live.successor = other if there else None
 
 
 def _hide(san: San, name: str, value: str, there: bool) -> None:
@@ -132,6 +142,7 @@ FAULTS: Mapping[str, Fault] = {
     "unmap": Fault("the array no longer presents the LUN to HOST, or to any host", ("lun",), _hide, "[HOST]"),
     "resize": Fault("the LUN has another size", ("lun",), _resize, "SIZE"),
     "clone": Fault("the LUN reports the WWID of another LUN", ("lun",), _clone, "LUN"),
+    "reuse": Fault("the LUN's number leads to another LUN, and sysfs keeps the old WWID", ("lun",), _reuse),
     "alua": Fault("the LUN's access state at a port, controller or array", ("lun",), _access, "PORT=STATE"),
     "swap": Fault("the LUN is optimized at the other controller", ("lun",), _swap),
     "suspend": Fault("the LUN's map on a host is suspended", ("lun",), _suspend, "HOST"),

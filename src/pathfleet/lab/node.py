@@ -28,6 +28,7 @@ from pathfleet.lab.topology import Host
 from pathfleet.lab.uevents import Channel, LabUevents
 from pathfleet.system import facts
 from pathfleet.system.examine import with_files
+from pathfleet.system.inquiry import with_answers
 from pathfleet.system.sysfs import MapDevice, Sysfs
 
 
@@ -200,7 +201,11 @@ def facts_of(node: Node, time: int = 0, of_daemon: facts.Outputs | None = None) 
     if node.directory is not None:
         outputs = with_files(outputs, node.directory / "multipath.conf", node.directory)
     mounts: dict[str | None, list[str]] = {path.dev_t: [place] for path, place in node.kernel.mounts.items()}
-    return facts.facts_of(node.name, time, node.sysfs, replace(outputs, mounts=(mounts, None)))
+    found = facts.facts_of(node.name, time, node.sysfs, replace(outputs, mounts=(mounts, None)))
+    paths = (path for map_ in node.kernel.maps.values() for path in map_.paths if path.name.startswith("sd"))
+    # like the executor, it remembers a wrong answer while the path is down
+    asked = (path for path in paths if path.lun.successor or node.kernel.carries(path))
+    return with_answers(found, {path.name: path.lun.successor or path.lun.wwid for path in asked})
 
 
 def _of_daemon(node: Node) -> facts.Outputs:

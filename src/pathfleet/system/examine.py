@@ -16,10 +16,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.config import reservations
-from pathfleet.core.facts import ConfFile, Lvm, NodeFacts, Unexamined
+from pathfleet.core.facts import ConfFile, NodeFacts, Unexamined
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
-from pathfleet.system import examine_lvm, program, wwids
+from pathfleet.system import examine_lvm, inquiry, program, wwids
 from pathfleet.system.facts import Outputs, facts_of, reservation_keys
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Runner
@@ -45,6 +45,13 @@ _WATCHED: Final = (
 _UNWATCHED: Final = ("loop", "nbd", "rbd", "zd")
 #: The sources of mounts that can be single paths.
 _DISKS: Final = ("/dev/sd", "/dev/nvme", "/dev/dasd", "/dev/disk/")
+#: States of SCSI devices and NVMe controllers.
+_WORKING: Final = ("running", "live")
+_HOLDING: Final = ("blocked", "quiesce")
+_TURNED_OFF: Final = "storage tasks are turned off on this node (`storage-tasks`)"
+_NEEDS_ROOT: Final = "asking the disks requires root; run this as root, or start `pathfleet executor`"
+#: One for the process, because it knows which threads are blocked.
+_INQUIRER: Final = inquiry.Inquirer(Sysfs(SYSFS))
 
 
 async def examine(
@@ -62,6 +69,7 @@ async def examine(
 
     Reads the node's files next to `sysfs`, so a file system mounted elsewhere works as a whole. Runs LVM through
     `run`, and only if `sysfs` is this machine's or `lvm` names a program.
+    Likewise, it asks only this machine's disks for their WWID.
     """
     reader, etc = Sysfs(sysfs), sysfs.parent / "etc"
     outputs = await of_daemon(multipathd, ask_seconds)
@@ -75,7 +83,20 @@ async def examine(
         return facts_of(node, int(wall_clock()), reader, replace(read, mounts=mounts_below(sysfs.parent)))
 
     facts = await asyncio.to_thread(look)
-    return facts if lvm is None and sysfs != SYSFS else await with_lvm(facts, run, lvm)
+    if sysfs == SYSFS:
+        facts = await _with_identities(facts, is_allowed=run is not None)
+    elif lvm is None:
+        return facts
+    return await with_lvm(facts, reader, run, lvm)
+
+
+async def _with_identities(facts: NodeFacts, *, is_allowed: bool) -> NodeFacts:
+    if not any(disk.map and disk.device.startswith("sd") for disk in facts.disks or ()):
+        return facts
+    if is_allowed and os.geteuid() == 0:
+        return await _INQUIRER.asked(facts)
+    why = _NEEDS_ROOT if is_allowed else _TURNED_OFF
+    return replace(facts, unexamined=(*facts.unexamined, Unexamined(inquiry.WHAT, why, facts.node, counts=False)))
 
 
 def signs(sysfs: Path) -> object:
@@ -126,26 +147,35 @@ async def of_daemon(multipathd: Multipathd, seconds: float = _ASK_SECONDS) -> Ou
     return Outputs(Daemon.RUNNING.value, None, maps, version, effective)
 
 
-async def with_lvm(facts: NodeFacts, run: Runner | None, lvm: Path | None) -> NodeFacts:
+async def with_lvm(facts: NodeFacts, sysfs: Sysfs, run: Runner | None, lvm: Path | None) -> NodeFacts:
     """Return the facts with LVM's view, or with the reason why it is unexamined, if LVM is installed."""
-    found, why_not = await _lvm(facts, run, lvm)
+    found, why_not = None, None
+    if run is None:
+        why_not = _TURNED_OFF
+    elif not (why_not := await asyncio.to_thread(_why_lvm_would_hang, facts, sysfs)):
+        found, why_not = await examine_lvm.view(run, lvm)
     more = [Unexamined("LVM", why_not, facts.node)] if why_not else []
     return replace(facts, lvm=found, unexamined=(*facts.unexamined, *more))
 
 
-async def _lvm(facts: NodeFacts, run: Runner | None, lvm: Path | None) -> tuple[Lvm | None, str | None]:
-    if run is None:
-        return None, "storage tasks are turned off on this node (`storage-tasks`)"
+def _why_lvm_would_hang(facts: NodeFacts, sysfs: Sysfs) -> str | None:
+    """LVM would wait in the kernel for a device that holds I/O, and nothing could stop it."""
     if facts.maps is None:
-        return None, "the maps are unknown, and LVM would hang on a map without paths"
-    # LVM would hang in the kernel on a map that queues I/O, and nothing could stop it
+        return "the maps are unknown, and LVM would hang on a map without paths"
     if any(map_.listed is None for map_ in facts.maps):
-        return None, "multipathd does not respond, and LVM would hang on a map without a usable path"
-    waiting = [map_.wwid for map_ in facts.maps if map_.listed and not map_.paths_active]
+        return "multipathd does not respond, and LVM would hang on a map without a usable path"
+    states = {disk.device: sysfs.text(f"block/{disk.device}/device/state") for disk in facts.disks or ()}
+    waiting = [
+        map_.wwid
+        for map_ in facts.maps
+        if not (map_.paths_active if map_.listed else any(states.get(each) in _WORKING for each in map_.slaves))
+    ]
     waiting += [wwid for each in facts.subsystems for wwid in each.unusable]
     if waiting:
-        return None, f"LVM would hang because {', '.join(waiting[:3])} has no usable path"
-    return await examine_lvm.view(run, lvm)
+        return f"LVM would hang because {', '.join(waiting[:3])} has no usable path"
+    held = [map_.wwid for map_ in facts.maps if "suspended" in map_.flags]
+    held += [device for device, state in states.items() if state in _HOLDING]
+    return f"LVM would hang because {', '.join(held[:3])} holds all I/O" if held else None
 
 
 def with_files(outputs: Outputs, main: Path, directory: Path) -> Outputs:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from sys import intern
 from typing import TYPE_CHECKING
 
 from pathfleet._released import names_of
 from pathfleet.core.facts import Disk, Holder
+from pathfleet.core.storage.identity import designators, type_of
 from pathfleet.errors import CannotTell
 from pathfleet.system.stack import Layer, Stacks
 from pathfleet.system.stack import Mounts as Mounts  # noqa: PLC0414 - exported
@@ -62,6 +62,7 @@ class DiskReader:
         self._sysfs = sysfs
         #: The paths of a map share their holders and texts.
         self._holders: dict[frozenset[Layer], tuple[Holder, ...]] = {}
+        self._texts: dict[bytes | None, str | None] = {}
 
     def disk(self, name: str, wwid: str | None = None, map_: str | None = None, target: str | None = None) -> Disk:
         """Return a disk with what uses it or its partitions."""
@@ -71,25 +72,29 @@ class DiskReader:
             ordered = sorted(above, key=lambda each: each.name)
             self._holders[above] = tuple(Holder(each.name, each.mapped, each.uuid) for each in ordered)
         vendor, product, page = self._sysfs.contents(device, ("vendor", "model", "vpd_pg80"))
+        if wwid and map_ and wwid != map_:
+            # of several names of one type, the kernel takes the last and udev the first
+            names = designators(self._sysfs.content(f"{device}/vpd_pg83") or b"")
+            wwid = map_ if wwid in names and map_ in names and type_of(wwid) == type_of(map_) else wwid
         serial = self._sysfs.content(f"{device}/serial") if page is None else page[_PAGE_HEADER_BYTES:]
         return Disk(
             name,
             wwid,
             map_,
             self._sysfs.size_bytes(name),
-            _text(vendor),
-            _text(product),
-            _text(serial),
+            self._text(vendor),
+            self._text(product),
+            self._text(serial),
             target,
             tuple(part.name for part in parts[1:]),
             self._holders[above],
             tuple(dict.fromkeys(place for part in parts for place in self.stacks.mounts(part))),
         )
 
-
-def _text(content: bytes | None) -> str | None:
-    text = cleaned(content or b"")
-    return text and intern(text)
+    def _text(self, content: bytes | None) -> str | None:
+        if content not in self._texts:
+            self._texts[content] = cleaned(content or b"")
+        return self._texts[content]
 
 
 if not TYPE_CHECKING:

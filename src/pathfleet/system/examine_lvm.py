@@ -15,10 +15,11 @@ from pathfleet.core.facts import Lvm, LvmDevice, LvmGroup
 from pathfleet.core.storage import volumes
 from pathfleet.errors import CannotTell
 from pathfleet.system.lvm import SEARCH_PATH, run_tool
-from pathfleet.system.program import Ended, Runner
+from pathfleet.system.program import Ended, Runner, is_blocked
 
 _DEADLINE_SECONDS = 3.0
-_REPORT = ("--readonly", "--binary", "--reportformat", "json")
+#: LVM would wait for a device of device-mapper that is suspended.
+_REPORT = ("--readonly", "--config", "devices/ignore_suspended_devices=1", "--binary", "--reportformat", "json")
 #: Without any lvm.conf, LVM prints nothing unless `log/verbose` is set.
 _SETTINGS = ("lvmconfig", "--type", "full", "--config", "log/verbose=0")
 _SETTING = re.compile(
@@ -38,6 +39,8 @@ async def view(run: Runner, lvm: Path | None = None, *, etc: Path = Path("/etc/l
         return None, None
     if os.geteuid() != 0 and lvm is None:
         return None, "reading LVM requires root; run this as root, or start `pathfleet executor`"
+    if is_blocked(program):
+        return None, "an earlier LVM command still waits for a disk; see `ps -C lvm -o pid,stat,wchan`"
     try:
         devices, groups, settings = await asyncio.gather(
             _devices(run, program), _groups(run, program), _ask(run, program, *_SETTINGS)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import gc
 
 #: From glibc's malloc.h.
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
@@ -18,3 +19,10 @@ def return_when_freed() -> None:
         mallopt(_M_TRIM_THRESHOLD, _LARGE_BYTES)
         mallopt(_M_MMAP_THRESHOLD, _LARGE_BYTES)
         mallopt(_M_ARENA_MAX, 1)
+
+
+def release() -> None:
+    """Return to the kernel what a large piece of work left behind."""
+    gc.collect()  # also empties Python's lists of free objects, each of which can keep a block of 1 MiB
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
+        trim(0)

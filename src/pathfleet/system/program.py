@@ -27,6 +27,8 @@ _SAID_LIMIT: Final = 300
 _KILL_SECONDS: Final = 0.5
 #: The time to exit after SIGTERM.
 _END_SECONDS: Final = 1.0
+#: The processes that were killed and have not exited, with their program.
+_killed: Final[dict[Process, str]] = {}
 
 
 class Ended(Struct, frozen=True):
@@ -89,8 +91,21 @@ async def ended(
         async with deadline(deadline_seconds, NotDone(f"{name} did not finish within {deadline_seconds:g} s")):
             out, complaint = await process.communicate(given)
     finally:
+        _killed[process] = program
         await _end(process)
+        _forget_ended()
     return Ended(process.returncode or 0, out.decode(errors="replace"), complaint.decode(errors="replace"))
+
+
+def is_blocked(program: str) -> bool:
+    """Return whether a run of this program outlives its kill, because it waits in the kernel."""
+    _forget_ended()
+    return program in _killed.values()
+
+
+def _forget_ended() -> None:
+    for process in [each for each in _killed if each.returncode is not None]:
+        del _killed[process]
 
 
 class Changes:

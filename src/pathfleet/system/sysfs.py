@@ -37,6 +37,8 @@ _SCSI_WWID = re.compile(r"(naa|eui)\.((?:[0-9a-fA-F]{8}){2,4})")
 _NVME_WWID = re.compile(r"(?:eui|nvme|uuid)\.[!-~]{1,120}")
 # The kernel prints these for unknown names: a null pointer, or a WWN of only zeros or only ones.
 _NOTHING = ("(null)", "<NULL>", "0x0", "0x0000000000000000", "0xffffffffffffffff")
+#: The initiator and target port by SCSI host and connection. All disks of a connection share them.
+_Ends = dict[tuple[str, str], tuple[str | None, str | None]]
 
 
 class MapDevice(Struct, frozen=True):
@@ -73,13 +75,21 @@ class Sysfs:
         """
         now = self._clock()
         links = {device: self._device_link(device) for device in devices}
-        self._known = {device: self._current(device, link, now) for device, link in links.items() if link is not None}
+        ends: _Ends = {}
+        self._known = {
+            device: self._current(device, link, now, ends) for device, link in links.items() if link is not None
+        }
         return {device: entry.port for device, entry in self._known.items()}
 
     def port(self, device: str) -> Port | None:
         """Return the port of a block device as it is now, None if there is no such device."""
         link = self._device_link(device)
-        return None if link is None else self._port(device, link)
+        return None if link is None else self._port(device, link, {})
+
+    def scsi_target(self, device: str) -> str | None:
+        """Return the address of a disk's SCSI target, `H:C:T`."""
+        found = _HCTL.findall(self._device_link(device) or "")
+        return found[-1].rpartition(":")[0] if found else None
 
     def size_bytes(self, device: str) -> int | None:
         """Return the size of a block device."""
@@ -151,16 +161,16 @@ class Sysfs:
         names = (self._block(dm, "dm/name") for dm in found if not (self.map_uuid(dm) or "").startswith("mpath-"))
         return tuple(sorted(unmangled(name) for name in names if name))
 
-    def _current(self, device: str, link: str, now: float) -> _Known:
+    def _current(self, device: str, link: str, now: float, ends: _Ends) -> _Known:
         before, moves = self._known.get(device), self._moves
         if before is not None and (before.link_hash, before.moves) == (hash(link), moves) and now < before.read_again:
             return before
-        port = self._port(device, link)
+        port = self._port(device, link, ends)
         if before is not None and before.link_hash == hash(link):
             port = completed(port, before.port)
         return _Known(hash(link), port, now + (_KEEP_SECONDS if is_complete(port) else _RETRY_SECONDS), moves)
 
-    def _port(self, device: str, link: str) -> Port:
+    def _port(self, device: str, link: str, ends: _Ends) -> Port:
         if _NVME.fullmatch(device):
             return self.nvme_ports(f"block/{device}/device")
         parents = link.split("/")
@@ -168,7 +178,9 @@ class Sysfs:
         host = f"host{hctl.partition(':')[0]}" if hctl else ""
         transport, parent = by_parent(parents)
         initiator = target = None
-        if transport == "fc":
+        if (host, parent) in ends:
+            initiator, target = ends[host, parent]
+        elif transport == "fc":
             initiator = self.attribute("fc_host", host, "port_name")
             target = self.attribute("fc_remote_ports", parent, "port_name")
         elif transport == "iscsi":
@@ -181,6 +193,8 @@ class Sysfs:
             transport = "loop"
         elif transport is None and hctl is not None:
             return self._by_attribute(device, host, hctl)
+        if transport in ("fc", "iscsi", "sas"):
+            ends[host, parent] = initiator, target
         return Port(transport, initiator, target, hctl)
 
     def _by_attribute(self, device: str, host: str, hctl: str) -> Port:

@@ -88,11 +88,15 @@ class SeenLun(Struct, frozen=True, rename="kebab"):
 
 
 class Discovered(Struct, frozen=True, rename="kebab"):
-    """The scanned adapters, such as `host3 (fc)`, all LUNs, and remarks about adapters that did not respond."""
+    """The scanned adapters, such as `host3 (fc)`, all LUNs, and remarks about adapters that did not respond.
+
+    `warnings` name the paths that lead to another LUN than their map.
+    """
 
     adapters: tuple[str, ...]
     luns: tuple[SeenLun, ...] = ()
     remarks: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
 
 
 class Sizes(Struct, frozen=True, rename="kebab"):
