@@ -187,13 +187,14 @@ def _matches(pattern: str, text: str | None) -> bool | None:
 
 
 def of_maps(
-    maps: Iterable[Map], config: str, shown: Mapping[str, Mapping[str, str]] = {}
+    maps: Iterable[Map], config: str, shown: Mapping[str, Mapping[str, str]] = {}, files: Iterable[str] = ()
 ) -> tuple[tuple[dict[str, str], tuple[str, ...]], ...]:
     """Return settings with their WWIDs. `config` is the reply to `show config`, and `shown` has further ones by WWID.
 
     A map without a usable path has none, because multipathd changes them then. Values that are not sure are left out.
+    `files` are as for `of_node`.
     """
-    found = of_text(config)
+    found = of_node(config, files)
     resolver, keywords = Resolver(found), KEYWORDS if any(key[-1] in KEYWORDS for key in found) else ()
     alike = defaultdict[tuple[tuple[str, str], ...], list[str]](list)
     for map_ in maps:
