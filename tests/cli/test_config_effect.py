@@ -118,3 +118,15 @@ async def test_boot_luns_with_one_name_are_no_conflict_and_can_be_left_out(tmp_p
         assert (await cluster.run("config diff")).code == 0
         for node in ("pve1", "pve2"):
             assert sorted(each.name for each in cluster.lab.san.nodes[node].daemon.maps) == ["mpatha", "mpathb"]
+
+
+async def remedies(cluster, code):
+    findings = json.loads((await cluster.run("doctor -o json")).out)["findings"]
+    return [each["remedy"] for each in findings if each["code"] == code]
+
+
+async def test_the_remedy_for_recheck_wwid_works_as_printed(tmp_path):
+    async with running(ONTAP_AND_LIO, tmp_path) as cluster:
+        printed = await until(lambda: remedies(cluster, "recheck-wwid-off"))
+        assert (await cluster.change(offered("".join(printed)))).err == ""
+        assert await remedies(cluster, "recheck-wwid-off") == []

@@ -281,8 +281,8 @@ async def test_one_node_is_examined_with_the_files_of_the_cluster(memory: Memory
     await report_of(memory, "b", {WWID: MapReport("failed", 0, 0)})
     memory.files[storagecfg.FILE] = File(f"multipath: san\n\nlvm: vms\n\tvgname vg\n\tbase san:{WWID}\n".encode(), "1")
     memory.files[configuration.FILE] = File(b"wwid: 3600\n", "1")
-    found = await doctor.of_node(store, now_facts("a"), time.time(), await live.look(store))
-    assert codes(found) == ["config-not-applied", "storage-lun-not-configured"]
+    found = await doctor.of_node(store, now_facts("a", wwids=()), time.time(), await live.look(store))
+    assert codes(found) == ["config-not-applied", "storage-lun-not-configured", "map-not-allowed"]
 
 
 async def test_without_a_store_a_node_is_examined_by_its_own_facts(store: MemoryStore) -> None:

@@ -281,12 +281,13 @@ def test_a_lun_of_a_storage_of_proxmox_ve_needs_no_entry() -> None:
         theirs = proxmox.read(proxmox_value(NOW, [lun]))
         return healthy(
             columns={name: column(name, proxmox=theirs) for name in "ab"}, storages=storages,
+            facts={name: facts(name, wwids=()) for name in "ab"},
             configuration=configuration.parse(f"wwid: {OTHER}\n"),
             expectations=expectations(storages, None, theirs.luns),
         )  # fmt: skip
 
-    assert codes(examined("san")) == set()
-    assert codes(examined()) == {"storage-lun-not-configured"}
+    assert codes(examined("san")) == {"map-not-allowed"}
+    assert codes(examined()) == {"map-not-allowed", "storage-lun-not-configured"}
 
 
 def test_a_storage_that_proxmox_ve_would_remove_is_found() -> None:

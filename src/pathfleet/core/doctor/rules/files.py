@@ -140,7 +140,8 @@ def configuration_problem(examined: Examined) -> Iterator[Match]:
 @rule(
     "storage-lun-not-configured",
     "error",
-    "A storage uses a LUN that is not on the allowlist. Nodes can lose its map at a restart.",
+    "A storage uses a LUN that is neither on the allowlist nor in the wwids file of a node. That node can lose its "
+    "map at a restart.",
     "Run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs of a node.",
     title="{luns} of a storage {are} not on the allowlist",
     action="run `pathfleet config lun add WWID`",
@@ -150,8 +151,26 @@ def storage_lun_not_configured(examined: Examined) -> Iterator[Match]:
     if not examined.configuration.wwids or not proxmox.is_strict(examined.configuration, examined.overrides):
         return
     for wwid, expected in examined.expectations.items():
-        if wwid not in examined.configuration.wwids and wwid not in examined.provided:
-            yield Match("lun", wwid, f"used by storage {listed(expected.storages)}")
+        if wwid in examined.configuration.wwids or wwid in examined.provided:
+            continue
+        has_it = {node: _is_in_wwids(examined, node, wwid) for node in examined.nodes if expected.on(node)}
+        used = f"used by storage {listed(expected.storages)}"
+        if lacking := tuple(node for node, found in has_it.items() if found is False):
+            yield Match("lun", wwid, f"{used}, and not in /etc/multipath/wwids on {listed(lacking)}", lacking)
+        elif unknown := tuple(node for node, found in has_it.items() if found is None):
+            seen = f"{used}; it is unknown whether /etc/multipath/wwids has it on {listed(unknown)}"
+            yield Match("lun", wwid, seen, unknown, severity="info", is_advice=True)
+
+
+def _is_in_wwids(examined: Examined, node: str, wwid: str) -> bool | None:
+    """Return whether the wwids file of a node has a LUN, None if that is unknown."""
+    facts, column = examined.facts.get(node), examined.columns.get(node)
+    if facts is not None and facts.wwids is not None:
+        return wwid in facts.wwids
+    if wwid in examined.unlisted.get(node, ()):
+        return False
+    # a node publishes this only for its maps
+    return True if node in examined.unlisted and column is not None and wwid in column.maps else None
 
 
 @rule(
