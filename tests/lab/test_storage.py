@@ -177,6 +177,7 @@ async def test_a_rescan_warns_of_a_reused_lun_number(demo: Demo) -> None:
     other = demo.san.fabric.lun("vm1").successor
     warning = f"warning: path sda of LUN {wwid(demo, 'vm1')} leads to LUN {other}"
     assert warning in await done(demo, "pve1", "storage", "rescan")
+    assert "path-of-another-lun" in (await on(demo, "pve1", "doctor", "--node")).out
     relieve(demo.san, "reuse", "vm1")
     assert "warning" not in await done(demo, "pve1", "storage", "rescan")
 

@@ -124,6 +124,8 @@ def test_an_offline_node_keeps_its_last_error_and_has_no_other_findings() -> Non
         ("lvm-on-component-device", on_a(disks=(disk("sda", holders=(VOLUME,)), disk("sdb")))),
         ("component-device-in-use", on_a(disks=(disk("sda", mounts=("/srv",)), disk("sdb")))),
         ("component-device-in-use", on_a(disks=(disk("sda", holders=(Holder("md0"),)), disk("sdb")))),
+        ("path-of-another-lun", on_a(disks=(disk("sda", answered=OTHER), disk("sdb", answered=WWID)))),
+        ("disk-in-two-maps", on_a(maps=(map_(), map_(OTHER, None, "sdb")))),
         ("lvm-filter-missing", on_a(lvm=lvm(LvmDevice("sda")))),
         ("lvm-filter-missing", on_a(lvm=lvm(detection=False))),
         ("duplicate-pv", on_a(lvm=lvm(LvmDevice("dm-9", "uuid-1", "vg", duplicate=True)))),

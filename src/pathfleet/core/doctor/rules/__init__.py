@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import ModuleType
 
 from pathfleet.core.doctor.findings import Rule
-from pathfleet.core.doctor.rules import compared, files, luns, lvm, nodes, now, nvme, settings
+from pathfleet.core.doctor.rules import compared, files, identity, luns, lvm, nodes, now, nvme, settings
 
 
 def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
@@ -14,6 +14,7 @@ def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
 
 RULES = _rules(
     now,
+    identity,
     lvm,
     compared,
     luns,
