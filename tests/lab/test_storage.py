@@ -19,6 +19,7 @@ from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.settings import load
+from pathfleet.system.examine import signs
 from tests.cli.commands import Ran, run_beside
 from tests.lab.bench import SMALL
 from tests.lab.test_demo import running
@@ -176,7 +177,10 @@ async def test_a_rescan_warns_of_a_reused_lun_number(demo: Demo) -> None:
     inflict(demo.san, "reuse", "vm1")
     other = demo.san.fabric.lun("vm1").successor
     warning = f"warning: path sda of LUN {wwid(demo, 'vm1')} leads to LUN {other}"
+    settings = load(demo.settings_file("pve2"))
+    before = signs(Path(settings.sysfs), Path(settings.executor_socket))
     assert warning in await done(demo, "pve1", "storage", "rescan")
+    assert signs(Path(settings.sysfs), Path(settings.executor_socket)) != before
     assert "path-of-another-lun" in (await on(demo, "pve1", "doctor", "--node")).out
     relieve(demo.san, "reuse", "vm1")
     assert "warning" not in await done(demo, "pve1", "storage", "rescan")

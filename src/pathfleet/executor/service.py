@@ -217,6 +217,7 @@ class TaskSocket:
         self._users = frozenset(users)
         self._log = Log(self._root)
         self._open: dict[int, int] = {}
+        self._file: Path | None = None
         self._busy: set[asyncio.Task[None]] = set()
 
     @asynccontextmanager
@@ -226,6 +227,7 @@ class TaskSocket:
             file.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
         with unix_socket.bound("executor-socket", file, group=group) as listening:
             server = await asyncio.start_unix_server(self._serve, sock=listening, limit=messages.TASK_LIMIT)
+            self._file = file
             log.info("executor-listens socket=%s", file)
             try:
                 yield
@@ -293,7 +295,11 @@ class TaskSocket:
 
     async def _run(self, task: messages.Accepted | AnyStoreTask, *, is_root: bool) -> object:
         if not isinstance(task, StoreTask):
-            return await self._executor.do(task, is_root=is_root)
+            answer = await self._executor.do(task, is_root=is_root)
+            if isinstance(task, tasks.Discover) and not task.dry_run and self._file:
+                with contextlib.suppress(OSError):  # the agent sees this, and examines the node
+                    os.utime(self._file, follow_symlinks=False)
+            return answer
         if self._store is None:
             raise Refused("the agent writes to this store itself")
         return await self._store.do(task)

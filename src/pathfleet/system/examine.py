@@ -99,11 +99,15 @@ async def _with_identities(facts: NodeFacts, *, is_allowed: bool) -> NodeFacts:
     return replace(facts, unexamined=(*facts.unexamined, Unexamined(inquiry.WHAT, why, facts.node, counts=False)))
 
 
-def signs(sysfs: Path) -> object:
-    """Return a value that changes when a new examination is due: with files, disks and mounts. Needs no privilege."""
+def signs(sysfs: Path, executor_socket: Path | None = None) -> object:
+    """Return a value that changes when a new examination is due: with files, disks and mounts. Needs no privilege.
+
+    The executor's socket changes when it starts, and after it scanned for LUNs.
+    """
     etc = f"{sysfs.parent}/etc"
     files = [f"{etc}/{name}" for name in _WATCHED]
     files += [f"{etc}/multipath/conf.d/{name}" for name in Sysfs(Path(etc)).names("multipath/conf.d") or ()]
+    files += [str(executor_socket)] if executor_socket else []
     latest = Sysfs(sysfs).text("kernel/uevent_seqnum")
     mounts = [each for each in host_mounts(sysfs.parent / "proc") or () if each.source.startswith(_DISKS)]
     return tuple(map(_stamp, files)), mounts, _devices(sysfs, latest or object())
