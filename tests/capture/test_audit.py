@@ -16,7 +16,8 @@ GOOD, WEB = listing(UP, UP, UP, UP), listing(UP, UP, lun=2, name="web")
     ("other", "code", "problems"),
     [
         (GOOD, 0, []),
-        (GOOD + WEB, 0, ["luns-on-some-nodes"]),
+        (GOOD + listing(UP, UP, UP, UP, lun=2, name="web"), 0, ["luns-on-some-nodes"]),
+        (GOOD + WEB, 1, ["luns-below-expected", "luns-on-some-nodes"]),
         (listing(UP, UP), 1, ["luns-below-expected"]),
         (listing(UP, UP, UP, DOWN), 1, ["luns-degraded"]),
         (listing(UP, UP, UP, UP, size="1.0T"), 1, ["size-differs"]),
@@ -25,7 +26,7 @@ GOOD, WEB = listing(UP, UP, UP, UP), listing(UP, UP, lun=2, name="web")
         (GOOD[:-20], 3, ["capture-unread"]),
         ("", 3, ["capture-unread"]),
     ],
-    ids=range(9),
+    ids=range(10),
 )
 def test_nodes_are_compared_without_settings(tmp_path, other, code, problems):
     (tmp_path / "a.txt").write_text(GOOD)
@@ -67,7 +68,7 @@ def test_only_settings_that_apply_to_a_lun_are_compared_and_no_key_is_printed(tm
 
 def test_the_earlier_capture_is_the_baseline_and_is_never_overwritten(tmp_path):
     before = tmp_path / "before"
-    assert audited("-", "--save", before, stdin=(GOOD + WEB).encode())[0] == 0
+    assert audited("-", "--save", before, stdin=(GOOD + WEB).encode())[0] == 1
     kept = before.read_bytes()
     assert audited(before, "--compare", before)[1]["changes"] == []
     code, found = audited("-", "--compare", before, stdin=listing(UP, UP).encode())

@@ -16,6 +16,7 @@ from pathfleet.lab.faults import inflict
 from tests.capture.hosts import captured, cells, codes, of_lab
 from tests.lab import shapes
 from tests.truth import timelapse
+from tests.truth.captured import audit_of, captures_of
 from tests.truth.stepped import stepped
 
 SANS = {name: shapes.SHAPES[name] for name in ("core-edge", "sas", "vlan", "iser", "mounted")}
@@ -42,13 +43,13 @@ def outline(audited):
     )
 
 
-async def broken(text, directory, fault="break", part="controller"):
+async def broken(text, directory, fault="break", part="controller", pauses=(1, 30, 700, 30)):
     async with stepped(san_file.load(text), directory) as lab:
         await lab.after(1, 60)
         before = captured(**await of_lab(lab.san, directory / "before"))
         assert answers(Audited(before).view.fabric) == answers(lab.live.fabric)
         inflict(lab.san, fault, next(name for name, kind in lab.san.components().items() if kind == part))
-        await lab.after(1, 30, 700, 30)
+        await lab.after(*pauses)
         return before, captured(**await of_lab(lab.san, directory / "after")), lab.live.document()
 
 
@@ -91,3 +92,29 @@ def test_the_link_of_a_port_without_sessions_counts_as_for_the_agent(shape):
         before, after, live = timelapse.run(broken(text, Path(directory), "logout", "switch"))
     assert verdict(Audited(after, before).document()) == verdict(live)
     assert after[0].idle[0].name not in repr(Anonymizer().capture(after[0]))
+
+
+@pytest.mark.parametrize("name", SANS)
+def test_bundles_of_the_hosts_have_the_cells_and_causes_of_their_agents(name):
+    async def both(directory):
+        async with stepped(san_file.load(SANS[name]), directory) as lab:
+            await lab.after(1, 60)
+            before = captures_of(lab.san)
+            inflict(
+                lab.san, "break", next(name for name, kind in lab.san.components().items() if kind == "controller")
+            )
+            await lab.after(1, 30, 700, 30)
+            return audit_of(lab.san, before), lab.live.document()
+
+    with tempfile.TemporaryDirectory() as directory:
+        found, live = timelapse.run(both(Path(directory)))
+    assert live.causes
+    assert verdict(found) == verdict(live)
+    assert [each.code for each in (*found.problems, *found.advice) if "`pathfleet " in each.remedy] == []
+
+
+def test_namespaces_belong_to_the_cause_of_their_link():
+    with tempfile.TemporaryDirectory() as directory:
+        _, after, live = timelapse.run(broken(SANS["native"], Path(directory), part="hba", pauses=(1, 30, 30)))
+    found = Audited(after).document()
+    assert (verdict(found), codes(found)) == (verdict(live), ["part-down"])

@@ -17,6 +17,11 @@ from typing import Final
 
 #: From `old module:name` to `new module`, or to `new module:new name`. Modules are below `pathfleet`. Keep it sorted.
 MOVED: Final = {
+    "capture.problems:APART_SECONDS": "core.doctor.rules.captures",
+    "capture.problems:CODES": "_released.audit",
+    "capture.problems:apart": "_released.audit",
+    "capture.problems:problems": "_released.audit",
+    "capture.problems:without_agents": "_released.audit",
     "cli.remarks:Remark": "_released.matrix",
     "cli.remarks:remarks": "_released.matrix",
     "cluster.expected_luns:ExpectedLuns": "_released.expected_luns",

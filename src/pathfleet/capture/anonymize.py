@@ -5,15 +5,18 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections import defaultdict
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
 from pathfleet.capture.model import Capture
+from pathfleet.capture.volumes import UNNAMED
+from pathfleet.core.config.keywords import KEYWORDS
 from pathfleet.core.fabric.observation import Session, Unmapped
 from pathfleet.core.fabric.report import Initiator
+from pathfleet.core.facts import HIDDEN, ConfFile, Disk, Holder, Lvm, LvmDevice, LvmGroup, MapFacts, NodeFacts
 from pathfleet.core.paths.maps import Map, Path, known
-from pathfleet.core.paths.nvme import Controller, Namespace, is_namespace
+from pathfleet.core.paths.nvme import Controller, Namespace, SubsystemFacts, is_namespace
 from pathfleet.core.paths.ports import Port
 from pathfleet.system.ports import ip_address, pci_function
 
@@ -22,6 +25,13 @@ Text = TypeVar("Text", str, str | None)
 
 #: Reserved for benchmarks (RFC 2544).
 _FIRST_ADDRESS = ipaddress.IPv4Address("198.18.0.0")
+_KERNEL_NAME: Final = re.compile(r"sd[a-z]{1,4}[0-9]*|nvme[0-9cnp]+|(?:dm-|md|loop|bcache)[0-9]+")
+#: The files that pathfleet and Proxmox VE write keep their names, because rules know them.
+_DROP_IN: Final = re.compile(r"(?<=conf\.d/)(?!(?:zz-pathfleet|pve)-[a-z]+\.conf)[^/\s]+(?=\.conf)")
+_TOKEN: Final = re.compile(r'"[^"\n]*"?|[^\s"{}#!]+')
+_WORDS: Final = {word for place, keywords in KEYWORDS.items() for word in (*place, *keywords)}
+#: The keywords whose values can have names.
+_NAMING: Final = re.compile(r"wwid|alias.*|prio_args|.*_(?:file|dir|callout)")
 
 
 class Anonymizer:
@@ -48,7 +58,109 @@ class Anonymizer:
             unmapped=tuple(map(self._disk, of.unmapped)),
             mounts=tuple(self._name("user", each) for each in of.mounts),
             settings=tuple((values, tuple(map(self._wwid, wwids))) for values, wwids in of.settings),
+            messages=tuple((kind, self._file_name(text)) for kind, text in of.messages),
+            facts=of.facts and self._facts(of.facts),
         )
+
+    def _facts(self, of: NodeFacts) -> NodeFacts:
+        """Build the facts anew, so that a field that is added later cannot reveal a name."""
+        return NodeFacts(
+            self._name("node", of.node),
+            of.time,
+            of.daemon,
+            version=of.version,
+            maps=of.maps and tuple(map(self._map_facts, of.maps)),
+            disks=of.disks and tuple(map(self._disk_facts, of.disks)),
+            lvm=of.lvm and self._lvm(of.lvm),
+            files=tuple(ConfFile(self._file_name(each.name), self._conf(each.text)) for each in of.files),
+            wwids=of.wwids and self._wwids(of.wwids),
+            effective=of.effective and self._conf(of.effective),
+            subsystems=tuple(map(self._subsystem, of.subsystems)),
+            settings=tuple((values, self._wwids(wwids)) for values, wwids in of.settings),
+            non_optimized=self._wwids(of.non_optimized),
+            initiator_names=tuple(map(self._plain, of.initiator_names)),
+        )
+
+    def _map_facts(self, of: MapFacts) -> MapFacts:
+        wwid = self._wwid(of.wwid)
+        return replace(of, wwid=wwid, name=wwid if of.name == of.wwid else self._alias(of.name))
+
+    def _disk_facts(self, of: Disk) -> Disk:
+        wwids = {key: wwid and self._wwid(wwid) for key in ("wwid", "map", "answered") for wwid in [getattr(of, key)]}
+        return replace(
+            of,
+            **wwids,
+            serial=of.serial and self._name("serial", of.serial),
+            target=self._end(of.target),
+            holders=tuple(map(self._holder, of.holders)),
+            mounts=tuple(self._name("user", each) for each in of.mounts),
+        )
+
+    def _holder(self, of: Holder) -> Holder:
+        kind = re.match(r"(?:LVM|mpath|CRYPT)-|", of.uuid or "")
+        return Holder(self._device(of.device), of.name and self._name("user", of.name), (kind and kind[0]) or None)
+
+    def _device(self, name: str) -> str:
+        return name if _KERNEL_NAME.fullmatch(name) else self._name("device", name)
+
+    def _lvm(self, of: Lvm) -> Lvm:
+        devices = (
+            LvmDevice(
+                self._device(each.device),
+                each.pv and self._name("pv", each.pv),
+                each.group and self._name("group", each.group),
+                each.duplicate,
+            )
+            for each in of.devices
+        )
+        groups = (
+            LvmGroup(
+                self._name("group", each.name), each.autoactivation, tuple(self._name("user", v) for v in each.volumes)
+            )
+            for each in of.groups
+        )
+        filters = tuple(f"{each[:1]}|{self._name('filter', each)}|" for each in of.filters)
+        return replace(of, devices=tuple(devices), groups=tuple(groups), filters=filters)
+
+    def _subsystem(self, of: SubsystemFacts) -> SubsystemFacts:
+        wwids = {key: self._wwids(getattr(of, key)) for key in ("namespaces", "written", "unusable")}
+        return replace(of, nqn=self._end(of.nqn), controllers=tuple(map(self._controller, of.controllers)), **wwids)
+
+    def _file_name(self, text: str) -> str:
+        return _DROP_IN.sub(lambda found: self._name("file", found[0]), text)
+
+    def _conf(self, text: str) -> str:
+        """Return a multipath.conf with only its keywords, and the values of those that have no names."""
+        return "\n".join(map(self._line, text.split("\n")))
+
+    def _line(self, line: str) -> str:
+        before = ""
+
+        def replaced(found: re.Match[str]) -> str:
+            nonlocal before
+            keyword, token = before, found[0]
+            is_value = keyword in _WORDS and line[found.start() - 2 : found.start()] != "{ "
+            before = "" if is_value else token
+            if token == HIDDEN or (not _NAMING.fullmatch(keyword) if is_value else token in _WORDS):
+                return token
+            if keyword == "alias" and re.fullmatch(r'"?[\w.:+-]+"?', token):
+                return re.sub(r'[^"]+', lambda name: self._alias(name[0]), token)
+            if keyword == "alias_prefix" and token.strip('"') == "mpath":
+                return token
+            # the signs of a regular expression stay
+            return re.sub(r"(?:(?:eui|uuid|nvme)\.)?\w[\w-]+", lambda word: self._word(word[0], keyword), token)
+
+        return _TOKEN.sub(replaced, line)
+
+    def _word(self, word: str, keyword: str) -> str:
+        return self._wwid(word) if keyword == "wwid" else self._name("word", word)
+
+    def _alias(self, name: str) -> str:
+        """Replace the name of a LUN, unless multipath made it up."""
+        return name if re.fullmatch(r"mpath[a-z]{1,3}", name) else self._name("lun", name)
+
+    def _wwids(self, wwids: tuple[str, ...]) -> tuple[str, ...]:
+        return tuple(map(self._wwid, wwids))
 
     def _number(self, kind: str, text: str) -> int:
         return self._numbers[kind].setdefault(text, len(self._numbers[kind]) + 1)
@@ -57,9 +169,16 @@ class Anonymizer:
         return text and f"{kind}{self._number(kind, text)}"
 
     def _wwid(self, wwid: str) -> str:
+        """Replace a WWID by one of its type and length, because rules compare only those."""
+        if not wwid or UNNAMED.fullmatch(wwid):
+            return wwid
         # the LUNs of an array begin alike, which reports rely on
         digits = f"{self._number('vendor', wwid[:8]):06x}{self._number('wwid', wwid):025x}"
-        return wwid and ("eui.0" if is_namespace(wwid) else "36") + digits
+        if is_namespace(wwid):
+            return f"{wwid.partition('.')[0]}.0{digits}"
+        if not re.fullmatch(r"[23](?:[0-9a-f]{8}){2,4}", wwid):
+            return f"S0{digits}"
+        return wwid[:2] + digits[:6] + digits[8 - len(wwid) :]
 
     def _end(self, name: Text) -> Text:
         """Replace the name of a port, an array or a fabric."""
@@ -83,7 +202,7 @@ class Anonymizer:
     def _map(self, of: AnyMap) -> AnyMap:
         groups = tuple(replace(group, paths=tuple(map(self._path, group.paths))) for group in of.path_groups)
         wwid = self._wwid(of.uuid)
-        return replace(of, uuid=wwid, name=self._name("lun", of.name) if of.alias else wwid, path_groups=groups)
+        return replace(of, uuid=wwid, name=self._alias(of.name) if of.alias else wwid, path_groups=groups)
 
     def _path(self, of: Path) -> Path:
         return replace(

@@ -10,40 +10,25 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.capture import listings, map_settings, reply, subsystems, topology
+from pathfleet.capture import facts, listings, messages, reply, subsystems, topology
+from pathfleet.capture.inputs import subject_of as subject_of  # noqa: PLC0414 - a public name of this module
 from pathfleet.capture.kernel import with_kernel
 from pathfleet.capture.model import LINES_LIMIT, Capture, Kind, Output, paths
 from pathfleet.capture.topology import Topology
 from pathfleet.capture.tree import Tree
+from pathfleet.core.config import effective
 from pathfleet.core.paths import dmstatus, nvme
 from pathfleet.core.paths.health import initiator_of, target_of
 from pathfleet.core.paths.maps import Daemon, Map, refusal, version_in
 from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
-from pathfleet.system.examine_disks import Mounts
 from pathfleet.system.ports import ip_address
+from pathfleet.system.stack import Mounts, unescaped
 
 #: By subject.
 Outputs = Mapping[str, Sequence[Output]]
 
 _CONFIG_LIMIT: Final = 2 * 1024 * 1024
-#: The subject of each command. sos names a file after its command, with dots for slashes.
-_COMMANDS: Final = re.compile(
-    r"(?:sudo )?(?:/\S*/)?(?:"
-    r"(?P<maps>multipath (?:-v ?[0-9] )?-ll?\b.*|multipathd .*(?:topology|json|(?:show|list) (?:paths|maps)).*)"
-    r"|(?P<config>multipathd .*show config.*)|(?P<files>multipath -[tT])|(?P<dmsetup>dmsetup status(?: --target.*)?)"
-    r"|(?P<nvme>nvme list-subsys(?! -v$).*)|(?P<sessions>iscsiadm -m session -P ?[123])"
-    r"|(?P<addresses>ip (?:-\w+ )*a(?:ddr(?:ess)?)?(?: show)?)"
-    r"|(?P<disks>ls (?:-\S+ )+.sys.block.?)|(?P<links>ls (?:-\S+ )+.dev(?:.disk.?(?:by-[*p]\S*)?)?)"
-    r"|(?P<classes>(?:udevadm info -a .sys.class.|systool (?:-v )?-v?c )fc.(?:host|remote.ports).*)"
-    r"|(?P<hostname>hostname|uname -[an])|(?P<date>date(?: -R| -u| --utc)?))"
-)
-
-
-def subject_of(command: str) -> str | None:
-    """Return what the output of a command is about, None if nothing reads it."""
-    found = _COMMANDS.fullmatch(" ".join(command[:200].split()))
-    return found.lastgroup if found else None
 
 
 def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -> Capture:
@@ -56,7 +41,8 @@ def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -
     capture = Capture(told[1] if told else name, kind, next(_times(outputs), time))
     if sum(each.text.count("\n") for of in outputs.values() for each in of) > LINES_LIMIT:
         return replace(capture, trouble=f"it has more than {LINES_LIMIT} lines, which is the limit")
-    tree, found = Tree(), _maps(outputs.get("maps", ()))
+    listed = outputs.get("maps", ())
+    tree, found = Tree(), _maps(listed)
     _fill(tree, outputs, found)
     ports = {device: Port(hctl=address) for device, address in found.addresses.items()}
     for output in outputs.get("links", ()):
@@ -76,13 +62,20 @@ def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -
         maps=tuple(found.maps),
         rounded=found.sizes,
         ports=ports,
-        settings=map_settings.of_maps(found.maps, config, found.settings),
+        settings=effective.of_maps(found.maps, config, found.settings),
     )
-    capture = with_kernel(capture, tree, status, _mounts(text("mounts") if "mounts" in outputs else "unreadable"))
+    mounts = _mounts(text("mounts") if "mounts" in outputs else "unreadable")
+    capture = with_kernel(capture, tree, status, mounts)
     if not (daemon or "maps" in outputs or capture.namespaces or capture.trouble):
         return replace(capture, trouble="it has no output of `multipath -ll`, and no NVMe over fabrics")
     lacks = _lacks(capture, outputs, has_disks=any(tree.real_path(f"block/{n}") for n in tree.names("block") or ()))
-    return replace(capture, lacks=(*lacks, *(["settings"] if capture.maps and not config else [])))
+    capture = replace(
+        capture,
+        lacks=(*lacks, *(["settings"] if capture.maps and not config else [])),
+        daemon=Daemon.NOT_RUNNING if capture.maps and messages.daemon_is_down(listed) else capture.daemon,
+        messages=messages.faults(listed),
+    )
+    return facts.of_outputs(capture, outputs, tree, config, mounts)
 
 
 def _fill(tree: Tree, outputs: Outputs, found: Topology) -> None:
@@ -141,10 +134,10 @@ def _missing(outputs: Outputs, found: Topology, tree: Tree, in_kernel: int, daem
         return None if tree.names("block") else "the disks in /sys/block cannot be listed"
     if in_kernel > len(found.maps):
         return f"`dmsetup status` has {in_kernel} maps, but `multipath -ll` only {len(found.maps)}"
-    messages = [each for each in outputs.get("maps", ()) if "{" not in each.text]
+    texts = [each for each in outputs.get("maps", ()) if "{" not in each.text]
     fabrics = {tree.attribute("nvme", name, "transport") for name in tree.names("class/nvme") or ()} - {"pcie"}
-    if messages and not (found.maps or fabrics or "dmsetup" in outputs):
-        return messages[0].at(messages[0].line, "no map is listed: the host has none, or the text is cut off")
+    if texts and not (found.maps or fabrics or "dmsetup" in outputs):
+        return texts[0].at(texts[0].line, "no map is listed: the host has none, or the text is cut off")
     return None
 
 
@@ -160,8 +153,8 @@ def _times(outputs: Outputs) -> Iterator[int]:
 
 def _mounts(text: str) -> tuple[Mounts, str | None]:
     found: dict[str | None, list[str]] = {}
-    for device, _, place in (line.partition(" ") for line in text.split("\n")):
-        found.setdefault(device, []).append(place)
+    for device, _, place in (line.partition(" ") for line in text.split("\n") if line):
+        found.setdefault(device, []).append(unescaped(place))
     return found, "the mounts are unknown" if "unreadable" in found else None
 
 

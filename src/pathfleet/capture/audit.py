@@ -8,15 +8,20 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.capture import problems, replay
+from pathfleet.capture import facts, problems, replay, scsi
 from pathfleet.capture.changes import Difference, differences
-from pathfleet.capture.model import LACKS, Capture, Kind
+from pathfleet.capture.model import LACKS, NEEDS, Capture, Kind
+from pathfleet.core.doctor.findings import SEVERITIES, Captured
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.doctor.rules.captures import apart
 from pathfleet.core.fabric.components import FabricDocument
-from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.document import CauseEntry, CausesDocument
 from pathfleet.core.fabric.impact import Doubt, Impact
-from pathfleet.core.fabric.naming import listed
+from pathfleet.core.fabric.naming import Names, listed
+from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.matrix import NodeRow
+from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import Versions
 from pathfleet.core.typed import in_order
 from pathfleet.core.view import Source, Status, Values, View
@@ -39,11 +44,12 @@ class Origin(Struct, frozen=True):
 
 
 class NotExamined(Struct, frozen=True):
-    """What the captures of these nodes lack, and the command that supplies it."""
+    """What the captures of these nodes lack, and the command that supplies it. `rules`: the codes that need it."""
 
     what: str
     nodes: tuple[str, ...]
     command: str
+    rules: tuple[str, ...] = ()
 
 
 class Audit(Status, frozen=True, kw_only=True, rename="kebab"):
@@ -57,12 +63,31 @@ class Audit(Status, frozen=True, kw_only=True, rename="kebab"):
     impact: Impact | None = None
 
 
-class _Captured(View):
-    """A view in which the nodes in `unread` are unknown, each for its reason."""
+class _Fabric(Fabric):
+    """A SAN without agents. `further` has the causes that need no ports."""
 
-    def __init__(self, values: Values, unread: Mapping[str, str]) -> None:
+    def __init__(self, further: Iterable[CauseEntry]) -> None:
         super().__init__()
-        self._reasons, self.online, self.source = unread, dict.fromkeys(values, True), Source(is_complete=False)
+        self._further = tuple(further)
+
+    @property
+    def names(self) -> Names:
+        return replace(super().names, has_agents=False)
+
+    def causes(self, now: float) -> CausesDocument:
+        found = super().causes(now)
+        causes = sorted((*found.causes, *self._further), key=lambda each: SEVERITIES.index(each.severity))
+        return replace(found, causes=tuple(causes))
+
+
+class _Captured(View):
+    """A view in which the nodes whose capture has a trouble are unknown for that reason."""
+
+    def __init__(self, values: Values, captures: Mapping[str, Captured], further: Iterable[CauseEntry]) -> None:
+        super().__init__()
+        self.fabric = _Fabric(further)
+        self._reasons = {node: each.trouble for node, each in captures.items()}
+        self.captures, self.online, self.source = captures, dict.fromkeys(values, True), Source(is_complete=False)
         self.take_files({}, _NOW)
         self.take(values)
         self.update(_NOW)
@@ -73,6 +98,13 @@ class _Captured(View):
             return found
         nvme = found.published.nvme and replace(found.published.nvme, trouble=why)
         return column.judge(node, found.online, replace(found.published, trouble=why, nvme=nvme), now)
+
+
+def _needing(lack: str) -> tuple[str, ...]:
+    """Return the codes of the rules that cannot run, or only in part."""
+    if lack == "keys":
+        return ("reservation-key-shared",)
+    return tuple(rule.code for rule in RULES if not {*rule.needs}.isdisjoint(NEEDS.get(lack, ())))
 
 
 class Audited:
@@ -90,25 +122,38 @@ class Audited:
             node: replay.values(each, self._peers, self._old.get(node), _NOW) for node, each in self._all.items()
         }
         self._unread = {node: each.trouble for node, each in self._all.items() if each.trouble}
-        self.view = _Captured(values, self._unread)
+        told = {
+            node: Captured(
+                each.time if each.is_known else None,
+                each.trouble,
+                self._old[node].trouble if node in self._old else None,
+            )
+            for node, each in (self._old | self._all).items()
+        }
+        told |= {node: Captured(earlier_trouble=told[node].earlier_trouble) for node in told.keys() - self._all.keys()}
+        self._apart = apart(told)
+        self.view = _Captured(values, told, (cause for each in captures for cause in scsi.causes(each)))
 
     def document(self, parts: Sequence[str] = ()) -> Audit:
         """Return the result, with the impact of taking out these parts. Raises NotFound."""
         status = self.view.status(_NOW)
         silent = {f"{kind}:{node}" for node in self._unread for kind in ("report", "daemon")}
         status = replace(status, causes=tuple(self._cause(each) for each in status.causes if each.id not in silent))
-        found = problems.problems(status, self._all, self._old.values())
+        found = problems.of_audit(status, self._all)
         words = {each.plugin for each in found} | {"UNKNOWN" for row in status.nodes if not row.maps_known}
         return Audit(
             status.luns,
             [self._row(row) for row in status.nodes],
             status.warnings,
             status.causes,
-            problems=found,
+            problems=tuple(each for each in found if not each.advice),
+            advice=tuple(each for each in found if each.advice),
+            unexamined=status.unexamined,
+            harm=status.harm,
             result=next((result for word, result in _RESULTS.items() if word in words), "healthy"),
             captures=tuple(Origin(node, self._all[node].kind, self._all[node].time) for node in in_order(self._all)),
             not_examined=tuple(
-                NotExamined(what, nodes, command)
+                NotExamined(what, nodes, command, _needing(key))
                 for key, (what, command) in LACKS.items()
                 if (nodes := self._lacking(key))
             ),
@@ -118,7 +163,7 @@ class Audited:
         )
 
     def _lacking(self, *keys: str) -> tuple[str, ...]:
-        lacks = {node: {*each.lacks} for node, each in self._all.items() if not each.trouble}
+        lacks = {node: facts.lacks_of(each) for node, each in self._all.items() if not each.trouble}
         for node in lacks.keys() - self._old.keys():
             lacks[node].add("earlier")
         return tuple(in_order(node for node, of in lacks.items() if of.intersection(keys)))
@@ -127,18 +172,21 @@ class Audited:
         """Return the doubts about whether the captures show one moment."""
         untimed = self._lacking("time") if len(self._new) > 1 else ()
         unknown = f"It is not known when {listed(untimed)} had this state." if untimed else None
-        return [*filter(None, (problems.apart(self._new.values()), unknown))]
+        return [*filter(None, (self._apart, unknown))]
 
     def _cause(self, cause: CauseEntry) -> CauseEntry:
         effect = " ".join((cause.effect, *self._times()))
-        return replace(cause, effect=effect, remedy=problems.without_agents(cause.remedy), since=None, settled=True)
+        return replace(cause, effect=effect, since=None, settled=True)
 
     def _row(self, row: NodeRow) -> NodeRow:
         capture = self._all[row.node]
         is_told = not capture.trouble and (
             capture.kind in ("ssh", "script", "node") or (capture.maps and not capture.rounded)
         )
-        return replace(row, daemon=row.daemon if is_told else "unknown", versions=Versions(None, capture.release))
+        daemon = row.daemon if is_told else "unknown"
+        if not capture.trouble and capture.daemon is Daemon.NOT_RUNNING:
+            daemon = capture.daemon.value
+        return replace(row, daemon=daemon, versions=Versions(None, capture.release))
 
     def _impact(self, parts: Iterable[str]) -> Impact:
         try:
@@ -152,7 +200,7 @@ class Audited:
         if found.is_safe and (nodes := self._lacking("cables")):
             doubt = Doubt(nodes, "the capture does not show which addresses share a cable")
             found = replace(found, answer="cannot-tell", reason="other paths may depend on it", doubts=(doubt,))
-        if found.is_safe and problems.apart(self._new.values()):
+        if found.is_safe and self._apart:
             found = replace(found, answer="cannot-tell", reason="the captures show different times")
         scope = "This covers only the captured hosts at the time of their capture, and no paths that come and go."
         return replace(found, limits=(*found.limits, *self._times(), scope))

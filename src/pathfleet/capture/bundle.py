@@ -36,8 +36,7 @@ def write(captures: Sequence[Capture], file: Path) -> None:
     """Write a new file that only its owner can read. Raises PathfleetError."""
     packed, size = io.BytesIO(), 0
     with gzip.GzipFile(fileobj=packed, mode="wb", compresslevel=6, mtime=0) as stream:
-        for each in (_Head(VERSION, len(captures), __version__), *map(_without_quotes, captures)):
-            line = msgspec.json.encode(each) + b"\n"
+        for line in lines(captures):
             size += stream.write(line)
             if why := _excess(line, size):
                 raise PathfleetError(f"cannot write {file}: {why}")
@@ -50,6 +49,12 @@ def write(captures: Sequence[Capture], file: Path) -> None:
         if is_created:
             file.unlink(missing_ok=True)
         raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
+
+
+def lines(captures: Sequence[Capture]) -> Iterator[bytes]:
+    """Yield the lines of a bundle."""
+    for each in (_Head(VERSION, len(captures), __version__), *map(_without_quotes, captures)):
+        yield msgspec.json.encode(each) + b"\n"
 
 
 def _without_quotes(capture: Capture) -> Capture:

@@ -12,6 +12,8 @@ from pathfleet.capture.replay import Peers, comparable, snapshot
 from pathfleet.core.paths.health import flags, target_of, usable
 from pathfleet.core.typed import in_order
 
+_NOT_OF_MAPS = frozenset(("time", "uses", "identity", "answers", "lvm", "files", "keys"))
+
 
 class Difference(Struct, frozen=True):
     """One change of these LUNs on these nodes. Without `luns`, it is a change of the nodes."""
@@ -43,7 +45,7 @@ def _of_node(old: Capture | None, new: Capture | None, peers: Peers) -> Iterator
         return
     if old.release and new.release:
         yield "", "multipath-tools", old.release, new.release
-    is_alike = {*old.lacks, "time"} == {*new.lacks, "time"}
+    is_alike = {*old.lacks} ^ {*new.lacks} <= _NOT_OF_MAPS
     before, after = (_described(comparable(*pair), peers, is_alike) for pair in ((old, new), (new, old)))
     for wwid in {*before, *after}:
         first, second = (each.get(wwid, {"usable paths": "no LUN"}) for each in (before, after))

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from typing import Protocol
 
 from msgspec.structs import replace
 
+from pathfleet.agent import connections
 from pathfleet.agent.kernel import KernelPaths
 from pathfleet.capture.model import Capture, paths
 from pathfleet.capture.tree import Unwatched
@@ -18,11 +20,23 @@ from pathfleet.system.connections import Connections
 from pathfleet.system.examine_disks import Mounts
 from pathfleet.system.nvme import Namespaces
 from pathfleet.system.ports import completed, pci_function
+from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.unmapped import UnmappedDisks
 
 
-def with_kernel(capture: Capture, sysfs: Unwatched, status: KernelPaths, mounts: tuple[Mounts, str | None]) -> Capture:
+class Reader(connections.Reader, connections.DeviceReader, Protocol):
+    """The source of connections and of disks without a map."""
+
+
+def with_kernel(
+    capture: Capture,
+    sysfs: Sysfs,
+    status: KernelPaths,
+    mounts: tuple[Mounts, str | None],
+    reader: Reader | None = None,
+) -> Capture:
     """Return a capture with namespaces, sizes, ports and connections. Its own ports count where sysfs has none."""
+    unwatched = sysfs if isinstance(sysfs, Unwatched) else Unwatched(sysfs.root)
     listed = {map_.uuid for map_ in capture.maps}
     unlisted = [
         Map(each.name or wwid, wwid, each.dm)
@@ -31,14 +45,18 @@ def with_kernel(capture: Capture, sysfs: Unwatched, status: KernelPaths, mounts:
     ]
     is_listed = capture.daemon is Daemon.RUNNING and not capture.trouble
     maps, nvme = (*capture.maps, *(unlisted if is_listed else ())), Namespaces(sysfs).read()
-    ports = {**capture.ports, **nvme.facts.ports}
+    # a controller that reconnects hides its local address
+    ports = capture.ports | {
+        path: replace(port, initiator=port.initiator or unwatched.facing(port.target))
+        for path, port in nvme.facts.ports.items()
+    }
     if sysfs.names("block"):
         for device, port in sysfs.ports(path.dev for path in paths(*maps)).items():
             ports[device] = completed(port, ports.get(device, port))
-    reader = Connections(sysfs, clock=float, interfaces=lambda: sysfs.interfaces)
     luns = (*maps, *nvme.namespaces)
     mapped = frozenset((*(path.dev for path in paths(*luns)), *(lun.sysfs for lun in luns)))
-    unmapped = UnmappedDisks(sysfs, float, lambda: mounts).read(mapped)
+    unmapped = reader.unmapped(mapped) if reader else UnmappedDisks(sysfs, float, lambda: mounts).read(mapped)
+    reader = reader or Connections(sysfs, clock=float, interfaces=lambda: unwatched.interfaces)
     access = ((path.dev, reader.access_state(path.dev)) for path in paths(*maps) if path.dev in ports)
     found = replace(
         capture,
@@ -52,26 +70,26 @@ def with_kernel(capture: Capture, sysfs: Unwatched, status: KernelPaths, mounts:
         sessions=reader.read(),
         access={device: state for device, state in access if state and state != "active/optimized"},
         unmapped=unmapped,
-        mounts=tuple(place for device, of in mounts[0].items() if (device or "0")[0] in "123456789" for place in of),
+        mounts=tuple(place for device, of in mounts[0].items() if (device or "0")[0] in "123456789/" for place in of),
     )
-    found = replace(found, idle=_idle(found, sysfs, reader))
+    found = replace(found, idle=_idle(found, sysfs, unwatched.interfaces, reader))
     return _with_ends(found, {**ports, **{disk.device: disk.port for disk in unmapped}}, reader)
 
 
-def _idle(capture: Capture, sysfs: Unwatched, reader: Connections) -> tuple[Initiator, ...]:
+def _idle(capture: Capture, sysfs: Sysfs, addresses: Iterable[str], reader: Reader) -> tuple[Initiator, ...]:
     """Return the ports without a session. Their link shows at which end an earlier session was lost."""
     wwpns = (sysfs.attribute("fc_host", host, "port_name") for host in sysfs.names("class/fc_host") or ())
-    ports = dict.fromkeys(filter(None, wwpns), "fc") | dict.fromkeys(sysfs.interfaces, "iscsi")
+    ports = dict.fromkeys(filter(None, wwpns), "fc") | dict.fromkeys(addresses, "iscsi")
     busy = {session.initiator.name for session in capture.sessions}
     return tuple(reader.current(Initiator(name, kind)) for name, kind in ports.items() if name not in busy)
 
 
-def _in_kernel(map_: Map, sysfs: Unwatched, status: KernelPaths) -> KernelMap:
+def _in_kernel(map_: Map, sysfs: Sysfs, status: KernelPaths) -> KernelMap:
     found = status.get(unmangled(map_.name))
     return KernelMap(len(sysfs.map_slaves(map_.sysfs) or ()) if found is None else len(found), found)
 
 
-def _with_ends(capture: Capture, ports: Mapping[str, Port], reader: Connections) -> Capture:
+def _with_ends(capture: Capture, ports: Mapping[str, Port], reader: Reader) -> Capture:
     groups, attachments = dict[str, int](), dict[str, tuple[str | None, bool | None]]()
     for device, port in ports.items():
         if port.target and port.target not in groups and (group := reader.port_group(device)) is not None:

@@ -65,6 +65,8 @@ def _sessions(output: Output, tree: Tree) -> None:
     for line in _lines(output):
         key, _, value = line.partition(": ")
         told[key] = value = next(iter(value.split()), "")
+        if key == "SID" and (name := told.pop("Iface Initiatorname", "")).startswith(("iqn.", "eui.", "naa.")):
+            tree.write(f"class/iscsi_session/session{value}", initiatorname=name)
         if key in ("iSCSI Session State", "Host Number"):
             link = (
                 f"devices/host{value}/"

@@ -9,6 +9,7 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.observation import Session, Unmapped
 from pathfleet.core.fabric.report import Initiator
+from pathfleet.core.facts import NodeFacts
 from pathfleet.core.paths.health import KernelMap
 from pathfleet.core.paths.maps import Daemon, Map, Path
 from pathfleet.core.paths.nvme import Namespace
@@ -26,6 +27,7 @@ CAPTURES_LIMIT: Final = 2000
 Kind = Literal["text", "script", "ssh", "node", "sos", "supportconfig", "pvereport", "unreadable"]
 
 _ALL: Final = "pathfleet audit --sudo ssh://HOST"
+_AS_ROOT: Final = "sudo pathfleet bundle"
 #: What a capture can lack, with the command that supplies it.
 LACKS: Final = {
     "maps": ("multipath maps", "multipath -ll"),
@@ -40,8 +42,23 @@ LACKS: Final = {
     "nvme": ("native NVMe multipath", "nvme list-subsys"),
     "namespaces": ("single NVMe namespaces: each row is a subsystem", _ALL),
     "ana": ("ANA states, without which a live NVMe path is unknown", "nvme list-subsys /dev/DEVICE"),
+    "uses": ("file systems and devices on a single path", _ALL),
+    "identity": ("the WWID that the kernel has for each path", _ALL),
+    "answers": ("the WWID that each path gives now", _AS_ROOT),
+    "lvm": ("the devices that LVM uses", "pvs -a"),
+    "files": ("the files of multipath", _ALL),
+    "keys": ("whether nodes share a reservation key", "pathfleet doctor"),
     "earlier": ("paths and LUNs that have disappeared from all nodes", "--compare OLD"),
     "time": ("the time of the capture", "date -R"),
+}
+#: The needs of rules that each lack leaves unmet.
+NEEDS: Final = {
+    "settings": ("effective",),
+    "uses": ("disks",),
+    "identity": ("answers",),
+    "answers": ("answers",),
+    "lvm": ("lvm",),
+    "files": ("files", "wwids"),
 }
 
 
@@ -50,7 +67,8 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
 
     `sizes`, `ports` and `access` (ALUA states) are by device. `rounded` sizes such as `1.5T` and `kernel` are by WWID.
     `groups` is by target port, and `attachments` by initiator port. `settings` has values with their WWIDs.
-    `idle` has the ports of the node that have no session.
+    `idle` has the ports of the node that have no session. `messages`: faults that multipath printed, with their kind.
+    Release 0.3 wrote no `facts`. With `maps`, the `daemon` is not running only if multipath printed that.
     """
 
     node: str
@@ -75,11 +93,18 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     mounts: tuple[str, ...] = ()
     settings: tuple[tuple[dict[str, str], tuple[str, ...]], ...] = ()
     idle: tuple[Initiator, ...] = ()
+    messages: tuple[tuple[str, str], ...] = ()
+    facts: NodeFacts | None = None
 
     @property
     def luns(self) -> tuple[Map, ...]:
         """The maps and namespaces."""
         return (*self.maps, *self.namespaces)
+
+    @property
+    def with_alua(self) -> set[str]:
+        """The WWIDs of the maps for which a listing shows the ALUA handler."""
+        return {wwid for values, wwids in self.settings if values.get("hwhandler") == "1 alua" for wwid in wwids}
 
     @property
     def is_known(self) -> bool:

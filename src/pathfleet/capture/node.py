@@ -2,52 +2,71 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 from pathlib import Path
 
 from msgspec.structs import replace
 
 from pathfleet.agent.kernel import KernelPaths
-from pathfleet.capture import map_settings
-from pathfleet.capture.kernel import with_kernel
+from pathfleet.capture.facts import with_facts
+from pathfleet.capture.kernel import Reader, with_kernel
 from pathfleet.capture.model import Capture, paths
 from pathfleet.capture.tree import Unwatched
+from pathfleet.core.config import effective
+from pathfleet.core.facts import NodeFacts
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.errors import CannotTell, NotInstalled, NotRunning
+from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
 from pathfleet.system import addresses, devicemapper
+from pathfleet.system.examine import examine, of_daemon
 from pathfleet.system.examine_disks import mounts_below
+from pathfleet.system.facts import Outputs
 from pathfleet.system.multipathd import Multipathd
+from pathfleet.system.sysfs import Sysfs
+
+_ASK_SECONDS = 30.0
 
 
 async def read(settings: Settings) -> Capture:
-    """Return the capture of this node."""
-    capture = await _of_daemon(
-        Capture(settings.node, "node", int(time.time())), Multipathd(settings.multipathd_socket)
-    )
-    sysfs = Unwatched(Path(settings.sysfs))
+    """Return the capture of this node. Only root gets LVM and the answers of the disks."""
+    multipathd, sysfs = Multipathd(settings.multipathd_socket), Unwatched(Path(settings.sysfs))
+    facts = await examine(settings.node, multipathd=multipathd, sysfs=sysfs.root)
+    outputs = replace(await of_daemon(multipathd, _ASK_SECONDS), mounts=mounts_below(sysfs.root.parent))
     with suppress(OSError):
         sysfs.interfaces = addresses.interfaces()
     status: KernelPaths = {}
-    if (sysfs.multipath_maps() or {}).keys() - {map_.uuid for map_ in capture.maps if paths(map_)}:
+    if (sysfs.multipath_maps() or {}).keys() - {map_.uuid for map_ in outputs.maps or () if paths(map_)}:
         with suppress(CannotTell):
             status = await devicemapper.kernel_paths()
-    if sysfs.names("block") is None:
-        capture = replace(capture, lacks=(*capture.lacks, "sizes", "links", "disks", "nvme"))
-    return with_kernel(capture, sysfs, status, mounts_below(sysfs.root.parent))
+    return capture_of(facts, sysfs, outputs, status)
 
 
-async def _of_daemon(capture: Capture, multipathd: Multipathd) -> Capture:
-    try:
-        capture = replace(capture, maps=await multipathd.maps(), release=await multipathd.version())
-    except NotRunning as error:
-        return replace(capture, daemon=Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING)
-    except CannotTell as error:
-        return replace(capture, trouble=str(error))
-    config = ""
-    with suppress(NotRunning, CannotTell):
-        config = await multipathd.effective()
-    return replace(
-        capture, settings=map_settings.of_maps(capture.maps, config, {}), lacks=() if config else ("settings",)
+def capture_of(
+    facts: NodeFacts, sysfs: Sysfs, outputs: Outputs, status: KernelPaths, reader: Reader | None = None
+) -> Capture:
+    """Return the capture of a node from its facts, its sysfs, and the replies of multipathd with the mounts.
+
+    `status` has the kernel's paths of the maps. `reader` gives the connections, if sysfs does not have them.
+    """
+    is_silent, maps = outputs.daemon == Daemon.NOT_RESPONDING, outputs.maps or ()
+    unread = [each.what for each in facts.unexamined]
+    lacks = {
+        "settings": outputs.maps is not None and not outputs.effective,
+        **dict.fromkeys(("sizes", "links", "disks", "nvme"), sysfs.names("block") is None),
+        "uses": "disks" in unread,
+        "lvm": "LVM" in unread,
+        "files": any("multipath" in each and "/" in each for each in unread),
+        "answers": maps and not any(disk.answered for disk in facts.disks or ()),
+    }
+    capture = Capture(
+        facts.node,
+        "node",
+        facts.time,
+        trouble=outputs.reason if is_silent else None,
+        lacks=tuple(key for key, does in lacks.items() if does),
+        daemon=Daemon.RUNNING if is_silent else Daemon(outputs.daemon),
+        release=outputs.version,
+        maps=maps,
+        settings=effective.of_maps(maps, outputs.effective or ""),
     )
+    return with_facts(with_kernel(capture, sysfs, status, outputs.mounts, reader), facts)

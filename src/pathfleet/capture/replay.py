@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Final
 
@@ -9,20 +10,27 @@ from msgspec.structs import replace
 
 from pathfleet._version import __version__
 from pathfleet.agent.connections import Connections
-from pathfleet.capture import topology
+from pathfleet.capture import facts as captured
+from pathfleet.capture import scsi, topology
 from pathfleet.capture.model import SIZE_LIMIT, Capture, paths
 from pathfleet.core import wire
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.rules import captures as rules
+from pathfleet.core.doctor.rules.now import daemon_not_running
+from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.observation import Session, Unmapped
 from pathfleet.core.fabric.report import UNREADABLE, Initiator
 from pathfleet.core.paths import arrays
-from pathfleet.core.paths.health import Facts, judge_all
+from pathfleet.core.paths.health import Facts, Health, judge_all
 from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.core.paths.ports import Port
-from pathfleet.core.report import detail, node, report
+from pathfleet.core.report import detail, examination, node, report
+from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.snapshot import Snapshot, contents
 
 _NO_PORT: Final = Port()
+_OF_MESSAGES: Final = {"wwid": rules.listing_wwid_differs, "file": rules.listing_config_fault}
 _REASONS: Final = {
     Daemon.NOT_RUNNING: "multipathd is not running",
     Daemon.NOT_INSTALLED: "multipathd is not installed",
@@ -50,7 +58,9 @@ class Peers:
 def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> Snapshot:
     """Return the LUNs of a capture. Those that the node had `before` are expected, if the capture could show them."""
     sizes = {lun.sysfs: size for lun in capture.luns if (size := peers.size(capture, lun))}
-    facts = Facts(sizes, capture.ports, capture.kernel, peers.paths)
+    siblings = {wwid: most for wwid, most in scsi.paths_of_siblings(capture).items() if wwid in peers.paths}
+    expected = peers.paths | {wwid: max(most, peers.paths[wwid]) for wwid, most in siblings.items()}
+    facts = Facts(sizes, scsi.ports(capture), capture.kernel, expected, mixed=scsi.mixed(capture))
     had = comparable(before, capture) if before else replace(capture, maps=(), namespaces=())
 
     def source(now: tuple[Map, ...], then: tuple[Map, ...]) -> Snapshot:
@@ -59,14 +69,34 @@ def snapshot(capture: Capture, peers: Peers, before: Capture | None = None) -> S
 
     nqns = {each.association.hostnqn for lun in capture.namespaces for each in lun.subsystem.controllers} - {""}
     nvme = replace(source(capture.namespaces, had.namespaces), host_nqns=tuple(sorted(nqns)))
+    daemon = Daemon.RUNNING if _known_without_daemon(capture) else capture.daemon
+    maps = source(capture.maps, had.maps)
     return replace(
-        source(capture.maps, had.maps),
-        daemon=Daemon.NOT_RUNNING if capture.unchecked_maps and not capture.trouble else capture.daemon,
-        reason=_REASONS.get(capture.daemon),
+        maps,
+        gone={**_without_maps(capture), **maps.gone},
+        daemon=Daemon.NOT_RUNNING if capture.unchecked_maps and not capture.trouble else daemon,
+        reason=_REASONS.get(daemon),
         version=capture.release,
         unchecked_maps=capture.unchecked_maps,
         nvme=nvme if nvme.verdicts or nvme.gone else None,
     )
+
+
+def _known_without_daemon(capture: Capture) -> str | None:
+    """Return why multipathd is needed, if it does not run and the state of the LUNs is known anyway."""
+    if capture.maps and capture.daemon is Daemon.NOT_RUNNING:  # `multipath -ll` tests the paths itself
+        return f"the kernel has {count(len(capture.maps), 'map')}"
+    luns = len(_without_maps(capture))
+    return f"the disks of {count(luns, 'LUN')} in /etc/multipath/wwids have no map" if luns else None
+
+
+def _without_maps(capture: Capture) -> dict[str, MapReport]:
+    """Return the LUNs that the wwids file lists, and that have several disks but no multipathd to make their map."""
+    facts = capture.facts
+    if facts is None or facts.maps or capture.daemon is not Daemon.NOT_RUNNING:
+        return {}
+    disks = Counter(disk.wwid for disk in facts.disks or ())
+    return {wwid: MapReport(Health.FAILED, 0, disks[wwid]) for wwid in facts.wwids or () if disks[wwid] > 1}
 
 
 def comparable(capture: Capture, other: Capture) -> Capture:
@@ -93,10 +123,30 @@ def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> 
     if before and "ports" not in capture.lacks and ("links" in before.lacks) == ("links" in capture.lacks):
         reader.show(before, snapshot(before, peers), connections)
     found = replace(found, connections=reader.show(capture, found, connections))
-    told = {**contents(found), node.KEY: node.content(found.info(now, __version__))}
+    info = replace(found.info(now, __version__), examines=examination.VERSION)
+    told = {**contents(found), node.KEY: node.content(info)}
     if (details := told.get(detail.KEY)) and "cut" in details:  # no store limits the names here
         told[detail.KEY] = detail.content(found.verdicts, found.facts, report=str(details["report"]), limit=SIZE_LIMIT)
-    return {key: wire.stamp(content, now) for key, content in told.items() if content is not None}
+    stamped = {key: wire.stamp(content, now) for key, content in told.items() if content is not None}
+    return stamped | {examination.KEY: examination.encode(_examination(capture), SIZE_LIMIT)}
+
+
+def _examination(capture: Capture) -> Examination:
+    """Return the matches of the node's facts, and of the messages in its listing. `lacks` names the rest."""
+    facts = captured.of_capture(capture)
+    found = local.examination(facts)
+    told = [
+        (rule, text)
+        for kind, text in capture.messages
+        if (rule := _OF_MESSAGES.get(kind)) and not (kind == "file" and facts.files)  # `config-lint` has read them
+    ]
+    if why := _known_without_daemon(capture):
+        told.append((daemon_not_running, f"multipathd is not running, and {why}"))
+    matches = (
+        LocalMatch(rule.code, rule.severity, "node", capture.node, text[: examination.TEXT_LIMIT])
+        for rule, text in told
+    )
+    return replace(found, matches=(*found.matches, *matches))
 
 
 class _Reader:

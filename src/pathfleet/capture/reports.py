@@ -13,7 +13,8 @@ from typing import IO, Final
 
 from pathfleet import saved
 from pathfleet.capture import texts
-from pathfleet.capture.assemble import assemble, subject_of
+from pathfleet.capture.assemble import assemble
+from pathfleet.capture.inputs import FILE, FILES, subject_of
 from pathfleet.capture.model import SIZE_LIMIT, Capture, Kind, Output
 from pathfleet.errors import CannotTell
 
@@ -27,7 +28,8 @@ _USEFUL: Final = re.compile(
     r"(?P<report>(?:[^/]*/){0,4}?)(?:sos_commands/\w+/(?P<command>[^/]+)"
     r"|sys/devices/.*/(?P<nvme>nvme[0-9]+/(?:model|cntrltype|state|transport|address|subsysnqn"
     r"|nvme[0-9]+c[0-9]+n[0-9]+/(?:ana_state|wwid|size|nsid|ro)))"
-    r"|(?P<sections>basic-environment|mpio|sysfs|fs-iscsi|fs-diskio|nvme|network)\.txt)"
+    r"|(?P<sections>basic-environment|mpio|sysfs|fs-iscsi|fs-diskio|nvme|network|lvm)\.txt"
+    rf"|(?P<file>{FILES}))"
 )
 
 
@@ -49,11 +51,13 @@ class _Reports:
                 self._times[name["report"]] = int(time)
 
     def captures(self, name: str) -> list[Capture]:
-        if not self._outputs:
+        # copies of the files can be elsewhere in a report, such as below `proc/1/root`
+        found = {key: of for key, of in self._outputs.items() if any(not each.startswith(FILE) for each, _ in of)}
+        if not found:
             raise CannotTell("it is no report of sos or supportconfig; if it has archives or texts, unpack it first")
         return [
             assemble(name, kind, texts.grouped(parts), self._times.get(report))
-            for (report, kind), parts in self._outputs.items()
+            for (report, kind), parts in found.items()
         ]
 
 
@@ -67,15 +71,23 @@ def _outputs(name: re.Match[str], stream: IO[bytes]) -> Iterator[tuple[str, Outp
         # a report can leave out `ana_state`, which must not look like a path without ANA
         unknown = f"file {directory.rpartition('/')[0]}/ana_grpid\n"
         yield "sysfs", Output(f"{unknown}file {directory} {stream.readline(512).decode(errors='replace')}")
-    elif "_-v" not in name["command"] and (subject := subject_of(name["command"].replace("_", " "))):
+    elif subject := f"{FILE}/{file}" if name["file"] else _subject(name["command"]):
         content = bytearray()
         while block := stream.read(_BLOCK):
             content += block
             if len(content) > SIZE_LIMIT:
                 raise CannotTell(f"{file} has more than {SIZE_LIMIT} bytes, which is the limit")
+        if file.endswith(".tailed") and subject in ("pvs", "lsblk"):
+            return
         if file.endswith(".tailed"):
             raise CannotTell(f"sos kept only the end of {file}")
         yield subject, Output(saved.decoded(bytes(content), file, errors="replace"), file)
+
+
+def _subject(file: str) -> str | None:
+    """Return the subject of the output of a command. The verbose ones have other forms, except that of `pvs`."""
+    subject = subject_of(file.replace("_", " "))
+    return None if "_-v" in file and subject != "pvs" else subject
 
 
 def is_report(directory: Path) -> bool:

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print the state of multipathing for `pathfleet audit`. This script only reads: it starts no daemon, writes no file,
-# and sends no command to a disk. It names each file that it reads, and none has a secret.
-# Usage: sh SCRIPT [ROOT] > FILE, where ROOT has sys and proc.
+# and sends no command to a disk. It names each file that it reads, and prints no secret and no comment of a file.
+# Usage: sh SCRIPT [ROOT] > FILE, where ROOT has sys, proc and etc.
 
 section() { printf '\n#pathfleet %s\n' "$1"; }
 
@@ -48,13 +48,29 @@ target() {
     done
 }
 
+# A LUN can have several names of one type, and the kernel may choose another than udev. Its page then shows both.
+other_names() {
+    read -r id <"$disk/device/wwid" || return
+    for holder in "$disk"/holders/dm-*; do
+        read -r uuid <"block/${holder##*/}/dm/uuid" || continue
+        case $id/$uuid in
+        */mpath-?"${id#*.}") ;;
+        naa.*/mpath-3* | eui.*/mpath-2*) echo page "$disk/device/vpd_pg83" $(od -An -v -tx1 "$disk/device/vpd_pg83") ;;
+        esac
+    done
+}
+
 sysfs() {
     targets=' '
     for disk in block/*; do
         resolve "$disk" || continue
         case $disk in
         block/dm-*) values "$disk" size dm/name dm/uuid; names "$disk"/slaves/*; continue ;;
-        block/sd*) values "$disk/device" state access_state wwid sas_address; target "${real%/*/block/*}" ;;
+        block/sd*)
+            values "$disk" size
+            values "$disk/device" state access_state wwid sas_address vendor model
+            other_names
+            target "${real%/*/block/*}" ;;
         block/nvme*) values "$disk" size wwid nsid ro device/transport device/address ;;
         *) continue ;;
         esac
@@ -66,7 +82,7 @@ sysfs() {
     class fc_host port_name port_state port_type port_id fabric_name
     class fc_remote_ports port_name node_name port_state port_id roles
     class iscsi_host ipaddress netdev hwaddress port_state
-    class iscsi_session state targetname
+    class iscsi_session state targetname initiatorname
     class iscsi_connection address port persistent_address persistent_port
     class sas_device sas_address
     class sas_phy sas_address
@@ -75,8 +91,43 @@ sysfs() {
     class nvme state transport address cntrltype subsysnqn hostnqn hostid model ctrl_loss_tmo fast_io_fail_tmo
     class nvme-subsystem iopolicy
     names class/net/*/lower_* class/net/*/device class/srp_host/*/* class/iscsi_host/*/../../../net/*
+    names fs/btrfs/*/devices/*
     for path in class/nvme/*/nvme*c*n*; do
         values "$path" ana_state ana_grpid wwid size nsid ro
+    done
+}
+
+# Print a file of multipath without its comments and reservation keys. Its lines keep their numbers.
+conf() {
+    [ -f "$1" ] || return
+    [ -r "$1" ] || { section unreadable; return; }
+    section "file ${1#"$root"}"
+    while IFS= read -r rest || [ -n "$rest" ]; do
+        kept=
+        while [ -n "$rest" ]; do
+            case $rest in
+            [#!]*) part=${rest%"${rest#?}"} rest=$part ;;
+            '"'*'"'*) part=${rest#?} part=\"${part%%\"*}\" ;;
+            '"'*) part='"' ;;
+            *) part=${rest%%[\"#!]*} ;;
+            esac
+            kept=$kept$part rest=${rest#"$part"}
+        done
+        case $kept in
+        *reservation_key*file*) kept="${kept%%reservation_key*}reservation_key file" ;;
+        *[Rr][Ee][Ss][Ee][Rr][Vv]*[Kk][Ee][Yy]*) kept="${kept%%[Kk][Ee][Yy]*}key hidden" ;;
+        esac
+        printf '%s\n' "$kept"
+    done <"$1"
+}
+
+files() {
+    section etc
+    for directory in "$root/etc/multipath" "$root/etc/multipath/conf.d"; do
+        [ -d "$directory" ] && ! [ -r "$directory" ] && section unreadable
+    done
+    for file in "$root"/etc/multipath.conf "$root"/etc/multipath/conf.d/*.conf "$root"/etc/multipath/wwids; do
+        conf "$file"
     done
 }
 
@@ -127,9 +178,12 @@ main() {
     section addresses
     ip -o address
     section mounts
-    while read -r _ _ device _ place _; do
+    while read -r _ _ device _ place more; do
+        # Btrfs has device numbers of its own, so its source counts
+        case "$device $more" in 0:*'- btrfs /dev/'*) device=${more#*- btrfs } device=${device%% *} ;; esac
         case $device in 0:*) ;; *) printf '%s %s\n' "$device" "$place" ;; esac
     done <"$root/proc/self/mountinfo" || echo unreadable
+    files
     section sysfs
     cd -P "$root/sys" && sys=$PWD && sysfs
     section end

@@ -10,7 +10,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet import saved
-from pathfleet.capture.assemble import Outputs, assemble, subject_of
+from pathfleet.capture.assemble import Outputs, assemble
+from pathfleet.capture.inputs import FILE, subject_of, subject_of_file
 from pathfleet.capture.model import LINES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, Output
 from pathfleet.errors import CannotTell
 
@@ -61,9 +62,25 @@ def _captures(text: str, name: str) -> list[Capture]:
         text = _DECORATION.sub("", text)
     text = text.translate(_TYPOGRAPHY)
     if re.search(r"^==== (general system info|info about \w+) ====", text, re.MULTILINE):
-        parts = ((subject_of(head["command"] or ""), output) for head, output in _split(text, _OF_PVEREPORT) if head)
-        return [assemble(name, "pvereport", grouped(parts))]
+        return [assemble(name, "pvereport", grouped(_of_pvereport(text)))]
     return _of_session(text, name)
+
+
+def _of_pvereport(text: str) -> Iterator[tuple[str | None, Output]]:
+    """Yield the outputs with their subjects. A comment in a file looks like a command."""
+    subject, parts = None, list[Output]()
+    for head, output in _split(text + "\n==== end", _OF_PVEREPORT):
+        command = head and head["command"]
+        if (
+            command is not None
+            and (subject or "").startswith(FILE)
+            and not re.match(r"cat /|multipath -[lv]", command)
+        ):
+            parts.append(Output(f"#\n{output.text}"))
+            continue
+        if parts:
+            yield subject, replace(parts[0], text="".join(each.text for each in parts))
+        subject, parts = command and (subject_of(command) or subject_of_file(command.removeprefix("cat "))), [output]
 
 
 def grouped(parts: Iterable[tuple[str | None, Output]]) -> dict[str, list[Output]]:
@@ -142,7 +159,7 @@ def of_supportconfig(lines: Iterable[str], file: str) -> Iterator[tuple[str, Out
                 yield subject, Output("".join(kept), file, start)
             subject, kept, start = None, [], number + 2
         elif number + 1 == start:
-            subject = subject_of(line.removeprefix("# "))
+            subject = subject_of(line.removeprefix("# ")) or subject_of_file(line.removeprefix("# "))
         elif subject:
             kept.append(line)
             if (size := size + len(line)) > SIZE_LIMIT or len(kept) > LINES_LIMIT:

@@ -53,6 +53,12 @@ class Tree(Unwatched):
         self._files: dict[str, bytes] = {}
         self._links: dict[str, str] = {}
         self._names = defaultdict[str, set[str]](set)
+        #: The WWIDs of disks, if they are known from elsewhere.
+        self.wwids: dict[str, str] = {}
+
+    def wwid(self, disk: str) -> str | None:
+        """Return the WWID of a disk as udev names it."""
+        return self.wwids.get(disk) or super().wwid(disk)
 
     def add(self, path: str, content: bytes = b"") -> None:
         """Add a file or a directory."""
@@ -76,7 +82,7 @@ class Tree(Unwatched):
 
     def content(self, path: str) -> bytes | None:
         """Return the bytes of a file. The page with the port group is saved once for each SCSI target."""
-        if path.endswith("/device/vpd_pg83"):
+        if path.endswith("/device/vpd_pg83") and path not in self._files:
             disk = self._links.get(path.removesuffix("/device/vpd_pg83"), "")
             path = disk.removeprefix("../").rsplit("/", 3)[0]
         return self._files.get(path)

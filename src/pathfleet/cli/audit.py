@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -17,6 +17,7 @@ from pathfleet.cli.causes import STYLES
 from pathfleet.cli.grid import grid
 from pathfleet.cli.remarks import name_of, number, tally
 from pathfleet.cli.render import Line
+from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.fabric.naming import listed
 from pathfleet.errors import PathfleetError
 
@@ -35,7 +36,7 @@ _INDENT = 8
     "--compare", metavar="OLD", type=click.Path(exists=True), multiple=True, help="Show the changes since OLD."
 )
 @click.option("--html", "report", type=FILE, help="Also write a report that opens offline.")
-@click.option("--all", "everything", is_flag=True, help="Show all problems, LUNs and nodes.")
+@click.option("--all", "everything", is_flag=True, help="Show all problems, LUNs, nodes and unexamined rules.")
 @click.option("--print-script", is_flag=True, help="Print the script that ssh runs, and exit.")
 @render.output_option()
 @click.pass_context
@@ -117,14 +118,17 @@ def _write(file: Path, page: str) -> None:
 def _page(found: Audit, most: int | None) -> Iterator[Line]:
     luns = f"{number(len(found.luns), 'LUN')} ({tally(found.luns)})" if found.luns else "no LUNs"
     yield [(f"{found.result}: {luns} on {number(len(found.nodes), 'node')}", f"bold {_RESULTS[found.result][1]}")]
-    for part in (_problems, _changes, _matrix, _captures):
+    for part in (_problems, _advice, _changes, _matrix, _captures):
         if lines := [*part(found, most)]:
             yield from ([("", "")], *lines)
-    if found.not_examined:
+    if found.not_examined or found.unexamined:
         yield from ([("", "")], [("not examined:", "bold")])
     for each in found.not_examined:
         where = "" if len(each.nodes) == len(found.nodes) else f" (on {listed(each.nodes)})"
-        yield from _indented(f"{each.what}{where}; use `{each.command}`", ("  - ", ""))
+        rules = f"; rules: {', '.join(each.rules)}" if each.rules and most is None else ""
+        yield from _indented(f"{each.what}{where}; use `{each.command}`{rules}", ("  - ", ""))
+    for gap in found.unexamined:
+        yield from _indented(f"{gap.what} (on {listed(gap.nodes)}): {gap.why}", ("  - ", ""))
 
 
 def _indented(text: str, lead: tuple[str, str], style: str = "") -> Iterator[Line]:
@@ -138,11 +142,20 @@ def _more(total: int, shown: int | None, what: str) -> Iterator[Line]:
 
 
 def _problems(found: Audit, most: int | None) -> Iterator[Line]:
-    for each in found.problems[:most]:
+    return _listed(found.problems, most)
+
+
+def _advice(found: Audit, most: int | None) -> Iterator[Line]:
+    if found.advice:
+        yield from ([("advice:", "bold")], *_listed(found.advice, most))
+
+
+def _listed(problems: Sequence[Problem], most: int | None) -> Iterator[Line]:
+    for each in problems[:most]:
         word, style = ("unknown", "magenta") if each.plugin == "UNKNOWN" else (each.severity, STYLES[each.severity])
         yield from _indented(each.title, (word.ljust(_INDENT), style), "bold")
         yield from _indented(f"{each.detail.rstrip('.')}. {each.remedy}".strip(), (" " * _INDENT, ""))
-    yield from _more(len(found.problems), most, "problem")
+    yield from _more(len(problems), most, "problem")
 
 
 def _changes(found: Audit, most: int | None) -> Iterator[Line]:

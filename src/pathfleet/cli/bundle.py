@@ -86,8 +86,9 @@ def refuse_unwritable(file: Path, *, may_exist: bool = False) -> None:
 def bundle(ctx: click.Context, /, save: Path, *, anonymize: bool, **_: object) -> None:
     """Save what this node reads of its SAN, for a bug report.
 
-    With SOURCE, save these sources instead, as `pathfleet audit` takes them. A bundle has maps, paths, ports and the
-    settings for failover, but no secrets and no configuration files. `zcat` shows it, and `pathfleet audit` judges it.
+    With SOURCE, save these sources instead, as `pathfleet audit` takes them. A bundle has maps, paths, ports, disks
+    and the files of multipath, but no secrets and no comments. As root, it also has LVM and the WWID that each disk
+    gives. `zcat` shows it, and `pathfleet audit` judges it.
 
     Exit code: 0; 69 if the file exists or cannot be written.
     """

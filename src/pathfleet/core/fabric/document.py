@@ -99,7 +99,7 @@ class NodeTrouble(Struct, frozen=True):
 
 #: The title and the remedy of a NodeTrouble by its `daemon`.
 _NODE_TEXTS = {
-    Daemon.NOT_RUNNING: ("multipathd does not run on {}", "Run `systemctl start multipathd` there."),
+    Daemon.NOT_RUNNING: ("multipathd does not run on {}", "Run `systemctl enable --now multipathd` there."),
     Daemon.NOT_RESPONDING: ("multipathd does not respond on {}", "Run `systemctl status multipathd` there."),
     Daemon.NOT_INSTALLED: ("multipathd is not installed on {}", "Install multipath-tools there."),
     None: ("{} does not report", "Check whether the node is up, and its agent."),

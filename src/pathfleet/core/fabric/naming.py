@@ -27,13 +27,15 @@ _GAPS: Final = {
 class Names(Struct, frozen=True):
     """The names of LUNs by WWID and of arrays by id. Others keep their WWID or id.
 
-    `own`: the names that admins gave to parts, by id. `users`: those of LUNs, by node.
+    `own`: the names that admins gave to parts, by id. `users`: those of LUNs, by node. Without `has_agents`, a text
+    names no command of pathfleet.
     """
 
     name_of: Callable[[str], str | None]
     arrays: Mapping[str, str]
     own: Mapping[str, str] = {}
     users: Mapping[str, Users] = {}
+    has_agents: bool = True
 
     def host_port(self, node: str, port: str) -> str:
         """Return the name of an initiator port."""

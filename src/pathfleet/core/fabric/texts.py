@@ -15,8 +15,13 @@ from pathfleet.core.fabric.report import GONE
 from pathfleet.core.paths import nvme
 from pathfleet.core.typed import in_order
 
-__all__ = ["Affected", "affected", "effect", "ports", "remedy", "title"]
+__all__ = ["REMOVE_DELETED", "Affected", "affected", "effect", "ports", "remedy", "title"]
 
+#: For a node without pathfleet.
+REMOVE_DELETED = (
+    "If a LUN was deleted on purpose, stop its users, run `multipath -f WWID`, and delete each of its disks with "
+    "`echo 1 > /sys/block/DISK/device/delete`."
+)
 _REMEDIES = {
     "host-port": "Check the cable, the transceiver and the switch port.",
     "interface": "Check the cable, the transceiver and the switch port.",
@@ -174,8 +179,9 @@ def _sentence(by_node: Mapping[str, Iterable[str]], ends: tuple[str, str]) -> st
 def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, names: Names | None = None) -> str:
     """Return the steps to repair one of these causes. Without a graph, they are those for Fibre Channel."""
     part, medium = cause.part, _medium(cause, graph) if graph else "fc"
+    has_agents = names is None or names.has_agents
     if cause.kind in ("lun", "path"):
-        return _for_luns(cause)
+        return _for_luns(cause, has_agents=has_agents)
     if cause.slowness and part and graph and names:
         return slow.remedy(cause.slowness, part, cause.also_possible, graph, names)
     text = _BY_MEDIUM.get(medium, {}).get(cause.kind) or _REMEDIES.get(cause.kind, "")
@@ -183,7 +189,8 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
         text = "Was a zone set changed?" if medium == "fc" and cause.kind not in AT_NODE else _ISOLATED[medium]
     if cause.state == "unsteady" and part:
         wider = next((each for each in cause.also_possible if each.through != part.through), None)
-        return _for_unsteady(cause, part, text, part_name(wider, graph, names) if wider and graph and names else "")
+        text = _for_unsteady(text, part_name(wider, graph, names) if wider and graph and names else "")
+        return f"{text} {_follow_up(cause, part)}" if has_agents else text
     if part and part.kind == "array-port" and graph and names:
         # another failure hides its other ports
         hidden = (each for each in cause.also_possible if each.kind == "controller" and each.through != part.through)
@@ -206,24 +213,31 @@ def _medium(cause: Cause, graph: Graph) -> str:
     return "fc" if "fc" in graph.initiators[first.node, first.initiator].transport else "ip"
 
 
-def _for_luns(cause: Cause) -> str:
+def _for_luns(cause: Cause, *, has_agents: bool) -> str:
     luns, whose = ("it", "its") if len(cause.luns) == 1 else ("them", "their")
     if cause.access:
         return f"See on the array why the port group is not active for {luns}: a failover, an upgrade or replication?"
     if cause.part and cause.kind == "path":
+        if not has_agents:
+            return "Check the mapping of the LUN at this port of the array, and `dmesg` on the node."
         return f"Run `pathfleet node {shlex.quote(cause.part.of or '')} --paths`."
     where = "there" if cause.part else "to the nodes"
     access = "ANA" if all(map(nvme.is_namespace, cause.luns)) else "ALUA"
-    return f"Map {luns} {where} again on the array, or check {whose} {access} state."
+    text = f"Map {luns} {where} again on the array, or check {whose} {access} state."
+    is_everywhere = cause.part is None or cause.part.kind == "node"
+    return f"{text} {REMOVE_DELETED}" if is_everywhere and access == "ALUA" and not has_agents else text
 
 
-def _for_unsteady(cause: Cause, part: Part, check: str, wider: str) -> str:
+def _for_unsteady(check: str, wider: str) -> str:
     if wider:
-        check += f" It can also be {wider}."
-    elif check in (_REMEDIES["host-port"], _REMEDIES["array-port"]):
-        check = "Replace the cable or the transceiver before it fails."
+        return f"{check} It can also be {wider}."
+    is_port = check in (_REMEDIES["host-port"], _REMEDIES["array-port"])
+    return "Replace the cable or the transceiver before it fails." if is_port else check
+
+
+def _follow_up(cause: Cause, part: Part) -> str:
     name = shlex.quote(part.id)
-    when = f"{check} `pathfleet history --since 7d --cause {name}` shows when."
+    when = f"`pathfleet history --since 7d --cause {name}` shows when."
     return f"{when} After the repair, run `pathfleet fabric replaced {name}`." if cause.flapping else when
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
 from itertools import compress
 
@@ -74,6 +74,7 @@ class Facts(Struct, frozen=True):
     `sizes` are bytes by `dm-N`, `ports` are by path device, all others by WWID. `baseline` has the accepted number of
     paths. `transports` has the last known transport, for a map without paths. `brief` is as in `stalls`.
     `given_up` has the NVMe controllers that are gone, each with the namespaces that lack its paths.
+    `mixed` has the maps with mixed priorities in a path group, where the paths themselves show none.
     """
 
     sizes: Mapping[str, int] = {}
@@ -83,6 +84,7 @@ class Facts(Struct, frozen=True):
     transports: Mapping[str, str] = {}
     brief: frozenset[str] = frozenset()
     given_up: Mapping[nvme.Association, frozenset[str]] = {}
+    mixed: frozenset[str] = frozenset()
 
 
 class Verdict(Struct, frozen=True, gc=False):
@@ -244,9 +246,9 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
         _is_single_domain(map_, ports),
         in_use is not None and best is not None and best > in_use,
         verdict.unmanaged,
-        has_two_luns(map_, ports),
+        has_two_luns(map_, ports) and _numbers_differ(map_, ports, stale_disks(map_, ports)),
         0 < verdict.standby == verdict.active,
-        is_mixed,
+        is_mixed or map_.uuid in facts.mixed,
         map_.write_prot == "ro",
     )
     return tuple(compress(_FLAGS, holds)) if any(holds) else ()
@@ -254,19 +256,30 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
 
 def has_two_luns(map_: Map, ports: Mapping[str, Port]) -> bool:
     """Return whether one port presents the map under two LUN numbers, or one NVMe controller under two namespaces."""
-    if _has_one_number(map_, ports):
-        return False
+    return not _has_one_number(map_, ports) and _numbers_differ(map_, ports)
+
+
+def stale_disks(map_: Map, ports: Mapping[str, Port]) -> tuple[str, ...]:
+    """Return the disks that have the former number of a LUN: all of them fail, each beside a usable one."""
+    addresses = [each for each in _addresses(map_, ports) if not each[0].dev.startswith("nvme")]
+    ways, numbers = ({each[place] for each in addresses if usable(each[0])} for place in (1, 2))
+    return tuple(path.dev for path, way, number in addresses if way in ways and number not in numbers)
+
+
+def _numbers_differ(map_: Map, ports: Mapping[str, Port], without: Collection[str] = ()) -> bool:
     numbers: dict[str, str] = {}
+    addresses = (each for each in _addresses(map_, ports) if each[0].dev not in without)
+    return any(numbers.setdefault(way, number) != number for _, way, number in addresses)
+
+
+def _addresses(map_: Map, ports: Mapping[str, Port]) -> Iterator[tuple[Path, str, str]]:
+    """Yield each path with its way to the array and its LUN number."""
     for group in map_.path_groups:
         for path in group.paths:
             port = ports.get(path.dev)
-            address = port.hctl if port else None
-            if address is None and not path.dev.startswith("nvme"):
-                continue
-            way, _, number = address.rpartition(":") if address else path.dev.rpartition("n")
-            if numbers.setdefault(way, number) != number:
-                return True
-    return False
+            if (port and port.hctl) or path.dev.startswith("nvme"):
+                way, _, number = port.hctl.rpartition(":") if port and port.hctl else path.dev.rpartition("n")
+                yield path, way, number
 
 
 def _has_one_number(map_: Map, ports: Mapping[str, Port]) -> bool:

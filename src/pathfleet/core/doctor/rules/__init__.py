@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import ModuleType
 
 from pathfleet.core.doctor.findings import Rule
-from pathfleet.core.doctor.rules import compared, files, identity, luns, lvm, nodes, now, nvme, settings
+from pathfleet.core.doctor.rules import captures, compared, files, identity, luns, lvm, nodes, now, nvme, settings
 
 
 def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
@@ -22,6 +22,7 @@ RULES = _rules(
     nvme,
     nodes,
     files,
+    captures,
 )
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _rules(now))

@@ -1,0 +1,128 @@
+"""The facts of a captured node, as a bundle may keep them: without reservation keys and comments."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.capture import volumes
+from pathfleet.capture.inputs import FILE
+from pathfleet.capture.model import Capture, Output, paths
+from pathfleet.capture.tree import Tree
+from pathfleet.core.config import wwids
+from pathfleet.core.facts import HIDDEN, ConfFile, NodeFacts
+from pathfleet.core.paths.health import usable
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.system.examine_disks import Mounts
+from pathfleet.system.facts import Outputs, facts_of
+
+_WWIDS: Final = f"{FILE}/etc/multipath/wwids"
+#: As for a live node.
+_FILE_LIMIT, _FILES_LIMIT = 256 * 1024, 100
+#: A line up to the sign that starts its comment. A quote that does not end hides no such sign.
+_CODE: Final = re.compile(r'(?:[^"#!]++|"[^"]*+"|")*+[#!]?')
+#: With a misspelled keyword too.
+_KEY: Final = re.compile(r'(reserv\w*?[ _-]?key)(?![ \t"]*file\b)[^}]*', re.IGNORECASE)
+
+
+def of_outputs(
+    capture: Capture,
+    outputs: Mapping[str, Sequence[Output]],
+    tree: Tree,
+    config: str,
+    mounts: tuple[Mounts, str | None],
+) -> Capture:
+    """Return a capture with the facts that the outputs of its source have."""
+    is_script = "daemon" in outputs
+    has_uses = "lsblk" in outputs or "mounted" in outputs
+    if not is_script:
+        mounts = (volumes.add_disks(outputs, capture, tree), None if has_uses else mounts[1])
+    texts = {subject: each[0].text for subject, each in outputs.items() if subject.startswith(FILE)}
+    listed = texts.pop(_WWIDS, None)
+    names = sorted(texts, key=lambda name: ("/conf.d/" in name, os.fsencode(name)))[:_FILES_LIMIT]
+    files = tuple(ConfFile(name.removeprefix(FILE), texts[name]) for name in names if len(texts[name]) <= _FILE_LIMIT)
+    told = Outputs(
+        capture.daemon.value,
+        maps=capture.maps if capture.maps or capture.daemon is Daemon.RUNNING else None,
+        version=capture.release,
+        effective=config or None,
+        shown={wwid: values for values, of in capture.settings for wwid in of},
+        lvm=volumes.lvm(outputs),
+        files=files,
+        wwids=None if listed is None else tuple(sorted(wwids.entries(listed.encode(errors="replace")))),
+        mounts=mounts,
+    )
+    facts = _queueing(facts_of(capture.node, capture.time or 0, tree, told), capture)
+    if not (is_script or has_uses or facts.lvm):
+        facts = replace(facts, disks=None)
+    has_files = len(files) == len(texts) and bool(files or "etc" in outputs) and "unreadable" not in outputs
+    lacks = {
+        "uses": facts.disks is None or mounts[1],
+        "lvm": facts.lvm is None,
+        "files": not has_files or capture.kind == "pvereport",
+        "identity": capture.maps and not is_script,
+        "answers": capture.maps,
+    }
+    return with_facts(replace(capture, lacks=(*capture.lacks, *(key for key, does in lacks.items() if does))), facts)
+
+
+def _queueing(facts: NodeFacts, capture: Capture) -> NodeFacts:
+    """Return facts in which the settings tell whether a map of a listing queues indefinitely. Its features do not."""
+    sure = {wwid for values, wwids in capture.settings if values.get("no_path_retry") == "queue" for wwid in wwids}
+    maps = (
+        replace(each, queues=each.wwid in sure) if each.wwid in capture.rounded else each for each in facts.maps or ()
+    )
+    return replace(facts, maps=facts.maps and tuple(maps))
+
+
+def with_facts(capture: Capture, facts: NodeFacts) -> Capture:
+    """Return a capture with these facts, whose `lacks` name what is unexamined.
+
+    Reasons can quote any output. Reservation keys are often small numbers, which a checksum would reveal.
+    """
+    has_keys = facts.key_checksums or "reservation_key" in "".join(file.text for file in facts.files)
+    kept = replace(
+        facts,
+        files=tuple(replace(file, text=_without_secrets(file.text)) for file in facts.files),
+        effective=facts.effective and _without_secrets(facts.effective),
+        reason=None,
+        unexamined=(),
+        key_checksums={},
+        settings=capture.settings,
+    )
+    return replace(capture, facts=kept, lacks=(*capture.lacks, *(["keys"] if has_keys else [])))
+
+
+def _without_secrets(text: str) -> str:
+    """Return a multipath.conf without comments and reservation keys. Its lines keep their numbers."""
+    lines = (found[0] for found in map(_CODE.match, text.split("\n")) if found)
+    return "\n".join(_KEY.sub(rf"\1 {HIDDEN}", line) for line in lines)
+
+
+def lacks_of(capture: Capture) -> set[str]:
+    """Return the keys of LACKS that apply to a capture."""
+    return {*capture.lacks, *(() if capture.facts else ("uses", "identity", "answers", "lvm", "files"))}
+
+
+def of_capture(capture: Capture) -> NodeFacts:
+    """Return the facts of a capture. A bundle of release 0.3 has only those that its maps show."""
+    if capture.facts:
+        return replace(capture.facts, node=capture.node)
+    tree = Tree()
+    for device, state in capture.access.items():
+        tree.write(f"block/{device}/device", access_state=state)
+    shown = {wwid: values for values, of in capture.settings for wwid in of}
+    told = Outputs(capture.daemon.value, maps=capture.maps, version=capture.release, shown=shown)
+    facts = _queueing(facts_of(capture.node, capture.time or 0, tree, told), capture)
+    slow = (
+        each.uuid
+        for each in capture.namespaces
+        if all(usable(path) and path.chk_st == "non-optimized" for path in paths(each))
+    )
+    return replace(
+        facts, disks=None, unexamined=(), settings=capture.settings, non_optimized=(*facts.non_optimized, *slow)
+    )

@@ -1,0 +1,149 @@
+"""What the SCSI addresses `H:C:T:L` and the priorities of a listing show, where a capture names no ports.
+
+The numbers hold on one node only. A *way* is an address without its LUN number: an adapter or session, and a target.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator
+
+from msgspec.structs import replace
+
+from pathfleet.capture.model import Capture, paths
+from pathfleet.core.fabric import texts
+from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.effects import Cells
+from pathfleet.core.fabric.naming import count, listed
+from pathfleet.core.paths.health import ends_of, stale_disks, usable
+from pathfleet.core.paths.maps import Map, Path, PathGroup
+from pathfleet.core.paths.ports import Port
+
+#: The priorities that multipath gives to ALUA states (libmultipath/prioritizers/alua.c).
+_OPTIMIZED, _NON_OPTIMIZED, _STANDBY = 50, 10, 1
+_DISKS_NAMED = 8
+
+
+def _way(path: Path, capture: Capture) -> str:
+    port = capture.ports.get(path.dev)
+    return (port.hctl or "").rpartition(":")[0] if port else ""
+
+
+def _host(path: Path, capture: Capture) -> str:
+    return _way(path, capture).partition(":")[0]
+
+
+def ports(capture: Capture) -> dict[str, Port]:
+    """Return the ports by device. If all paths of a map share a SCSI host, it stands for an unnamed port."""
+    found = dict(capture.ports)
+    for its in (each for each in map(paths, capture.maps) if each[1:]):
+        host, *others = {_host(path, capture) for path in its}
+        if host and not others and not any(any(ends_of(path, found)) for path in its):
+            found |= {path.dev: replace(found[path.dev], initiator=f"host{host}") for path in its}
+    return found
+
+
+def paths_of_siblings(capture: Capture) -> dict[str, int]:
+    """Return the usual number of paths for each LUN that has only some ways of the other LUNs of its array."""
+    if capture.kind in ("script", "ssh", "node"):  # their ports show what matters, as those of an agent do
+        return {}
+    ways = {map_.uuid: frozenset(_way(path, capture) for path in paths(map_)) for map_ in capture.maps}
+    usual = Counter(each for each in ways.values() if len(each) > 1 and "" not in each)
+    over = defaultdict[str, list[frozenset[str]]](list)
+    for each, _ in usual.most_common():
+        for way in each:
+            over[way].append(each)
+    wider = {
+        own: next((len(each) for each in over[min(own)][:8] if own < each and usual[each] >= usual[own]), 0)
+        for own in usual
+    }
+    return {wwid: wider[own] for wwid, own in ways.items() if wider.get(own)}
+
+
+def mixed(capture: Capture) -> frozenset[str]:
+    """Return the LUNs with a path group whose priority is a mean of different ALUA states."""
+    alua = capture.with_alua
+    return frozenset(map_.uuid for map_ in capture.maps if map_.uuid in alua and any(map(_is_mixed, map_.path_groups)))
+
+
+def _is_mixed(group: PathGroup) -> bool:
+    working = [path for path in group.paths if usable(path)]
+    standby = sum(path.chk_st == "ghost" for path in working)
+    active = len(working) - standby
+    if not active or any(path.pri > 0 for path in working):
+        return False
+    counts = range(active + 1) if standby else range(1, active)
+    sums = (best * _OPTIMIZED + (active - best) * _NON_OPTIMIZED + standby * _STANDBY for best in counts)
+    return group.pri in (each // len(working) for each in sums)
+
+
+def _failed_paths(capture: Capture, luns: Collection[str]) -> str:
+    """Return a sentence with the failed disks of these LUNs, and with the SCSI hosts that have no other."""
+    maps = (map_ for map_ in capture.maps if map_.uuid in luns)
+    failed = [path for path in paths(*maps) if not usable(path) and path.dev != "-"]
+    working = {_host(path, capture) for path in paths(*capture.maps) if usable(path)}
+    down = sorted({_host(path, capture) for path in failed} - working - {""}) if working else []
+    disks = listed((path.dev for path in failed), _DISKS_NAMED)
+    if down and {_host(path, capture) for path in failed} == {*down}:
+        return f"On {capture.node}, all paths of SCSI {listed(f'host {each}' for each in down)} have failed: {disks}."
+    hosts = f" SCSI {listed(f'host {each}' for each in down)} has no working path." if down else ""
+    return f"Failed on {capture.node}: {disks}.{hosts}" if failed else ""
+
+
+def _more_paths(capture: Capture, luns: Collection[str]) -> str:
+    most = max((number for wwid, number in paths_of_siblings(capture).items() if wwid in luns), default=0)
+    return f"On {capture.node}, other LUNs of the array have {most} paths." if most else ""
+
+
+#: By code: a sentence about some LUNs of a capture, or an empty text.
+EVIDENCE = {"luns-failed": _failed_paths, "luns-degraded": _failed_paths, "luns-below-expected": _more_paths}
+
+
+def causes(capture: Capture) -> Iterator[CauseEntry]:
+    """Yield the LUNs that fail although their ways work, unless the ports tell it."""
+    if not capture.is_known:
+        return
+    works = {_way(path, capture) for path in paths(*capture.maps) if usable(path)} - {""}
+
+    def is_unserved(map_: Map) -> bool:
+        is_named = any(all(ends_of(path, capture.ports)) for path in paths(map_))
+        return not is_named and all(not usable(path) and _way(path, capture) in works for path in paths(map_))
+
+    if lost := [map_ for map_ in capture.maps if paths(map_) and is_unserved(map_)]:
+        subject, verb = (f"LUN {lost[0].name} is", "has") if len(lost) == 1 else (f"{len(lost)} LUNs are", "have")
+        disks = listed((path.dev for path in paths(*lost)), _DISKS_NAMED)
+        effect = f"{count(len(lost), 'LUN')} on {capture.node} {verb} no path: I/O fails or is queued."
+        effect += f" Other LUNs work over the same SCSI hosts and targets. Failed: {disks}."
+        remedy = f"Map {'it' if len(lost) == 1 else 'them'} there again on the array. {texts.REMOVE_DELETED}"
+        yield _cause(capture, lost, f"{subject} not served to {capture.node}", effect, remedy)
+    stale = {map_.uuid: found for map_ in capture.maps if (found := stale_disks(map_, capture.ports))}
+    # a LUN with other failed paths needs their problem too
+    moved = [
+        map_
+        for map_ in capture.maps
+        if map_.uuid in stale and all(usable(path) or path.dev in stale[map_.uuid] for path in paths(map_))
+    ]
+    if moved:
+        subject = f"LUN {moved[0].name} has" if len(moved) == 1 else f"{len(moved)} LUNs have"
+        disks = listed((disk for map_ in moved for disk in stale[map_.uuid]), _DISKS_NAMED)
+        remedy = f"Delete the stale disks {disks}, each with `echo 1 > /sys/block/DISK/device/delete`."
+        effect = "The paths with the old number have failed. The array may give that number to another LUN."
+        yield _cause(capture, moved, f"{subject} a new LUN number on {capture.node}", effect, remedy)
+
+
+def _cause(capture: Capture, maps: list[Map], title: str, effect: str, remedy: str) -> CauseEntry:
+    luns, nodes = tuple(sorted(map_.uuid for map_ in maps)), (capture.node,)
+    works = any(map(usable, paths(*maps)))
+    return CauseEntry(
+        id=f"lun:{luns[0]}@node:{capture.node}",
+        kind="lun",
+        state="down",
+        settled=True,
+        severity="warning" if works else "error",
+        title=title,
+        effect=effect,
+        remedy=remedy,
+        nodes=nodes,
+        luns=luns,
+        cells=(Cells("fewer-paths" if works else "no-path", nodes, luns),),
+    )

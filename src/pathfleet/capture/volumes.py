@@ -1,0 +1,131 @@
+"""What uses the disks of a host, from `lsblk`, `mount`, `findmnt` and `pvs` in a support report."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.capture.listings import by_path
+from pathfleet.capture.model import Capture, Output, paths
+from pathfleet.capture.tree import Tree
+from pathfleet.core.facts import Lvm, LvmDevice
+from pathfleet.system.stack import Mounts
+
+#: Stands for the WWID of a LUN that a report shows only by its number and its disks.
+UNNAMED: Final = re.compile(r"[0-9]+ \(sd[a-z, ]+\)")
+_LINE_LIMIT: Final = 4096
+_DISK: Final = re.compile(r"(sd[a-z]+)[0-9]*")
+_ROW: Final = re.compile(r"(?P<tree>\W*)(?P<name>\w\S*) (?:.*? )??[0-9]+:[0-9]+(?P<rest> .*|$)")
+#: Older releases of lsblk cut a WWN of 32 digits to the 16 that the LUNs of an array share.
+_WWN: Final = re.compile(r"\b0x(6[0-9a-f]{31}|[235][0-9a-f]{15})\b")
+_BY_ID: Final = re.compile(r" scsi-(3[0-9a-f]{16}|3[0-9a-f]{32}) -> \.\./\.\./(sd[a-z]+)$")
+_BY_NUMBER: Final = re.compile(r"-lun-([0-9]+) -> \.\./\.\./(sd[a-z]+)$")
+_MOUNT: Final = re.compile(r"/dev/(?P<device>sd\w+) on (?P<place>/.*) type \S+ .*")
+_FOUND_MOUNT: Final = re.compile(r"[^/]*(?P<place>/.*?) /dev/(?P<device>sd\w+)(?:\[.*\])? .*")
+_PV: Final = re.compile(r"/dev/(\S+) (?:(\S+) )??(?:(lvm[12]) )?([adu-][x-][m-])(?: .*)?")
+_PV_UUID: Final = re.compile(r"\b\w{6}(?:-\w{4}){5}-\w{6}\b")
+_DUPLICATE: Final = re.compile(r"Not using device /dev/(\S+) for PV (\S+?)\.?$")
+
+
+class _Row(Struct):
+    """A device in the output of lsblk, with the devices below it. `words` are its other columns."""
+
+    name: str
+    words: list[str]
+    parents: list[_Row] = []
+
+
+def _lines(outputs: Iterable[Output]) -> Iterator[str]:
+    return (" ".join(line[:_LINE_LIMIT].split()) for output in outputs for _, line in output.lines())
+
+
+def add_disks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: Tree) -> Mounts:
+    """Add the disks that are no paths of maps to a tree, with WWID and holders. Return the mount points by device."""
+    mapped, mounts = {path.dev for path in paths(*capture.maps)}, defaultdict[str, list[str]](list)
+    maps = {map_.name for map_ in capture.maps}
+    for row in (row for output in outputs.get("lsblk", ()) for row in _rows(output)):
+        if _DISK.fullmatch(row.name):
+            mounts[row.name] += [word for word in row.words if word.startswith("/") and not word.startswith("/dev/")]
+            if row.name.isalpha() and (wwn := _WWN.search(" ".join(row.words))):
+                tree.wwids[row.name] = f"3{wwn[1]}"
+            continue
+        for parent in row.parents:
+            is_map = row.name in maps or "mpath" in row.words or "mpath_member" in parent.words
+            if (disk := _DISK.fullmatch(parent.name)) and disk[1] not in mapped and not is_map:
+                is_volume = "lvm" in row.words or "LVM2_member" in parent.words
+                tree.add(f"block/{disk[1]}/holders/dm-{row.name}")
+                tree.write(f"block/dm-{row.name}/dm", name=row.name, uuid="LVM-" if is_volume else "")
+    for line in _lines(outputs.get("mounted", ())):
+        if found := _MOUNT.fullmatch(line) or _FOUND_MOUNT.fullmatch(line):
+            mounts[found["device"]].append(found["place"])
+    links = [*_lines(outputs.get("links", ()))]
+    tree.wwids |= {found[2]: found[1] for found in map(_BY_ID.search, links) if found}
+    _join_paths({found[2]: found[1] for found in map(_BY_NUMBER.search, links) if found}, outputs, capture, tree)
+    for map_ in capture.maps:  # a report can have another kind of id than multipathd uses
+        tree.wwids |= {path.dev: map_.uuid for path in paths(map_) if _DISK.fullmatch(path.dev)}
+    volumes = [device.device for device in (lvm(outputs) or Lvm()).devices]
+    for name in filter(None, map(_DISK.fullmatch, (*mounts, *tree.wwids, *volumes))):
+        tree.add(f"block/{name[1]}" + (f"/{name[0]}" if name[0] != name[1] else ""))
+    return {f"/dev/{device}": [*dict.fromkeys(places)] for device, places in mounts.items() if places}
+
+
+def _rows(output: Output) -> Iterator[_Row]:
+    """Yield the rows of a tree, of one with `--merge`, or of `--pairs`."""
+    above, merging = list[tuple[int, _Row]](), list[_Row]()
+    for line in (each[:_LINE_LIMIT].expandtabs() for each in output.text.split("\n")):
+        if pairs := dict(re.findall(r'\b([A-Z]+)="([^"]*)"', line)):
+            words = [pairs.get(key, "") for key in ("TYPE", "FSTYPE", "MOUNTPOINT", "WWN")]
+            yield _Row(pairs.get("NAME", ""), words, [_Row(pairs.get("PKNAME", ""), [])])
+        elif found := _ROW.match(line):
+            depth, row = found.end("tree"), _Row(found["name"], found["rest"].split())
+            above = [each for each in above if each[0] < depth]
+            if re.search("[>▶]", found["tree"]):
+                merging.append(row)
+            elif merging and re.match(r" {0,2}[`└]", found["tree"]):
+                row.parents, merging, above = merging, [], []
+            row.parents = row.parents or [parent for _, parent in above[-1:]]
+            above.append((depth, row))
+            yield row
+
+
+def _join_paths(
+    numbers: Mapping[str, str], outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: Tree
+) -> None:
+    """Give one WWID to the disks that have one LUN number at one array."""
+    targets = {
+        disk: (port.target or "").partition("@")[0]
+        for each in outputs.get("links", ())
+        for disk, port in by_path(each, tree)
+    }
+    array = {target: target for target in targets.values()}
+    for its in map(paths, capture.maps):  # ports that serve one LUN belong to one array
+        ends = [array[targets[path.dev]] for path in its if path.dev in targets]
+        if len({*ends}) > 1:
+            array = {target: ends[0] if name in ends else name for target, name in array.items()}
+    mapped, alike = {path.dev for path in paths(*capture.maps)}, defaultdict[tuple[str, str], list[str]](list)
+    for disk, target in targets.items():
+        if disk in numbers and disk not in mapped:
+            alike[array[target], numbers[disk]].append(disk)
+    for (_, number), disks in alike.items():
+        known = {tree.wwids[disk] for disk in disks if disk in tree.wwids}
+        if disks[1:] and len(known) < 2:
+            tree.wwids |= dict.fromkeys(disks, known.pop() if known else f"{number} ({', '.join(sorted(disks)[:8])})")
+
+
+def lvm(outputs: Mapping[str, Sequence[Output]]) -> Lvm | None:
+    """Return the devices in the output of `pvs`, None without one that can be read."""
+    lines, devices = [*_lines(outputs.get("pvs", ()))], dict[str, LvmDevice]()
+    for line in lines:
+        if found := _PV.fullmatch(line):
+            name, uuid = found[1].rpartition("/")[2], _PV_UUID.search(line)
+            group = None if found[2] in ("lvm1", "lvm2") else found[2]
+            pv = (uuid[0] if uuid else name) if found[2] or found[3] else None
+            devices[name] = LvmDevice(name, pv, group, found[4].startswith("d"))
+        elif found := _DUPLICATE.search(line):
+            name = found[1].rpartition("/")[2]
+            devices[name] = LvmDevice(name, found[2], duplicate=True)
+    return Lvm(tuple(devices.values())) if devices else None

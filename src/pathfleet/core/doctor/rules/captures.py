@@ -1,0 +1,130 @@
+"""Rules about the captures of an audit, and about what only their listings show."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from pathfleet.core.doctor.findings import Captured, Examined, Match, Rule, listed, rule
+from pathfleet.core.fabric.naming import count
+from pathfleet.core.typed import in_order
+
+#: A failure can begin or end between captures that are further apart.
+APART_SECONDS: Final = 600
+
+
+def _on(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str, ...] = ()) -> Match:
+    if nodes[1:]:
+        return Match("cluster", "cluster", seen, nodes, title=title, key=key, luns=luns)
+    return Match("node", "".join(nodes), seen, nodes, title=title, key=key, luns=luns)
+
+
+@rule(
+    "capture-unread",
+    "warning",
+    "The state of the node's LUNs is unknown.",
+    "Capture the node again.",
+    action="capture the node again",
+    plugin="UNKNOWN",
+)
+def capture_unread(examined: Examined) -> Iterator[Match]:
+    captures = examined.captures or {}
+    for node, each in captures.items():
+        if each.trouble:
+            yield _on((node,), each.trouble, f"{node} is unknown", node)
+    for node, each in captures.items():
+        if each.earlier_trouble:
+            yield _on((node,), each.earlier_trouble, f"The earlier state of {node} is unknown", f"earlier:{node}")
+
+
+@rule(
+    "no-luns",
+    "warning",
+    "An audit has nothing to judge.",
+    "Check that these are the hosts with SAN storage.",
+    action="check the list of hosts",
+    plugin="UNKNOWN",
+)
+def no_luns(examined: Examined) -> Iterator[Match]:
+    if (
+        examined.captures is not None
+        and not examined.luns
+        and not any(of.trouble for of in examined.captures.values())
+    ):
+        nodes = tuple(in_order(examined.captures))
+        yield _on(nodes, "no capture has a map or a namespace", "No LUN was found", "cluster")
+
+
+def _in_listings(_: Examined) -> Iterator[Match]:
+    """Yield nothing: an audit adds the matches to the examination of each capture."""
+    return iter(())
+
+
+listing_wwid_differs = Rule(
+    "listing-wwid-differs",
+    "error",
+    "multipath found a path that leads to another LUN than its map. Writes over this path destroy data.",
+    "On NODE, stop the users of the map, and delete the disk with `echo 1 > /sys/block/DISK/device/delete`. Check "
+    "both LUNs for damage. Set `recheck_wwid yes` in multipath.conf.",
+    _in_listings,
+    title="multipath reports a path to another LUN on {nodes}",
+    action="stop the users of the map",
+)
+
+listing_config_fault = Rule(
+    "listing-config-fault",
+    "warning",
+    "multipath cannot read lines of its files, so their settings have no effect.",
+    "Correct the lines on NODE, until `multipath -t` prints no message. Then run `multipathd reconfigure`.",
+    _in_listings,
+    title="multipath reports invalid lines on {nodes}",
+    action="correct the lines",
+    is_advice=True,
+)
+
+
+@rule(
+    "luns-on-some-nodes",
+    "info",
+    "A capture does not show whether the other nodes need these LUNs.",
+    "If the other nodes need them, check the mapping on the array.",
+    action="check the mapping on the array",
+)
+def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
+    if examined.captures is None:
+        return
+    known, names = {node for node, column in examined.columns.items() if column.doubt is None}, examined.aliases()
+    nodes = defaultdict[str, list[str]](list)
+    for node in in_order(examined.columns):
+        for wwid in {*examined.columns[node].maps, *examined.columns[node].had}:
+            nodes[wwid].append(node)
+    alike = defaultdict[tuple[str, ...], list[str]](list)
+    for wwid in sorted(nodes, key=lambda wwid: (names.get(wwid, wwid), wwid)):
+        if not known.issubset(nodes[wwid]):
+            alike[tuple(nodes[wwid])].append(wwid)
+    for of, luns in sorted(alike.items(), key=lambda each: -len(each[0])):
+        seen = f"not in the capture of {listed(in_order(known.difference(of)))}"
+        seen += f". LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+        yield _on(of, seen, f"{count(len(luns), 'LUN')} only on {listed(of)}", luns[0], tuple(luns))
+
+
+def apart(captures: Mapping[str, Captured]) -> str | None:
+    """Return a sentence if the captures may show different moments."""
+    times = sorted((each.time, node) for node, each in captures.items() if each.time is not None)
+    if times and (seconds := times[-1][0] - times[0][0]) > APART_SECONDS:
+        unit, name = next(each for each in ((86400, "day"), (3600, "hour"), (60, "minute")) if seconds >= 2 * each[0])
+        return f"The captures of {times[0][1]} and {times[-1][1]} are {count(seconds // unit, name)} apart."
+    return None
+
+
+@rule(
+    "captures-apart",
+    "info",
+    "The captures of an audit may not show one state of the SAN.",
+    "Capture all nodes at the same time.",
+    action="capture all nodes at once",
+)
+def captures_apart(examined: Examined) -> Iterator[Match]:
+    if examined.captures and (sentence := apart(examined.captures)):
+        yield _on(tuple(in_order(examined.captures)), sentence, "The captures show different times", "cluster")
