@@ -21,6 +21,7 @@ from pathfleet.api.relay import Relay
 from pathfleet.api.server import OPERATIONS, Server
 from pathfleet.api.service import Service
 from pathfleet.cluster import drift, luns
+from pathfleet.cluster.accept import end_with_problems
 from pathfleet.cluster.access import Access, new_secret
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.fabric_notes import keep_ids
@@ -104,6 +105,7 @@ class Member:
         self._server = Server(settings, service, secret, operations)
         # in a large cluster, only the holders of the view run these
         duties: dict[str, Body] = {
+            "acceptances": partial(end_with_problems, store, live),
             "alerts": alerts.run,
             "fabric-ids": partial(keep_ids, store, live),
             "maintenance": partial(end_expired, store, live),

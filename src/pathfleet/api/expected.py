@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Iterable
 from typing import Annotated, Final
 
 import msgspec
@@ -11,12 +12,13 @@ from msgspec import Meta, Struct
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import config_record
+from pathfleet.cluster.accept import cover_following
 from pathfleet.cluster.access import Role
 from pathfleet.core import typed
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.volumes import Wwid
-from pathfleet.errors import StoreError
+from pathfleet.errors import PathfleetError, StoreError
 
 log = logging.getLogger(__name__)
 
@@ -52,19 +54,31 @@ async def of_node(call: Call, node: str) -> tuple[ExpectedLun, ...]:
     tag="nodes",
 )
 async def accept(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ...]:
-    """Return the accepted LUNs as they were expected before. A missing LUN is no longer expected on the node."""
+    """Return the accepted LUNs as they were expected before. A missing LUN is no longer expected on the node.
+
+    That the LUNs then have fewer paths than on other nodes, or a single point of failure, is accepted too.
+    """
     accepted = await accept_on(call, node, body)
     names_of = {lun.wwid: lun.name for lun in accepted}
     if unknown := [each for each in typed.luns(body.wwids or (), names_of.items()) if each not in names_of]:
         call.warnings.append(f"not accepted, because node {node} has no such LUN: {listed(unknown)}")
-    lost = [lun.name or lun.wwid for lun in accepted if lun.differs]
-    if lost and not call.principal.is_node:  # else the first node records it
+    if not call.principal.is_node:  # else the first node does it
+        await record(call, node, accepted)
+        try:
+            await cover_following(call.service.store, node, accepted)
+        except PathfleetError as error:
+            call.warnings.append(f"accepted, but {node} may now be reported for its fewer paths: {error}")
+    return accepted
+
+
+async def record(call: Call, node: str, accepted: Iterable[ExpectedLun]) -> None:
+    """Record who accepted a loss. Logs an error."""
+    if lost := [lun.name or lun.wwid for lun in accepted if lun.differs]:
         names = listed(lost)
         try:
             await config_record.note(call.service.store, f"accepted the paths of {names} on {node}")
         except StoreError as error:
             log.warning("accepted-without-record node=%s luns=%s error=%s", node, names, error)
-    return accepted
 
 
 async def accept_on(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ...]:

@@ -19,6 +19,7 @@ from starlette.responses import Response
 
 from pathfleet import web
 from pathfleet.api import (
+    accept,
     alerts,
     cluster,
     config,
@@ -70,6 +71,7 @@ def _document() -> bytes:
 
 #: All operations of an agent.
 OPERATIONS: tuple[Operation, ...] = (
+    *accept.OPERATIONS,
     *alerts.OPERATIONS,
     *cluster.OPERATIONS,
     *config.OPERATIONS,

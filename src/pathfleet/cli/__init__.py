@@ -41,6 +41,7 @@ COMMANDS = {
     },
     "Configure": {
         "config": "Show, check and change the multipath configuration.",
+        "accept": "Accept a problem that you know, until it gets worse.",
         "baseline": "Show or accept the LUNs and paths expected on a node.",
         "fabric": "Set fabric letters, join arrays, or mark a part as replaced.",
         "name": "Name the cluster, fabrics, switches, arrays and ports.",

@@ -18,6 +18,7 @@ from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster import config_record
+from pathfleet.cluster.accept import cover_following
 from pathfleet.core import typed
 from pathfleet.core.doctor.findings import listed
 from pathfleet.core.matrix.column import UNREAD_STATE
@@ -25,8 +26,9 @@ from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.errors import NotFound, PathfleetError, StoreError
+from pathfleet.errors import NotFound, PathfleetError
 from pathfleet.settings import Settings
+from pathfleet.store import Store
 
 _COMPLETION_SECONDS: Final = 2.0
 
@@ -106,6 +108,8 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
     def print_end() -> None:
         if accepts:
             render.print_line(f"accepted: {len(chosen)} LUN{'' if len(chosen) == 1 else 's'}")
+            if any(lun.is_thinned for lun in chosen):
+                click.echo("also accepted: fewer paths than on other nodes, or a single point of failure", err=True)
         elif not chosen:
             click.echo("nothing to accept: every expected LUN has all its paths", err=True)
         else:
@@ -147,13 +151,18 @@ async def _accept_here(current: Settings, wwids: Sequence[str] | None) -> None:
     await collector.accept(snapshot, wwids)
 
 
-def _record(ctx: click.Context, accepted: Iterable[ExpectedLun]) -> None:
-    """Record who accepted a loss, as the agent does."""
-    if lost := [lun.name or lun.wwid for lun in accepted if lun.differs]:
-        text = f"accepted the paths of {listed(lost)} on {local.settings(ctx).node}"
+def _record(ctx: click.Context, accepted: Sequence[ExpectedLun]) -> None:
+    """Record who accepted a loss and accept what follows from it, as the agent does."""
+    lost, node = [lun.name or lun.wwid for lun in accepted if lun.differs], local.settings(ctx).node
+
+    async def record(store: Store) -> None:
+        await config_record.note(store, f"accepted the paths of {listed(lost)} on {node}")
+        await cover_following(store, node, accepted)
+
+    if lost:
         try:
-            local.in_store(ctx, lambda store: config_record.note(store, text))
-        except StoreError as error:
+            local.in_store(ctx, record)
+        except PathfleetError as error:
             click.echo(f"warning: accepted, but not recorded: {render.clean(str(error))}", err=True)
 
 

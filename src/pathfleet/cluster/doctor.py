@@ -194,14 +194,19 @@ async def mute(store: Store, new: Mute, now: int, warn: Callable[[str], None] = 
         if not new.affected:
             raise Unfit({"subject": _nothing_to_mute(new.code)})
 
-    def change(known: tuple[Mute, ...]) -> tuple[Mute, ...]:
-        others = (each for each in known if each.until > now and (each.code, each.subject) != (new.code, new.subject))
-        changed = (*others, new)
+    await change_mutes(store, now, lambda known: (*(each for each in known if each.key != new.key), new))
+
+
+async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]], Iterable[Mute]]) -> None:
+    """Store the result of `edit` for the mutes that have not ended. Raises Unfit, Malformed, StoreError."""
+
+    def change(content: bytes | None) -> bytes | None:
+        changed = [*edit(tuple(each for each in mutes.decode(content) if each.until > now))]
         if len(changed) > mutes.LIMIT:
             raise Unfit({"code": f"there are already {mutes.LIMIT} mutes; remove some with `pathfleet doctor unmute`"})
-        return changed
+        return mutes.encode(changed)
 
-    await change_file(store, mutes.FILE, lambda content: mutes.encode(change(mutes.decode(content))))
+    await change_file(store, mutes.FILE, change)
 
 
 def _check(new: Mute, now: int) -> None:

@@ -433,7 +433,7 @@ class Rule(Struct, frozen=True):
         if mute.accepted is None:
             return mute.covers(mute.code, match.subject, match.nodes) or match.luns == (mute.subject,)
         luns = (match.subject,) if match.kind == "lun" else match.luns
-        is_meant = match.kind == "lun" or mute.subject == (match.key or match.subject)
+        is_meant = match.kind == "lun" or mute.is_about(match.key or match.subject)
         return is_meant and mute.accepts(self.shown(match.severity), match.nodes, luns)
 
     def shown(self, severity: Severity | None) -> Severity:

@@ -5,7 +5,7 @@ A mute ends at its date. One that accepts a problem also ends with the problem, 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from typing import Final, Literal
 
 import msgspec
@@ -19,6 +19,8 @@ FILE = "doctor-mutes.json"
 LIMIT = 500
 #: The end of a mute without a date: the last day of the year 9999.
 FOREVER: Final = 253_402_128_000
+#: The subject of the mutes that cover what follows from a lower baseline, on any node.
+LOWERED: Final = "fewer-paths"
 _WORST_FIRST: Final = ("error", "warning", "info")
 
 #: The findings about causes. Each cause is muted alone, so that a later one is reported.
@@ -33,12 +35,24 @@ _MERGED = {"stale-map": "luns-failed", "storage-expects-missing": "luns-missing"
 FORMER_CODES = _RENAMED | _MERGED
 
 
+#: WWIDs by node.
+Places = Mapping[str, frozenset[str]]
+
+
 class Affected(Struct, frozen=True, omit_defaults=True):
     """LUNs with the same problem on the same nodes. `paths`: how many were usable when the problem was accepted."""
 
     nodes: frozenset[str]
     luns: frozenset[str]
     paths: int = 0
+
+
+def grouped(places: Places, paths: int = 0) -> tuple[Affected, ...]:
+    """Return LUNs by node, with one entry for all nodes that have the same."""
+    nodes: dict[frozenset[str], set[str]] = {}
+    for node, luns in sorted(places.items()):
+        nodes.setdefault(luns, set()).add(node)
+    return tuple(Affected(frozenset(of), luns, paths) for luns, of in nodes.items())
 
 
 class Mute(Struct, frozen=True, rename="kebab"):
@@ -65,6 +79,23 @@ class Mute(Struct, frozen=True, rename="kebab"):
     def finding(self) -> str:
         """The code of the findings that it mutes."""
         return finding_of(self.code)
+
+    @property
+    def key(self) -> tuple[str, str | None]:
+        """What tells it from other mutes."""
+        return self.code, self.subject
+
+    @property
+    def places(self) -> Places:
+        """The LUNs that it covers on each node."""
+        found: dict[str, frozenset[str]] = {}
+        for each in self.affected:
+            found |= {node: found[node] | each.luns if node in found else each.luns for node in each.nodes}
+        return found
+
+    def is_about(self, subject: str) -> bool:
+        """Return whether an acceptance is meant for the problem with this subject."""
+        return self.subject in (subject, LOWERED)
 
     def covers(self, code: str, subject: str, nodes: tuple[str, ...]) -> bool:
         """Return whether a finding is muted. A node is also the subject of findings that only it has."""

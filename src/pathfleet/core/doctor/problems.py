@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import product
 from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
@@ -24,7 +25,7 @@ from pathfleet.core.doctor.findings import (
     subject_of,
 )
 from pathfleet.core.doctor.findings import Plugin as Plugin  # noqa: PLC0414 - also a name of this module
-from pathfleet.core.doctor.mutes import Affected, Mute
+from pathfleet.core.doctor.mutes import Affected, Mute, grouped
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.now import check_failed, together
 from pathfleet.core.fabric.actions import action_of
@@ -169,20 +170,19 @@ def named(text: str, found: Collection[Problem]) -> Problem:
 def acceptance(problem: Problem, examined: Examined, until: int, reason: str) -> Mute:
     """Return the mute that covers a problem until it gets worse. `mutes.FOREVER` stands for no date."""
     paths = {(each.node, each.wwid): each.paths for each in examined.broken if each.code == problem.code}
-    cause = next((each for each in examined.causes if each.id == problem.cause and problem.kind == "cause"), None)
-    affected = [Affected(frozenset(problem.nodes), frozenset(cause.luns if cause else ()))]
-    subject = problem.id.removeprefix(f"{problem.code}:") if problem.kind == "cluster" else problem.subject
-    if problem.cells and not problem.cause:
-        luns: dict[tuple[str, int], set[str]] = {}
-        for node, wwid in ((node, wwid) for each in problem.cells for node in each.nodes for wwid in each.luns):
-            luns.setdefault((node, paths.get((node, wwid), 0)), set()).add(wwid)
-        nodes: dict[tuple[frozenset[str], int], set[str]] = {}
-        for (node, count), of in luns.items():
-            nodes.setdefault((frozenset(of), count), set()).add(node)
-        affected = [Affected(frozenset(of), *key) for key, of in nodes.items()]
-    if problem.id.removesuffix(":advice") == problem.code or ":muted:" in problem.id:
+    luns: dict[int, dict[str, set[str]]] = {}
+    for each in problem.cells if not problem.cause else ():
+        for node, wwid in product(each.nodes, each.luns):
+            luns.setdefault(paths.get((node, wwid), 0), {}).setdefault(node, set()).add(wwid)
+    by_count = (grouped({node: frozenset(wwids) for node, wwids in of.items()}, count) for count, of in luns.items())
+    causes = (each for each in examined.causes if each.id == problem.cause and problem.kind == "cause")
+    whole = next((each.luns for each in causes), () if problem.cause else problem.luns)
+    affected = [each for of in by_count for each in of] or [Affected(frozenset(problem.nodes), frozenset(whole))]
+    subject = problem.subject if problem.cause else problem.id.removeprefix(f"{problem.code}:")
+    if problem.id.removesuffix(":advice") == problem.code or problem.id.startswith(f"{problem.code}:muted:"):
         # all LUNs of a rule; release 0.3 would take a mute without a subject for one of any LUN
-        subject = f"luns-{_digest(repr(sorted((sorted(each.nodes), sorted(each.luns)) for each in affected)))[:5]}"
+        cells = sorted((node, wwid) for each in affected for node in each.nodes for wwid in each.luns)
+        subject = f"luns-{_digest(repr(cells))[:5]}"
     return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity)
 
 

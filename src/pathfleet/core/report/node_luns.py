@@ -28,6 +28,11 @@ class ExpectedLun(Struct, frozen=True, rename="kebab"):
         """Whether the map is missing or has fewer paths than expected."""
         return self.missing_since is not None or self.paths_total < self.paths_expected
 
+    @property
+    def is_thinned(self) -> bool:
+        """Whether the map has paths, but fewer than expected."""
+        return 0 < self.paths_total < self.paths_expected
+
 
 def luns(
     verdicts: Iterable[Verdict], lost: Mapping[str, MapReport], paths_expected: Mapping[str, int]

@@ -1,0 +1,229 @@
+"""Accept a problem, verify the result, and end each acceptance with its problem."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.cluster import doctor, fabric_notes
+from pathfleet.cluster.author import author
+from pathfleet.cluster.live import Live
+from pathfleet.cluster.nodes import asked
+from pathfleet.core import typed
+from pathfleet.core.doctor import accepting, mutes
+from pathfleet.core.doctor.accepting import How, Plan
+from pathfleet.core.doctor.mutes import FOREVER, Mute, Places
+from pathfleet.core.doctor.problems import Problem, named
+from pathfleet.core.fabric import edits
+from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.errors import BadRequest, NotFound, PathfleetError
+from pathfleet.store import Store
+from pathfleet.store.large import LargeStore
+
+log = logging.getLogger(__name__)
+
+_NO_REASON: Final = "accepted"
+#: The time in which a change reaches the view, and the pause between two looks at their reports.
+_EFFECT_SECONDS: Final = 15.0
+_LOOK_SECONDS: Final = 0.5
+_REVIEW_SECONDS: Final = 15.0
+#: An acceptance ends after its problem has been absent for this time. Some need I/O or a new loss to show again.
+_ABSENT_SECONDS: Final = 120
+_INTERMITTENT: Final = {"part-slow": 900, "part-unsteady": 900, "luns-marginal": 900}
+
+
+class Acceptance(Struct, frozen=True, rename="kebab"):
+    """How a problem is accepted, with the `steps` in words. They end with what remains, if anything does.
+
+    `needs-date`: it mutes an error, so it needs `until`. `done`: the problem was seen to be over or accepted.
+    """
+
+    id: str
+    title: str
+    how: How
+    steps: tuple[str, ...]
+    needs_date: bool
+    done: bool
+
+
+def described(plan: Plan, remaining: Collection[str] | None = None) -> Acceptance:
+    """Return a plan, or its result if it was carried out and this is `remaining`."""
+    steps, is_done = (*plan.steps, *(remaining or ())), remaining is not None and not remaining
+    return Acceptance(plan.problem.id, plan.problem.title, plan.how, steps, plan.needs_date, is_done)
+
+
+class Acceptor:
+    """Accepts one problem. All methods raise PathfleetError.
+
+    `look` returns the current view. `ask` examines a node. `lower` accepts the current paths of LUNs on a node.
+    """
+
+    def __init__(
+        self,
+        store: Store,
+        look: Callable[[], Awaitable[Live]],
+        ask: doctor.Ask,
+        lower: Callable[[str, tuple[str, ...]], Awaitable[object]],
+    ) -> None:
+        self._store = store
+        self._look = look
+        self._ask = ask
+        self._lower = lower
+        self._needs_doctor = False
+
+    async def plan(self, name: str, until: int | None, reason: str | None) -> Plan:
+        """Return how to accept the problem with this id or short id. Changes nothing."""
+        now = time.time()
+        if until is not None and not now < until < FOREVER:
+            raise Unfit({"until": "this time has passed" if until <= now else "this time is too far away"})
+        problem, live = await self._find(name)
+        if live.outage:
+            raise Unfit({"id": f"nothing can be accepted now, because {live.outage}"})
+        date = time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(until)) if until else ""
+        examined = live.view.examined(time.time())
+        return accepting.plan(problem, examined, live.fabric, until, _reason(reason), date=date)
+
+    async def carry_out(self, plan: Plan, reason: str | None) -> Acceptance:
+        """Accept a problem, and wait until it is over or accepted."""
+        if plan.needs_date and plan.mute and plan.mute.until == FOREVER:
+            raise BadRequest({"until": "an error is only muted until a date; enter when you expect the repair"})
+        failed: list[str] = []
+        if plan.mute:
+            await self._mute(plan.problem, replace(plan.mute, author=author().name))
+        elif plan.how == "replaced":
+            san, now = (await self._look()).fabric, int(time.time())
+            await fabric_notes.change(self._store, san, lambda graph: edits.replaced(graph, plan.problem.id, now))
+        else:
+            await doctor.muted(self._store)  # nothing may change if the mutes cannot be written afterward
+            lowered, errors = await asked(plan.luns, lambda node: self._lower(node, tuple(sorted(plan.luns[node]))))
+            await _cover(self._store, {node: of for node, of in plan.thinned.items() if node in lowered}, reason)
+            failed = [f"Not done on {node}: {error}." for node, error in errors.items()]
+        deadline = time.monotonic() + (0 if failed or self._needs_doctor else _EFFECT_SECONDS)
+        while True:
+            problems, live = await self._problems()
+            remaining = accepting.remaining(plan, problems, live.view.examined(time.time()))
+            if not remaining or time.monotonic() >= deadline:
+                return described(plan, [*failed, *remaining])
+            await asyncio.sleep(_LOOK_SECONDS)
+
+    async def accepted(self, name: str) -> Problem:
+        """Return the accepted problem with this id or short id."""
+        problem, _ = await self._find(name, is_accepted=True)
+        if not (problem.mute and problem.mute.accepted):
+            how = "; `pathfleet doctor unmute` ends its mute" if problem.mute else ""
+            raise NotFound(f"the problem {problem.short_id} is not accepted{how}")
+        return problem
+
+    async def undo(self, problem: Problem) -> None:
+        """End the acceptance of a problem."""
+
+        def withdrawn(mute: Mute) -> Mute | None:
+            return accepting.withdrawn(mute, problem) if problem.mute and mute.key == problem.mute.key else mute
+
+        await doctor.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
+
+    async def _mute(self, problem: Problem, new: Mute) -> None:
+        former = problem.mute
+        is_renewed = former and former.accepted and former.code == new.code and former.subject != mutes.LOWERED
+        replaced = {new.key, former.key if former and is_renewed else None}
+        await doctor.change_mutes(
+            self._store, int(time.time()), lambda known: (*(each for each in known if each.key not in replaced), new)
+        )
+
+    async def _find(self, name: str, *, is_accepted: bool = False) -> tuple[Problem, Live]:
+        """Return a problem of `status`, or else one that only the doctor finds."""
+        problems, live = await self._problems()
+        try:
+            return _named(name, problems, is_accepted=is_accepted), live
+        except NotFound:
+            if self._needs_doctor:
+                raise
+        self._needs_doctor = True
+        return await self._find(name, is_accepted=is_accepted)
+
+    async def _problems(self) -> tuple[tuple[Problem, ...], Live]:
+        live = await self._look()
+        if self._needs_doctor:
+            return (await doctor.of_cluster(self._store, self._ask, time.time, live)).problems, live
+        status = live.view.followed or live.document()  # what `status` prints
+        return (*status.problems, *status.advice), live
+
+
+def _named(name: str, problems: Collection[Problem], *, is_accepted: bool) -> Problem:
+    """Return a problem. Accepted LUNs have a new id, but their former one also stands for them."""
+    accepted = [each for each in problems if each.mute and each.mute.accepted]
+    former = [replace(each, id=each.id.replace(f":muted:{each.mute.subject}", "")) for each in accepted if each.mute]
+    others = [each for each in problems if each not in accepted]
+    for choice in (accepted, former, others) if is_accepted else (problems, former):
+        try:
+            found = named(name, choice)
+        except NotFound:
+            continue
+        return next(each for each in problems if each.short_id == found.short_id)
+    return named(name, problems)
+
+
+def _reason(text: str | None) -> str:
+    return typed.line(text, "reason", doctor.REASON_LIMIT) if text and text.strip() else _NO_REASON
+
+
+async def cover_following(store: Store, node: str, accepted: Iterable[ExpectedLun]) -> None:
+    """Accept the problems that follow from a lower baseline of these LUNs. Raises PathfleetError."""
+    if thinned := frozenset(lun.wwid for lun in accepted if lun.is_thinned):
+        await _cover(store, {node: thinned}, None)
+
+
+async def _cover(store: Store, thinned: Places, reason: str | None) -> None:
+    if thinned:
+        text, name = _reason(reason or "fewer paths were accepted"), author().name
+        await doctor.change_mutes(
+            store, int(time.time()), lambda known: accepting.with_following(known, thinned, text, name)
+        )
+
+
+async def end_with_problems(store: Store, live: Live) -> None:
+    """Remove from acceptances what no longer has their problem, until cancelled. An error is logged once."""
+    logged, absent = "", dict[Mute, tuple[float, Places]]()
+    while True:
+        await asyncio.sleep(_REVIEW_SECONDS)
+        try:
+            absent = await _review(store, live, absent) if live.ready and not live.outage else {}
+        except PathfleetError as error:
+            if str(error) != logged:
+                log.warning("acceptances-not-ended error=%s", error)
+            logged, absent = str(error), {}
+
+
+async def _review(
+    store: Store, live: Live, before: Mapping[Mute, tuple[float, Places]]
+) -> dict[Mute, tuple[float, Places]]:
+    """End what has been absent for long enough. Return what is absent of each acceptance, and since when."""
+    accepted = [each for each in live.files.mutes if each.accepted and time.time() < each.until]
+    if not accepted:
+        return {}
+    needs_voters = any(each.code == "too-many-voters" for each in accepted)
+    voters = await store.voters() if needs_voters and isinstance(store, LargeStore) else None
+    examined = replace(live.view.examined(time.time()), noticed=live.view.noticed, voters=voters)
+    now, absent, over = time.monotonic(), dict[Mute, tuple[float, Places]](), dict[Mute, Places]()
+    for mute in accepted:
+        places = accepting.absent(mute, examined, live.fabric)
+        since, earlier = before.get(mute, (now, {}))
+        still = {node: both for node, luns in places.items() if (both := luns.intersection(earlier.get(node, ())))}
+        absent[mute] = (since, still) if still else (now, places)
+        if still and now - since >= _INTERMITTENT.get(mute.code, _ABSENT_SECONDS):
+            over[mute] = still
+
+    def ended(mute: Mute) -> Mute | None:
+        return accepting.without(mute, over[mute]) if mute in over else mute
+
+    if over:
+        await doctor.change_mutes(store, examined.now, lambda known: filter(None, map(ended, known)))
+        log.info("acceptances-ended codes=%s", ",".join(sorted({each.code for each in over})))
+    return absent

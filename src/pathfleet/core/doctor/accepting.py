@@ -1,0 +1,303 @@
+"""Decide how to accept a problem, what remains of it afterward, and when an acceptance is over."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from copy import copy
+from typing import Final, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import Examined, Match, Rule, subject_of
+from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
+from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.fabric import edits, notes
+from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.effects import Cells
+from pathfleet.core.fabric.naming import count, listed
+from pathfleet.core.fabric.report import GONE
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.typed import in_order
+
+How = Literal["baseline", "replaced", "mute"]
+
+_OF_BASELINE: Final = ("luns-below-expected", "luns-missing", "nvme-controller-gone")
+#: The problems that follow from fewer expected paths. Mutes of the first also cover `single-path` and `single-domain`.
+_FOLLOWING: Final = ("single-point-of-failure", "luns-below-peers")
+#: The problems that any further loss of a path can hide. All others are hidden only if the LUN has no path left.
+_OF_PATHS: Final = (
+    *_FOLLOWING,
+    *("single-path", "single-domain", "no-optimized-path", "luns-degraded", "luns-below-expected", "luns-marginal"),
+    *("luns-standby-only", "luns-non-optimal", "luns-mixed-priorities"),
+)
+#: Stands for the node or the LUN of a problem that has none.
+_NONE: Final = ""
+
+
+class Plan(Struct, frozen=True):
+    """What accepts a problem, and its `steps` in words. `luns`: those whose baseline falls, by node.
+
+    `thinned`: those of them that still have paths. `needs_date`: it mutes an error.
+    """
+
+    problem: Problem
+    how: How
+    steps: tuple[str, ...]
+    luns: Places = {}
+    thinned: Places = {}
+    mute: Mute | None = None
+    needs_date: bool = False
+
+
+def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, reason: str, *, date: str) -> Plan:
+    """Return how to accept a problem. With `until`, which `date` has in words, a repair is expected, so it mutes."""
+    cause = next((each for each in examined.causes if problem.kind == "cause" and each.id == problem.cause), None)
+    obstacle = None
+    if until is None and cause and _ends_if_replaced(cause, san, examined.now):
+        step = f"Mark the part as replaced, so that its {len(cause.losses)} past losses no longer count."
+        return Plan(problem, "replaced", (step, "If it is not repaired yet, accept it with a date instead."))
+    if until is None and (luns := _gone(problem, cause, examined, san)):
+        obstacle = next(_obstacles(problem, luns, examined, san), None)
+        if obstacle is None:
+            return _lowering(problem, luns, examined)
+    steps = [f"The baseline stays, because {obstacle}."] if obstacle else []
+    needs_date = problem.severity == "error"
+    end = f"until {date} at the latest" if until else "until a date, which an error needs" if needs_date else None
+    steps.append(f"Mute this {'advice' if problem.advice else problem.severity} {end or 'while it lasts'}.")
+    quiet = "does not count in `doctor`" if problem.advice else "sends no alert and is OK in `status --one-line`"
+    steps.append(f"It {quiet}, unless it gets worse. The mute ends with the problem.")
+    mute = acceptance(problem, examined, until or FOREVER, reason)
+    return Plan(problem, "mute", tuple(steps), mute=mute, needs_date=needs_date)
+
+
+def _ends_if_replaced(cause: CauseEntry, san: Fabric, now: int) -> bool:
+    if not cause.losses:
+        return False
+    after = copy(san)
+    after.note(notes.encode(edits.replaced(san.graph(san.stored_notes), cause.id, now)))
+    return all(each.id != cause.id for each in after.under(san.windows, now).causes(now).causes)
+
+
+def _places(cells: Iterable[Concerned | Cells]) -> dict[str, frozenset[str]]:
+    found: dict[str, frozenset[str]] = {}
+    for each in cells:
+        luns = frozenset(each.luns)
+        found |= {node: found[node] | luns if node in found else luns for node in each.nodes}
+    return found
+
+
+def _overlap(one: Places, other: Places) -> bool:
+    return any(not luns.isdisjoint(other.get(node, ())) for node, luns in one.items())
+
+
+def _lacks_paths(column: Column, wwid: str) -> bool:
+    """Return whether the kernel no longer lists a path or the map that the node expects."""
+    if wwid not in column.maps:
+        return wwid in column.had
+    return wwid in column.details and column.details[wwid].expected > column.maps[wwid].paths_total
+
+
+def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: Fabric) -> Places:
+    """Return the LUNs of a problem by node, if it is about paths or maps that the kernel no longer lists."""
+    if problem.code == "nvme-controller-gone":
+        column = examined.columns[problem.subject]
+        namespaces = (*column.nvme.maps, *column.nvme.had)
+        lacking = frozenset(wwid for wwid in namespaces if _lacks_paths(column, wwid))
+        return {column.node: lacking} if lacking else {}
+    if cause is None:
+        return _places(problem.cells) if problem.code in _OF_BASELINE else {}
+    luns = _places(cause.cells)
+    return luns if not cause.disks and _removed(cause, examined, san) == luns else {}
+
+
+def _removed(cause: CauseEntry, examined: Examined, san: Fabric) -> Places:
+    """Return the LUNs of a cause, by node, of which the kernel has removed the paths that it takes."""
+    if cause.state == "unsteady":
+        return {}
+    connections = san.connections([san.parts[cause.id]]) if cause.id in san.parts else []
+    without = {each.node for each in connections} - {each.node for each in connections if each.session != GONE}
+
+    def is_removed(column: Column, wwid: str) -> bool:
+        map_ = column.maps.get(wwid)
+        has_no_failed_path = map_ is None or map_.paths_active == map_.paths_total
+        return _lacks_paths(column, wwid) and (has_no_failed_path or column.node in without)
+
+    return {
+        node: frozenset(wwid for wwid in luns if is_removed(examined.columns[node], wwid))
+        for node, luns in _places(cause.cells).items()
+        if node in examined.columns
+    }
+
+
+def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) -> Iterator[str]:
+    """Yield why a lower baseline would be wrong, or would not end a problem."""
+    if san.windows_trouble:
+        yield "the maintenance windows cannot be read"
+    awaited = {each.node for window in examined.planned.windows for each in window.missing} | examined.planned.nodes
+    if nodes := in_order(awaited.intersection(luns)):
+        yield f"a maintenance window waits for paths of {listed(nodes)}"
+    names = examined.aliases()
+    for node, wwids in luns.items():
+        column = examined.columns.get(node)
+        if column is None or column.doubt or column.by_proxmox:
+            yield f"no agent reports the paths of {node} now"
+            return
+        for wwid in sorted(wwids):
+            if why := _kept(column, wwid, examined):
+                yield why.format(lun=f"LUN {names.get(wwid, wwid)}", node=node)
+    for other in examined.causes if problem.code != "nvme-controller-gone" else ():
+        if other.id != problem.cause and _overlap(luns, _removed(other, examined, san)):
+            yield f"these LUNs also lack paths for another cause: {other.title}"
+
+
+def _kept(column: Column, wwid: str, examined: Examined) -> str | None:
+    map_, expected = column.maps.get(wwid), examined.expectations.get(wwid)
+    if map_ is None and expected and expected.on(column.node):
+        return ("a storage" if expected.storages else "the configuration") + " expects {lun} on {node}"
+    if map_ and expected and map_.paths_total < (expected.paths or 0):
+        return "the configuration sets `paths-expected` for {lun}"
+    if map_ and not map_.paths_active:
+        return "{lun} still has a map on {node}, but no working path"
+    return None if _lacks_paths(column, wwid) else "{node} does not expect more of {lun} than it has"
+
+
+def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
+    names, alike = examined.aliases(), dict[tuple[int, int, tuple[str, ...]], list[str]]()
+    for node in in_order(luns):
+        column, counted = examined.columns[node], dict[tuple[int, int], list[str]]()
+        for wwid in sorted(luns[node]):
+            map_ = column.maps.get(wwid)
+            paths = (map_.paths_total, column.details[wwid].expected) if map_ else (0, 0)
+            counted.setdefault(paths, []).append(column.name_of(wwid) or names.get(wwid, wwid))
+        for paths, of in counted.items():
+            alike.setdefault((*paths, tuple(in_order(of))), []).append(node)
+    steps = []
+    for (now, before, named), nodes in alike.items():
+        which = f"{count(len(named), 'LUN')} on {listed(nodes, 6)}: {listed(named, 6)}"
+        steps.append(f"Expect {count(now, 'path')} instead of {before} for {which}." if now else f"Forget {which}.")
+    thinned = {node: left for node, of in luns.items() if (left := of.intersection(examined.columns[node].maps))}
+    if thinned:
+        steps.append("Accept that these LUNs have fewer paths than on other nodes, or a single point of failure.")
+    steps.append("What returns is expected again. If you wait for a repair, accept it with a date instead.")
+    return Plan(problem, "baseline", tuple(steps), luns, thinned)
+
+
+def with_following(known: Collection[Mute], thinned: Places, reason: str, author: str | None) -> tuple[Mute, ...]:
+    """Return the mutes with those of the problems that follow if these LUNs have fewer expected paths."""
+    made = []
+    for code in _FOLLOWING:
+        # one mute must cover all LUNs of a node's problem
+        earlier = (each for each in known if each.code == code and each.until == FOREVER)
+        places = _joined(thinned, *(each.places for each in earlier if each.subject in (LOWERED, *thinned)))
+        made.append(Mute(code, FOREVER, reason, LOWERED, grouped(places), author, "warning"))
+    return (*(each for each in known if each.subject != LOWERED or each.code not in _FOLLOWING), *made)
+
+
+def _joined(*several: Places) -> Places:
+    nodes = {node for each in several for node in each}
+    return {node: frozenset[str]().union(*(each.get(node, ()) for each in several)) for node in nodes}
+
+
+def withdrawn(mute: Mute, problem: Problem) -> Mute | None:
+    """Return what is left of an acceptance without one of its problems."""
+    return without(mute, _places(problem.cells)) if mute.subject == LOWERED else None
+
+
+def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> list[str]:
+    """Return what is neither over nor accepted after a plan was carried out, as sentences."""
+    before, places = done.problem, done.luns or _places(done.problem.cells)
+    codes = (before.code, *_OF_BASELINE, *_FOLLOWING) if done.luns else (before.code,)
+    same = [
+        each
+        for each in problems
+        if each.id == before.id or (each.code in codes and not each.cause and _overlap(places, _places(each.cells)))
+    ]
+    found = [_left(each) for each in same if not (each.mute and each.mute.accepted)]
+    if not same and (silent := [node for node in before.nodes if _is_silent(examined, node)]):
+        found.append(f"The state of {listed(silent)} is unknown now.")
+    return found
+
+
+def _left(problem: Problem) -> str:
+    if problem.mute:
+        return f"A mute by `doctor mute` lasts longer and still counts: {problem.title}. Unmute it."
+    return f"Still reported as {problem.short_id}: {problem.title}."
+
+
+def _is_silent(examined: Examined, node: str) -> bool:
+    return node in examined.columns and examined.columns[node].doubt is not None
+
+
+def absent(mute: Mute, examined: Examined, san: Fabric) -> Places:
+    """Return the places of an acceptance that are known not to have its problem now."""
+    rules = [rule for rule in RULES if mute.code in (rule.code, *rule.muted_with)]
+    matches, failed = run(replace(examined, mutes=()), rules)
+    if failed or mute.code not in BY_CODE or examined.store_trouble or not examined.quorate:
+        return {}
+    present = _places(cell for _, match in matches for cell in _meant(mute, match, examined))
+    places = {node: left for node, luns in _whole(mute).items() if (left := luns.difference(present.get(node, ())))}
+    is_known = not any(_is_unknown(examined, node, BY_CODE[mute.code]) for node in _whole(mute))
+    if mute.code not in OF_CAUSES:
+        return places if is_known and not _overlap(places, _hidden(mute.code, examined)) else {}
+    subject = mute.subject or ""
+    if present:
+        is_alone = all(each.id == subject or not _overlap(places, _places(each.cells)) for each in examined.causes)
+        return places if is_known and is_alone else {}
+    # a part that works for one node is not down, whatever the others would report
+    is_known = is_known or (mute.code == "part-down" and subject in san.parts)
+    is_settled = all(each.settled for each in examined.causes)
+    is_wider = mute.code != "part-down" and _overlap(places, _hidden(mute.code, examined))
+    return places if is_known and is_settled and not is_wider and san.successor(subject) is None else {}
+
+
+def _whole(mute: Mute) -> Places:
+    """Return the places of a mute, in which `_NONE` stands for no node or no LUN."""
+    return {node: luns or frozenset([_NONE]) for node, luns in (mute.places or {_NONE: frozenset()}).items()}
+
+
+def _meant(mute: Mute, match: Match, examined: Examined) -> Iterator[Concerned]:
+    """Yield the places of a match that a mute would cover if the problem were no worse."""
+    if match.broken:
+        yield from (Concerned((each.node,), (each.wwid,), "") for each in match.broken)
+    elif match.kind == "lun":
+        yield Concerned(match.nodes or tuple(examined.nodes), (match.subject,), "")
+    elif mute.is_about(match.key or match.subject):
+        causes = (each for each in examined.causes if match.kind == "cause" and subject_of(each) == match.subject)
+        luns = next((each.luns for each in causes), match.luns)
+        yield Concerned((*match.nodes, _NONE), (*luns, _NONE), "")
+
+
+def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:
+    column = examined.columns.get(node)
+    if column is None:  # it has left the cluster
+        return False
+    found, needs = column.published.examination, {*rule.needs} - {"cluster"}
+    gaps = [what for what, _ in found.unexamined if what != "LVM" or "lvm" in needs] if found else []
+    is_examined = found and not found.cut and not gaps
+    return bool(column.doubt or node in examined.planned.nodes or ((rule.is_local or needs) and not is_examined))
+
+
+def _hidden(code: str, examined: Examined) -> Places:
+    """Return the LUNs by node on which a wider problem or a window can hide the problems with this code."""
+    effects, codes = ["no-path", "unknown"], ["luns-failed", "luns-missing", "luns-unknown"]
+    if code in _OF_PATHS:
+        effects, codes = [*effects, "fewer-paths", "marginal"], [*codes, "luns-degraded", "luns-below-expected"]
+    explained = (*examined.planned.cells, *(each for cause in examined.causes for each in cause.cells))
+    cells = (each for each in explained if each.effect in effects)
+    broken = (Concerned((each.node,), (each.wwid,), "") for each in examined.broken if each.code in codes)
+    return _places((*cells, *broken))
+
+
+def without(mute: Mute, places: Mapping[str, Collection[str]]) -> Mute | None:
+    """Return an acceptance without some of its places, None if it has no others."""
+    left = {node: rest for node, luns in _whole(mute).items() if (rest := luns.difference(places.get(node, ())))}
+    affected = (
+        part
+        for each in mute.affected
+        for part in grouped({node: each.luns & left[node] for node in each.nodes if node in left}, each.paths)
+        if part.luns or not each.luns
+    )
+    return replace(mute, affected=tuple(affected)) if left else None
