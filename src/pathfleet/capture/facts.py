@@ -39,7 +39,7 @@ def of_outputs(
     """Return a capture with the facts that the outputs of its source have."""
     is_script = "daemon" in outputs
     has_uses = "lsblk" in outputs or "mounted" in outputs
-    if not is_script:
+    if not is_script and (has_uses or "pvs" in outputs):
         mounts = (volumes.add_disks(outputs, capture, tree), None if has_uses else mounts[1])
     texts = {subject: each[0].text for subject, each in outputs.items() if subject.startswith(FILE)}
     listed = texts.pop(_WWIDS, None)
