@@ -32,8 +32,7 @@ async def told(directory: Path, data: object, *arguments: str) -> Ran:
 async def test_alerts_are_listed_with_their_state_and_routes_that_fail(tmp_path: Path) -> None:
     ran = await told(tmp_path, Overview((DOWN,), (FAILING,)), "list")
     assert ran.code == 1
-    assert "warning  Switch 1 is down  (since 2027-01-" in ran.out
-    assert "reported)\n         Half the paths. Check it." in ran.out
+    assert "warning  1 problem\n  -    Switch 1 is down (reported), " in ran.out
     assert "failing  route ops, failing since 2027-01-" in ran.out
 
 

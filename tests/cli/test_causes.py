@@ -50,14 +50,15 @@ def cluster(tmp_path: Path) -> Cluster:
     ("faults", "code", "first"),
     [
         ([], 0, "nothing is broken"),
-        ([SWITCH], 1, "warning Switch 1 of fabric A is down  (not settled yet)"),
-        ([SWITCH, OTHER_PORT], 2, "error   Switch 1 of fabric A is down  (not settled yet)"),
+        ([SWITCH], 1, "warning  1 problem"),
+        ([SWITCH, OTHER_PORT], 2, "error    2 problems"),
     ],
 )
 async def test_causes_exit_by_their_worst_effect(cluster: Cluster, faults: list[Fault], code: int, first: str) -> None:
     await cluster.has(*faults)
     ran = await cluster.ask("causes")
     assert (ran.code, ran.out.splitlines()[0]) == (code, first)
+    assert ("  y5c  Switch 1 of fabric A is down  " in ran.out) == bool(faults)
 
 
 @pytest.mark.parametrize("command", [("status",), ("node", "pve2")])

@@ -70,10 +70,20 @@ async def test_a_warning_exits_with_1_and_has_its_meaning_and_remedy(node: Node)
     async with node.daemon(path("sda")):
         ran = await node.run("--node")
     assert ran.code == 1
-    assert ran.out.startswith("warning  single-path\n")
+    assert ran.out.startswith("Advice: ")
+    assert "\nwarning  single-path\n" in ran.out
     assert f"LUN {LUN}: one path on a" in ran.out
     assert "meaning" in ran.out
     assert "`pathfleet node a --paths`" in ran.out
+
+
+async def test_the_id_of_a_finding_explains_it(node: Node) -> None:
+    async with node.daemon(path("sda")):
+        name = next(line.split()[0] for line in (await node.run("--node")).out.splitlines() if "one path on a" in line)
+        ran = await node.run("explain", name)
+        unknown = await node.run("explain", "z9z9z9")
+    assert (ran.code, f"  {name}  " in ran.out, "`pathfleet node a --paths`" in ran.out) == (0, True, True)
+    assert "no problem has the id" in unknown.err
 
 
 async def test_an_error_exits_with_2(node: Node) -> None:

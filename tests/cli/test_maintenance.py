@@ -27,6 +27,17 @@ async def test_an_unsafe_start_needs_force(cluster):
     assert "several are open" in (await cluster.ask("maintenance", "end")).err
 
 
+async def test_the_reason_of_a_window_is_only_in_notes(cluster):
+    await cluster.ask("maintenance", "start", "fabric:A", "--for", "1h", "--reason", "First run `reboot`")
+    await cluster.has(SWITCH)
+    status = json.loads((await cluster.ask("status", "-o", "json")).out)
+    entries = (*status["problems"], *status["causes"], *status["harm"])
+    assert {key for each in entries for key, value in each.items() if "reboot" in str(value)} == {"note"}
+    page = (await cluster.ask("status", "--details")).out
+    assert page.count("note     First run `reboot` (by ") == 2
+    assert "info     planned: 4 nodes run on half their paths" in page
+
+
 async def test_after_a_forced_end_the_loss_is_a_warning(cluster):
     await cluster.ask("maintenance", "start", "fabric:A", *WORK)
     await cluster.has(SWITCH)
@@ -36,7 +47,7 @@ async def test_after_a_forced_end_the_loss_is_a_warning(cluster):
     (window,) = json.loads((await cluster.ask("maintenance", "list", "-o", "json")).out)
     assert window["until"] - window["start"] >= 86400
     assert (await cluster.ask("maintenance", "end", "1", "--force")).code == 0
-    assert (await cluster.ask("causes")).out.startswith("warning Switch 1")
+    assert (await cluster.ask("causes")).out.startswith("warning  1 problem\n  y5c  Switch 1")
     assert (await cluster.ask("maintenance", "wait", "1")).code == 2
 
 

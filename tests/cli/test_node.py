@@ -127,7 +127,7 @@ async def test_the_cause_comes_first_and_advice_names_the_node(cluster: Path) ->
     async with answering(cluster / "api", ROWS):
         lines = (await ask(cluster, "there")).out.splitlines()
     causes = next(place for place, line in enumerate(lines) if line.startswith("warning "))
-    assert lines[causes].endswith("is down  (not settled yet)")
+    assert " is down  check " in lines[causes + 1]
     assert causes < next(place for place, line in enumerate(lines) if line.startswith("HEALTH"))
     assert "what to do on there:" in lines
 

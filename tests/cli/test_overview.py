@@ -3,6 +3,7 @@ from __future__ import annotations
 import io
 import re
 import sys
+import time
 
 import pytest
 from hypothesis import given
@@ -11,7 +12,10 @@ from msgspec.structs import replace
 
 from pathfleet.cli import render
 from pathfleet.cli.overview import Choice, fitted, overview
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.problems import Unchecked
 from pathfleet.core.matrix.matrix import Document, NodeRow
+from pathfleet.core.view import Status, status_of
 from tests.cli.documents import applied, broken_switch, cell, document, lun, node
 
 SOME = document(
@@ -24,6 +28,12 @@ SOME = document(
 
 def page(found: Document, choice: Choice = Choice(), width: int | None = 120) -> list[str]:  # noqa: B008 - frozen
     return ["".join(text for text, _ in line).rstrip() for line in overview(found, choice, width)]
+
+
+def matrix(found: Document, width: int = 120) -> list[str]:
+    """The page from the head of the matrix on."""
+    lines = page(found, width=width)
+    return lines[lines.index("") + 1 :]
 
 
 def row(lines: list[str], name: str) -> list[str]:
@@ -74,21 +84,21 @@ class TestACell:
         lines = page(document(lun("1", "x", a=cell("optimal", 4, 4, "", "single-domain"))))
         assert row(lines, "x")[2] == "4/4*"
         assert any("* flagged" in line for line in lines)
-        assert any(line.split()[:1] == ["info"] and "x has all paths through one port on a" in line for line in lines)
+        assert any("x has all paths through one port on a" in line for line in lines)
 
 
 class TestRows:
     def test_are_the_worst_first_and_counted_in_the_headline(self) -> None:
         lines = page(SOME)
         assert lines[0] == "4 LUNs: 1 failed, 1 missing, 1 degraded, 1 optimal; 2 nodes online"
-        names = [line.split()[0] for line in lines[3:7]]
+        names = [line.split()[0] for line in matrix(SOME)[1:5]]
         assert names == ["dead", "gone", "half", "good"]
 
     def test_that_are_healthy_are_only_counted_if_there_are_many(self) -> None:
         many = document(*[lun(f"w{place}", a=cell()) for place in range(40)], lun("x", "bad", a=cell("degraded", 1)))
         lines = page(many)
         assert row(lines, "bad")[1] == "degraded"
-        assert not any(line.startswith("w") and not line.startswith("what") for line in lines)
+        assert not any(re.match(r"w\d", line) for line in lines)
         assert "40 more LUNs: 40 optimal; to show them: `pathfleet status --all`" in lines
 
     def test_are_complete_with_all(self) -> None:
@@ -112,8 +122,8 @@ class TestRows:
 
     def test_are_together_if_many_luns_fare_alike(self) -> None:
         luns = [lun(f"w{place:03}", a=cell("degraded", 2), b=cell()) for place in range(400)]
-        lines = page(document(*luns, lun("x", "bad", a=cell("degraded", 2), b=cell("failed", 0))))
-        table = [line.split()[:5] for line in lines[3:5]]
+        lines = matrix(document(*luns, lun("x", "bad", a=cell("degraded", 2), b=cell("failed", 0))))
+        table = [line.split()[:5] for line in lines[1:3]]
         assert table == [["bad", "failed", "!2/4", "✗0/4", "1"], ["400", "LUNs", "degraded", "!2/4", "4/4"]]
         assert not any("more LUNs" in line for line in lines)
 
@@ -127,20 +137,20 @@ class TestNodes:
         cells = {f"node{place:02}": cell() for place in range(40)}
         cells |= {"node07": cell("failed", 0)} | {f"node{place}": cell("degraded", 2) for place in range(20, 25)}
         own = {f"node{place}": cell("degraded", 2) for place in (20, 21)} | {"node01": cell()}
-        lines = page(document(lun("1", "x", **cells), lun("2", "y", **own)), width=80)
-        assert re.split("  +", lines[2])[:5] == ["LUN", "STATE", "node07", "node20-24", "34 healthy"]
-        assert re.split("  +", lines[3])[:5] == ["x", "failed", "✗0/4", "!2/4", "4/4"]
-        assert re.split("  +", lines[4])[:5] == ["y", "degraded", "·", "!2/4 on 2 of 5", "on 1 of 34"]
-        assert max(map(len, lines[2:5])) <= 80
+        lines = matrix(document(lun("1", "x", **cells), lun("2", "y", **own)), width=80)
+        assert re.split("  +", lines[0])[:5] == ["LUN", "STATE", "node07", "node20-24", "34 healthy"]
+        assert re.split("  +", lines[1])[:5] == ["x", "failed", "✗0/4", "!2/4", "4/4"]
+        assert re.split("  +", lines[2])[:5] == ["y", "degraded", "·", "!2/4 on 2 of 5", "on 1 of 34"]
+        assert max(map(len, lines[:3])) <= 80
 
     def test_that_have_no_lun_are_not_counted_as_healthy(self) -> None:
         cells = {f"node{place:02}": cell() for place in range(30)}
         luns = [lun(f"w{place}", **cells) for place in range(40)]
         nodes = [node(f"node{place:02}") for place in range(36)]
         nodes[35] = node("node35", online=False, reason="the node is offline")
-        lines = page(document(*luns, lun("x", "x", node07=cell("failed", 0)), nodes=nodes), width=80)
-        assert re.split("  +", lines[2])[:6] == ["LUN", "STATE", "node07", "node35", "29 healthy", "5 without LUNs"]
-        assert re.split("  +", lines[3])[:6] == ["x", "failed", "✗0/4", "?", "·", "·"]
+        lines = matrix(document(*luns, lun("x", "x", node07=cell("failed", 0)), nodes=nodes), width=80)
+        assert re.split("  +", lines[0])[:6] == ["LUN", "STATE", "node07", "node35", "29 healthy", "5 without LUNs"]
+        assert re.split("  +", lines[1])[:6] == ["x", "failed", "✗0/4", "?", "·", "·"]
 
     def test_are_listed_in_each_row_if_none_fits(self) -> None:
         cells = {f"node{place:02}": cell("degraded", place, 99) for place in range(40)}
@@ -181,24 +191,25 @@ class TestNodes:
 
 class TestWhatIsWrong:
     def words(self, found: Document) -> list[str]:
-        lines = page(found, width=None)
-        return [" ".join(line.split()) for line in lines[lines.index("what is wrong:") + 1 :]]
+        """The title and the evidence of each problem."""
+        text = "\n".join(page(found, Choice(details=True), None))
+        return [*map(": ".join, re.findall(r"^  \w{3}  (.+?)  .*\n.*\n +evidence (.*)", text, re.MULTILINE))]
 
     def test_is_empty_if_all_is_healthy(self) -> None:
-        assert "what is wrong:" not in page(document(lun("1", a=cell())))
+        assert page(document(lun("1", a=cell())))[1] == ""
 
     def test_is_one_line_for_the_common_reason_of_many_luns(self) -> None:
         reason = "2 of 4 paths usable; something else"
         luns = [lun(f"w{place}", a=cell("degraded", 2, 4, reason)) for place in range(1000)]
         assert self.words(document(*luns)) == [
-            f"warning 1000 LUNs have lost paths on a: {reason}. LUNs: w0, w1, w10, w100, w101, w102 and 994 more"
+            f"1000 LUNs have lost paths on a: {reason}. LUNs: w0, w1, w10, w100, w101, w102 and 994 more"
         ]
 
     def test_has_no_flags_that_follow_from_a_cause_but_all_others(self) -> None:
         half = cell("degraded", 2, 4, "", "single-domain", "suspended")
         found = replace(document(lun("1", "x", a=half)), causes=(broken_switch("1"),))
-        (words,) = self.words(found)
-        assert words.startswith("warning LUN x is suspended on a: ")
+        _, words = self.words(found)
+        assert words.startswith("LUN x is suspended on a: ")
 
     def test_has_the_reason_of_a_node_once(self) -> None:
         doubt = "the node is offline"
@@ -206,16 +217,14 @@ class TestWhatIsWrong:
         other = {"a": cell("unknown", 2, 4, f"{doubt}; last reported: degraded 2/4")}
         nodes = [node("a", online=False, reason=doubt)]
         assert self.words(document(lun("1", **cells), lun("2", **other), nodes=nodes)) == [
-            "warning a does not report: the node is offline, or its agent does not run"
+            "a does not report: the node is offline, or its agent does not run"
         ]
 
     def test_has_the_time_since_a_lun_is_missing(self) -> None:
-        moment = render.moment(86400)
-        luns = [lun(f"{i}", a=cell("missing", None, None, "its map is gone", since=86400 * i)) for i in (1, 2)]
-        assert self.words(document(luns[0])) == [f"error LUN 1 is missing on a since {moment}: its map is gone"]
-        assert self.words(document(*luns)) == [
-            f"error 2 LUNs are missing on a since {moment}: its map is gone. LUNs: 1, 2"
-        ]
+        now = int(time.time())
+        luns = [lun(f"{i}", a=cell("missing", None, None, "its map is gone", since=now - 86400 * i)) for i in (1, 2)]
+        assert self.words(document(luns[0])) == ["LUN 1 is missing on a, 24 h: its map is gone"]
+        assert self.words(document(*luns)) == ["2 LUNs are missing on a, 2 d: its map is gone. LUNs: 1, 2"]
 
     def test_counts_different_reasons(self) -> None:
         luns = [lun(f"w{place}", a=cell("failed", 0, 4, f"reason {place}")) for place in range(100)]
@@ -230,19 +239,64 @@ class TestWhatIsWrong:
         ]
         found = document(lun("1", "x", ("nodes do not agree on its size",), a=cell()), nodes=nodes, warnings=("old",))
         assert self.words(found) == [
-            "error a has not applied the cluster configuration: multipathd refused it",
-            "warning multipathd does not respond on b: it hangs",
-            "warning The cluster needs attention: a: garbage in a value; LUN x: nodes do not agree on its size; old",
+            "a has not applied the cluster configuration: multipathd refused it",
+            "multipathd does not respond on b: it hangs",
+            "The cluster needs attention: a: garbage in a value; LUN x: nodes do not agree on its size; old",
         ]
 
     def test_has_nodes_without_a_report(self) -> None:
         silent = document(nodes=[node("a", daemon="unknown", age=None, reason="no report")])
-        assert self.words(silent) == ["warning The state of a is unknown: no report"]
-        assert "what is wrong:" not in page(document(lun("1", a=cell()), nodes=[node("a", daemon="unknown")]))
+        assert self.words(silent) == ["The state of a is unknown: no report"]
+        assert page(document(lun("1", a=cell()), nodes=[node("a", daemon="unknown")]))[1] == ""
 
     def test_has_no_nodes_without_multipath(self) -> None:
         nodes = [node("a", daemon="not-installed", reason="multipath-tools is not installed on this node")]
-        assert "what is wrong:" not in page(document(nodes=nodes))
+        assert page(document(nodes=nodes))[1] == ""
+
+
+class TestProblems:
+    HALF = document(lun("1", "x", a=cell("degraded", 2)))
+
+    def with_switch(self, **changed: object) -> Status:
+        return status_of(replace(self.HALF, causes=(replace(broken_switch("1"), **changed),)))
+
+    def test_follow_their_harm_with_one_line_each(self) -> None:
+        assert page(self.with_switch(since=int(time.time()) - 130), width=80)[1:3] == [
+            "warning  a runs on half its paths to LUN x",
+            "  y5c  Switch 1 of fabric A is down, 2 min  check its power and its log",
+        ]
+
+    @pytest.mark.parametrize("width", [40, 60, 80])
+    def test_fit_the_width(self, width: int) -> None:
+        for choice in (Choice(), Choice(details=True)):
+            lines = page(self.with_switch(title="A long title " * 8), choice, width)
+            assert max(map(len, lines[1 : lines.index("")])) <= width
+            assert any(line.endswith("check its power and its log") for line in lines)
+
+    @pytest.mark.parametrize(("since", "is_said"), [(None, False), (5, True)])
+    def test_are_unsettled_only_if_their_start_was_seen(self, since: int | None, is_said: bool) -> None:
+        assert ("not settled yet" in page(self.with_switch(since=since, settled=False))[2]) == is_said
+
+    def test_are_marked_if_accepted(self) -> None:
+        status = self.with_switch()
+        known = replace(status.problems[0], mute=Mute("part-down", FOREVER, "old switch", accepted="warning"))
+        text = "\n".join(page(replace(status, problems=(known,)), Choice(details=True)))
+        assert "is down (accepted)" in text
+        assert "accepted no date: old switch" in text
+
+    def test_come_before_advice_and_what_is_not_examined(self) -> None:
+        status = self.with_switch()
+        advice = replace(status.problems[0], advice=True, title="Upgrade")
+        lines = page(replace(status, advice=(advice,), unexamined=(Unchecked("LVM", "it hangs", ("a",)),)))
+        assert (lines[3], lines[5]) == ("advice   1 suggestion", "not examined: LVM on a: it hangs")
+        assert "`pathfleet accept ID`" in lines[6]
+
+    def test_of_one_kind_do_not_hide_others(self) -> None:
+        found = document(nodes=[node(f"n{place}", online=False) for place in range(40)], warnings=("old",))
+        lines = page(found)
+        assert "  and 35 more; to show them: `pathfleet status --problems`" in lines
+        assert any("The cluster needs attention" in line for line in lines)
+        assert sum("does not report" in line for line in page(found, Choice(problems=True))) == 40
 
 
 def test_the_page_fits_the_screen() -> None:

@@ -43,20 +43,21 @@ async def cluster(tmp_path: Path) -> Path:
 
 
 async def test_the_page_shows_the_matrix_the_nodes_and_what_is_wrong(cluster: Path) -> None:
-    ran = await run_beside("status", state_directory=str(cluster))
+    ran = await run_beside("status", "--details", state_directory=str(cluster))
     assert (ran.code, ran.err) == (0, "")
     assert "\x1b" not in ran.out
     lines = ran.out.splitlines()
     assert lines[0] == "2 LUNs: 1 failed, 1 unknown; 2 of 3 nodes online"
-    assert lines[1].split() == ["warning", "multipathd", "does", "not", "respond", "on", "hung"]
-    assert "it \N{REPLACEMENT CHARACTER}[31mhangs" in lines[2]
+    assert lines[1] == "error    good has no path to LUN y"
+    assert "multipathd does not respond on hung  " in ran.out
+    assert "it \N{REPLACEMENT CHARACTER}[31mhangs" in ran.out
     (head,) = [place for place, line in enumerate(lines) if line.startswith("LUN ")]
     assert lines[head].split()[:5] == ["LUN", "STATE", "\N{REPLACEMENT CHARACTER}[2Jbad", "good", "hung"]
     assert lines[head + 1].split()[:5] == ["y", "failed", "?", "✗0/2", "?"]
     assert lines[head + 2].split()[:5] == ["x", "unknown", "?", "2/2", "?"]
     (good,) = [line.split() for line in lines if line.startswith("good ")]
     assert good[1:3] == ["online", "running"]
-    wrong = "\n".join(lines[lines.index("what is wrong:") :])
+    wrong = "\n".join(lines[:head])
     assert "is invalid" in wrong or "offline" in wrong
 
 

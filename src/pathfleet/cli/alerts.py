@@ -5,20 +5,23 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import Final
 
 import click
 
 from pathfleet import saved
 from pathfleet.cli import confirm, local, render
-from pathfleet.cli.causes import STYLES
 from pathfleet.cli.client import Client
+from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.render import Line
 from pathfleet.cluster import alert_routes
 from pathfleet.cluster.alert_routes import Sent
 from pathfleet.core.alerts.overview import UNREAD, AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.routes import LOCAL_ROOT, REMIND_LIMIT, Route
+from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.system.deliver import DEADLINE_SECONDS, deliver
 
@@ -50,7 +53,9 @@ def list_(ctx: click.Context, output: str) -> None:
     Exit code: 0 no alerts, or only muted ones; 1 warnings; 2 errors; 3 unknown; 69 the agent does not run.
     """
     found = _overview(ctx)
-    render.show(found, output, lambda: render.print_lines(_lines(found, render.terminal_width())))
+    render.show(
+        found, output, lambda: render.print_lines(_lines(found, _problems(ctx, found), render.terminal_width()))
+    )
     worst = max((_EXIT[each.severity] for each in found.alerts if each.state != "muted"), default=0)
     ctx.exit(worst or (_EXIT_UNKNOWN if found.trouble else 0))
 
@@ -134,9 +139,19 @@ def _overview(ctx: click.Context) -> Overview:
     return asyncio.run(Client(local.settings(ctx).api_socket_file).get(_PATH, Overview))
 
 
-def _lines(found: Overview, width: int | None) -> Iterator[Line]:
-    for each in found.alerts:
-        yield from _alert(each, width)
+def _problems(ctx: click.Context, found: Overview) -> Sequence[Problem]:
+    """Return the problems, which have the short ids and actions of alerts."""
+    if found.alerts:
+        with suppress(PathfleetError):
+            client = Client(local.settings(ctx).api_socket_file)
+            return asyncio.run(client.get(("cluster", "multipath", "status"), Status)).problems
+    return ()
+
+
+def _lines(found: Overview, problems: Sequence[Problem], width: int | None) -> Iterator[Line]:
+    by_id = {f"{each.code}:{name}": each for each in reversed(problems) for name in (*each.luns, "cluster")}
+    by_id |= {each.id: each for each in problems}
+    yield from problem_lines([_as_problem(each, by_id.get(each.id)) for each in found.alerts], (), width)
     if not found.alerts:
         yield [("no alerts" + (" as far as is known" if found.trouble else ""), "")]
     if found.rollout:
@@ -150,15 +165,17 @@ def _lines(found: Overview, width: int | None) -> Iterator[Line]:
         yield [("not sent  ", "magenta"), (found.trouble, "")]
 
 
-def _alert(each: AlertEntry, width: int | None) -> Iterator[Line]:
-    since = f"since {render.moment(each.since)}, " if each.since else ""
-    yield [
-        (each.severity.ljust(9), STYLES[each.severity]),
-        (each.title, "bold"),
-        (f"  ({since}{_STATES[each.state]})", ""),
-    ]
-    for line in render.wrapped(f"{each.effect} {each.remedy}".strip(), width, 9) if each.effect else ():
-        yield [(" " * 9, ""), (line, "")]
+def _as_problem(alert: AlertEntry, problem: Problem | None) -> Problem:
+    return Problem(
+        *("", alert.severity, "cluster", alert.id, alert.nodes, "", "", alert.remedy),
+        id=alert.id,
+        title=f"{alert.title} ({_STATES[alert.state]})",
+        detail=alert.effect,
+        plugin="OK",
+        since=alert.since,
+        short_id=problem.short_id if problem else "",
+        action=problem.action if problem else "",
+    )
 
 
 def _row(route: RouteEntry) -> tuple[str, ...]:

@@ -9,9 +9,13 @@ from collections.abc import Iterable, Iterator
 import click
 
 from pathfleet.cli import local, render
+from pathfleet.cli.problem_lines import STYLES as STYLES  # noqa: PLC0414 - also a name of this module
+from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.render import Line
 from pathfleet.cluster import live
 from pathfleet.core.cluster_size import SMALL
+from pathfleet.core.doctor.problems import Problem, in_turn
+from pathfleet.core.fabric.actions import action_of
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.san import Fabric
@@ -19,10 +23,8 @@ from pathfleet.errors import StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 
-STYLES = {"error": "bold red", "warning": "yellow", "info": "cyan"}
 _EXIT = {"error": 2, "warning": 1, "info": 1}
 _EXIT_UNKNOWN = 3
-_INDENT = 8
 
 
 @click.command()
@@ -62,18 +64,23 @@ def _fabric(found: live.Live) -> Fabric:
     return found.fabric
 
 
-def lines(found: Iterable[CauseEntry], width: int | None) -> Iterator[Line]:
-    """Yield each cause with its effect and the fix."""
-    for cause in found:
-        notes = [f"since {render.moment(cause.since)}"] if cause.since else []
-        notes += [] if cause.settled else ["not settled yet"]
-        title = f"{cause.title}  ({', '.join(notes)})" if notes else cause.title
-        word: str = cause.severity
-        for line in render.wrapped(title, width, _INDENT):
-            yield [(word.ljust(_INDENT), STYLES[cause.severity]), (line, "bold")]
-            word = ""
-        for line in render.wrapped(f"{cause.effect} {cause.remedy}", width, _INDENT):
-            yield [(" " * _INDENT, ""), (line, "")]
+def lines(found: Iterable[CauseEntry], width: int | None, *, details: bool = True) -> Iterator[Line]:
+    """Yield the line of each cause, and with `details` its effect and the fix."""
+    return problem_lines(in_turn(map(_as_problem, found)), (), width, details=details)
+
+
+def _as_problem(cause: CauseEntry) -> Problem:
+    return Problem(
+        *("", cause.severity, "cause", cause.id, cause.nodes, "", "", cause.remedy),
+        id=cause.id,
+        title=cause.title,
+        detail=cause.effect,
+        plugin="OK",
+        since=cause.since,
+        settled=cause.settled,
+        action=action_of(cause),
+        note=cause.note,
+    )
 
 
 def _end(found: CausesDocument) -> Iterator[Line]:

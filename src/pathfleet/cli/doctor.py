@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -14,14 +15,18 @@ from msgspec.structs import replace
 from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.peers import Peers
+from pathfleet.cli.problem_lines import STYLES, last_day, mute_text, mute_word, problem_lines
 from pathfleet.cli.render import Line
 from pathfleet.cluster import doctor as cluster_doctor
 from pathfleet.cluster.doctor import Diagnosis
+from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.doctor.findings import Finding, listed
 from pathfleet.core.doctor.mutes import Mute, finding_of
+from pathfleet.core.doctor.problems import Problem, named
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts import Unexamined
+from pathfleet.core.view import Status
 from pathfleet.errors import NotFound, PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -31,7 +36,8 @@ _DAY_SECONDS = 86400
 _SUBJECTS = 8
 _EXIT = {"warning": 1, "error": 2}
 _EXIT_UNEXAMINED = 3
-_STYLES = {"error": "bold red", "warning": "yellow", "info": "cyan"}
+#: A short id, or a full id of a problem that is no code.
+_ID = re.compile(r"[a-z][0-9][a-z][a-z0-9]*|store|.+:.+", re.IGNORECASE)
 
 
 @click.group(invoke_without_command=True)
@@ -39,7 +45,7 @@ _STYLES = {"error": "bold red", "warning": "yellow", "info": "cyan"}
 @render.output_option()
 @click.pass_context
 def doctor(ctx: click.Context, output: str, *, here: bool) -> None:
-    """Find problems in the cluster and print the fix for each. Current failures come first.
+    """Find problems in the cluster and print the fix for each. Current failures come first, and advice last.
 
     Examines this node directly, and the other nodes through the agent on this node. If a node does not respond, only
     its last report is checked. Run it as root to include LVM. Changes nothing.
@@ -53,10 +59,15 @@ def doctor(ctx: click.Context, output: str, *, here: bool) -> None:
 
 
 @doctor.command("explain")
-@click.argument("code", required=False)
+@click.argument("code", metavar="[ID|CODE]", required=False)
 @render.output_option()
 def explain_(code: str | None, output: str) -> None:
-    """Explain a finding. Without CODE, list all findings."""
+    """Explain the current problem with this ID, or the finding with this CODE. Without one, list all findings."""
+    if code and _ID.fullmatch(code):
+        found = asyncio.run(_problem(local.settings(click.get_current_context()), code))
+        width = render.terminal_width()
+        render.show(found, output, lambda: render.print_lines(problem_lines([found], (), width, details=True)))
+        return
     code = code and finding_of(code)
     if code is not None and code not in BY_CODE:
         raise NotFound(f"unknown finding {code!r}{typed.hint(code, BY_CODE)}; `pathfleet doctor explain` lists all")
@@ -110,14 +121,23 @@ def unmute_(ctx: click.Context, code: str, subject: str | None) -> None:
 @render.output_option()
 @click.pass_context
 def mutes_(ctx: click.Context, output: str) -> None:
-    """Show mutes with their end and reason."""
+    """Show mutes and accepted problems with their end and reason."""
     found = local.in_store(ctx, cluster_doctor.muted, writing=False)
     rows = [
-        (mute.code, mute.subject or "-", _date(mute.until), mute.author or "unknown", mute.reason) for mute in found
+        (each.code, each.subject or "-", last_day(each.until), mute_word(each), each.author or "unknown", each.reason)
+        for each in found
     ]
-    render.show(
-        found, output, lambda: render.print_table(None, ("CODE", "SUBJECT", "UNTIL", "AUTHOR", "REASON"), rows)
-    )
+    columns = ("CODE", "SUBJECT", "UNTIL", "KIND", "AUTHOR", "REASON")
+    render.show(found, output, lambda: render.print_table(None, columns, rows))
+
+
+async def _problem(current: Settings, name: str) -> Problem:
+    """Return a problem of `status`, or else of the doctor, which takes longer. Raises NotFound, BadRequest."""
+    with suppress(NotFound, StoreError):
+        status = await local.seen(current, "status", Status, Live.document)
+        found = named(name, (*status.problems, *status.advice))
+        return replace(found, note=next((each.note for each in status.causes if each.id == found.id), found.note))
+    return named(name, (await _diagnosis(current, here=False)).problems)
 
 
 async def _diagnosis(current: Settings, *, here: bool) -> Diagnosis:
@@ -146,26 +166,49 @@ def exit_code(found: Diagnosis) -> int:
 
 
 def _lines(found: Diagnosis) -> Iterator[Line]:
-    for _, group in groupby(found.findings, key=lambda each: each.heading):
-        yield from _of_code(list(group))
-        yield [("", "")]
+    problems = _problems_by_finding(found.problems)
+    for is_advice in (False, True):
+        findings = [each for each in found.findings if each.advice == is_advice]
+        if findings and is_advice:
+            yield [("Advice: no redundancy is lost and no data is in danger yet", "bold")]
+            yield [("", "")]
+        for _, group in groupby(findings, key=lambda each: each.heading):
+            yield from _of_code(list(group), problems)
+            yield [("", "")]
     for (what, why), nodes in _not_examined(found.unexamined):
         where = f"on {listed(nodes)}: " if nodes else ""
         yield [("not examined", "magenta"), (f"  {where}{what}: {why}", "")]
     for each in found.muted:
-        until = f"until {_date(each.mute.until)}: {each.mute.reason}"
-        yield [("muted", "cyan"), (f"  {each.finding.code} {each.finding.subject}, {until}", "")]
+        about = f"{each.finding.code} {each.finding.subject}"
+        yield [(mute_word(each.mute), "cyan"), (f"  {about}, {mute_text(each.mute)}", "")]
     yield [(_summary(found), "")]
 
 
-def _of_code(findings: list[Finding]) -> Iterator[Line]:
+def _problems_by_finding(problems: Iterable[Problem]) -> dict[tuple[object, ...], Problem]:
+    """Return the problems that are not muted, by the `_keys` of their findings."""
+    found: dict[tuple[object, ...], Problem] = {}
+    for each in (each for each in problems if each.mute is None):
+        for key in (*_keys(each), *((each.code, each.advice, wwid) for wwid in each.luns)):
+            found.setdefault(key, each)
+    return found
+
+
+def _keys(finding: Finding) -> tuple[tuple[object, ...], ...]:
+    key = finding.code, finding.advice, finding.subject
+    return (*key, finding.seen), key
+
+
+def _of_code(findings: list[Finding], problems: dict[tuple[object, ...], Problem]) -> Iterator[Line]:
     first = findings[0]
     yield _title(first.severity, first.code)
     for finding in findings[:_SUBJECTS]:
         kind = "LUN" if finding.kind == "lun" else finding.kind
         subject = "" if finding.subject == finding.kind else f" {finding.subject}"
         subject += f" ({finding.alias})" if finding.alias else ""
-        yield [(f"  {kind}{subject}: {finding.seen}", "")]
+        problem = next(filter(None, map(problems.get, _keys(finding))), None)
+        yield [(f"  {problem.short_id if problem else '-':3}  ", "bold"), (f"{kind}{subject}: {finding.seen}", "")]
+        if problem and problem.note:
+            yield [("  note     ", "dim"), (problem.note, "")]
     if len(findings) > _SUBJECTS:
         yield [(f"  and {len(findings) - _SUBJECTS} more; `pathfleet doctor -o json` lists all", "")]
     remedies = {finding.remedy for finding in findings}
@@ -173,7 +216,7 @@ def _of_code(findings: list[Finding]) -> Iterator[Line]:
 
 
 def _title(severity: str, code: str) -> Line:
-    return [(severity, _STYLES[severity]), (f"  {code}", "bold")]
+    return [(severity, STYLES[severity]), (f"  {code}", "bold")]
 
 
 def _advice(meaning: str, remedy: str) -> Iterator[Line]:
@@ -190,17 +233,9 @@ def _not_examined(unexamined: Iterable[Unexamined]) -> Iterator[tuple[tuple[str,
 
 
 def _summary(found: Diagnosis) -> str:
-    counts = {severity: sum(each.severity == severity for each in found.findings) for severity in _STYLES}
+    counts = {severity: sum(each.severity == severity for each in found.findings) for severity in STYLES}
     total = ", ".join(f"{count} {severity}{'s' if count > 1 else ''}" for severity, count in counts.items() if count)
     nodes = f"{len(found.examined)} node{'' if len(found.examined) == 1 else 's'} examined"
     if not found.unexamined:
         return f"{total or 'no problems found'}; {nodes}"
     return f"{total or 'no problems found so far'}; {nodes}, but some checks did not run"
-
-
-def _date(until: int) -> str:
-    """Return the last day before `until` (epoch seconds)."""
-    try:
-        return time.strftime("%Y-%m-%d", time.localtime(until - 1))
-    except (OverflowError, ValueError, OSError):  # the store may have any number
-        return "?"

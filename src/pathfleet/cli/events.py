@@ -176,7 +176,7 @@ def _of_node(before: NodeHead | None, after: NodeHead | None) -> Iterator[str]:
 
 
 def _titles(problems: tuple[Problem, ...]) -> tuple[str, ...]:
-    return tuple(f"{each.severity}: {each.title}" for each in problems)
+    return tuple(f"{each.severity}: {each.title} ({each.short_id})" for each in problems)
 
 
 def _news(before: tuple[str, ...], after: tuple[str, ...], word: str = "warning: ") -> Iterator[str]:

@@ -177,7 +177,7 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
     _print_head(name, found)
     if found.causes:
         render.put("")
-        render.print_lines(cause_lines(found.causes, render.terminal_width()))
+        render.print_lines(cause_lines(found.causes, render.terminal_width(), details=False))
     if found.remark is not None:
         click.echo(f"pathfleet: {render.clean(found.remark)}", err=True)
     render.put("")

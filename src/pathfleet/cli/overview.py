@@ -1,34 +1,39 @@
-"""The page of `pathfleet status`: a headline, the matrix, the nodes, and what is wrong."""
+"""The page of `pathfleet status`: a headline, the problems, the matrix and the nodes."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cli import render
-from pathfleet.cli.causes import STYLES as SEVERITY_STYLES
-from pathfleet.cli.causes import lines as cause_lines
 from pathfleet.cli.grid import grid
+from pathfleet.cli.problem_lines import problem_lines, unexamined_lines
 from pathfleet.cli.remarks import ONLINE, daemon_of, needs_attention, number, short, tally
 from pathfleet.cli.render import STYLES, Line
-from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, is_calm
 from pathfleet.core.view import Status, status_of
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
 _ROWS = 30
-_CAUSES = 5
+_HINTS = (
+    "details: `pathfleet status --details` or `pathfleet doctor explain ID`",
+    "to accept one: `pathfleet accept ID`",
+)
 
 
 class Choice(Struct, frozen=True):
-    """What to show: `everything`, only `problems`, or one page. `limit` is the maximum number of rows with LUNs."""
+    """What to show: `everything`, only `problems`, or one page. `limit` is the maximum number of rows with LUNs.
+
+    `details`: the evidence and remedy of each problem. `is_audit`: all problems, and no hint that needs a cluster.
+    """
 
     everything: bool = False
     problems: bool = False
     limit: int | None = None
+    details: bool = False
+    is_audit: bool = False
 
 
 def overview(document: Document, choice: Choice, width: int | None) -> Iterator[Line]:
@@ -38,11 +43,10 @@ def overview(document: Document, choice: Choice, width: int | None) -> Iterator[
         return
     document = status_of(document)
     yield _headline(document)
-    yield from _causes(document, width)
+    yield from _problems(document, choice, width)
     yield _plain("")
     yield from _matrix(document, choice, width)
     yield from _nodes(document, choice)
-    yield from _wrong(document, width)
 
 
 def fitted(document: Document, choice: Choice, width: int, height: int) -> list[Line]:
@@ -72,16 +76,18 @@ def _headline(document: Status) -> Line:
     return _plain(f"{text}; {there} online", style if "bold" in style else f"bold {style}".strip())
 
 
-def _causes(document: Status, width: int | None) -> Iterator[Line]:
-    by_id = {cause.id: cause for cause in document.causes}
-    causes = [
-        replace(by_id[each.cause], severity=each.severity, title=each.title + (" (muted)" if each.mute else ""))
-        for each in document.problems
-        if each.cause
+def _problems(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
+    notes = {cause.id: cause.note for cause in document.causes}
+    found = [
+        replace(each, note=each.note or notes.get(each.id, "")) for each in (*document.problems, *document.advice)
     ]
-    yield from cause_lines(causes[:_CAUSES], width)
-    if len(causes) > _CAUSES:
-        yield _plain(f"{number(len(causes) - _CAUSES, 'more cause')}; see `pathfleet causes`", "dim")
+    rest = None if choice.everything or choice.problems or choice.is_audit else "pathfleet status --problems"
+    yield from problem_lines(found, document.harm, width, details=choice.details, rest=rest)
+    yield from unexamined_lines(document.unexamined, width, details=choice.details)
+    if found and not (choice.details or choice.is_audit):
+        hint = "; ".join(_HINTS)
+        for text in _HINTS if width and len(hint) > width else [hint]:
+            yield from (_plain(line, "dim") for line in render.wrapped(text, width, 0))
 
 
 def _matrix(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
@@ -145,22 +151,3 @@ def _node_row(node: NodeRow) -> Line:
         node.versions.pathfleet or "?",
     )
     return [(render.cut(word, 40), STYLES.get(word, "") if place else "") for place, word in enumerate(words)]
-
-
-def _wrong(document: Status, width: int | None) -> Iterator[Line]:
-    """Yield the problems that are not among the causes above."""
-    found = [each for each in document.problems if not each.cause]
-    if found:
-        yield _plain("")
-        yield _plain("what is wrong:", "bold")
-    for (severity, _), group in groupby(found, key=lambda each: (each.severity, each.code)):
-        texts = [*map(_sentence, group)]
-        more = [f"and {len(texts) - _CAUSES} more; see `pathfleet doctor`"] if texts[_CAUSES:] else []
-        for text in (*texts[:_CAUSES], *more):
-            for place, line in enumerate(render.wrapped(text, width, 10)):
-                yield [(f"  {'' if place else severity:8}", SEVERITY_STYLES[severity]), (line, "")]
-
-
-def _sentence(problem: Problem) -> str:
-    since = f" since {render.moment(problem.since)}" if problem.since else ""
-    return f"{problem.title}{since}{' (muted)' if problem.mute else ''}: {problem.detail}"

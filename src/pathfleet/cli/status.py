@@ -19,6 +19,7 @@ from pathfleet.store import open_store
 @click.command()
 @click.option("--all", "everything", is_flag=True, help="Show all LUNs and nodes.")
 @click.option("--problems", is_flag=True, help="Show only LUNs and nodes with problems.")
+@click.option("--details", is_flag=True, help="Show the meaning, evidence and remedy of each problem.")
 @click.option(
     "--watch", "watching", is_flag=True, help="Update the page within a second of each change, until Ctrl-C."
 )
@@ -35,8 +36,9 @@ def status(
     watching: bool,
     is_plugin: bool,
     skip_known: bool = False,
+    details: bool = False,
 ) -> None:
-    """Show the health of every LUN on every node. Also lists the nodes and all problems.
+    """Show the health of every LUN on every node. Starts with the harm, and one line for each problem.
 
     Asks the agent on this node, or else reads the store. With many LUNs or nodes, healthy ones are only counted.
 
@@ -49,16 +51,18 @@ def status(
         raise click.UsageError(
             "--watch and --one-line have no other output format; `pathfleet events -o json` prints changes as JSON"
         )
+    if details and is_plugin:
+        raise click.UsageError("--one-line excludes --details")
     if skip_known and not is_plugin:
         raise click.UsageError("--skip-known needs --one-line")
     if is_plugin:
         _answer_monitoring(ctx, skip_known=skip_known)
     current = local.settings(ctx)
-    choice = Choice(everything, problems)
+    choice = Choice(everything, problems, details=details)
     if watching:
         from pathfleet.cli.watch import watch  # noqa: PLC0415 - only here
 
-        until_interrupted(watch(open_store(current.store_url), choice))
+        until_interrupted(watch(open_store(current.store_url), choice, asyncio.run(_look(current)).problems))
         return
     found = asyncio.run(_look(current))
     render.show(found, output, lambda: render.print_lines(overview(found, choice, render.terminal_width())))

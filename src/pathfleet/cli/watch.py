@@ -5,12 +5,16 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+
+from msgspec.structs import replace
 
 from pathfleet.cli import render
 from pathfleet.cli.following import Followed, following
 from pathfleet.cli.overview import Choice, fitted, overview
 from pathfleet.cli.render import Line
+from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.view import Status
 from pathfleet.store import Store
 
 #: A terminal is redrawn at least this often, for the ages, and at most every _SPACING_SECONDS.
@@ -19,19 +23,36 @@ _SPACING_SECONDS = 0.2
 _TROUBLE_SECONDS = 0.5
 
 
-async def watch(store: Store, choice: Choice) -> None:
+async def watch(store: Store, choice: Choice, earlier: Iterable[Problem] = ()) -> None:
     """Show the cluster until cancelled: in place on a terminal, else page after page.
 
-    Raises StoreError if the first reading fails.
+    `earlier` has the problems with the start times that an agent saw. Raises StoreError if the first reading fails.
     """
+    starts = _Starts(earlier)
     async with following(store) as followed:
         if sys.stdout.isatty():
-            await _in_place(followed, choice)
+            await _in_place(followed, choice, starts)
         else:
-            await _page_after_page(followed, choice)
+            await _page_after_page(followed, choice, starts)
 
 
-async def _in_place(followed: Followed, choice: Choice) -> None:
+class _Starts:
+    """The start times of problems that are older than this command."""
+
+    def __init__(self, earlier: Iterable[Problem]) -> None:
+        self._times = {each.id: each.since for each in earlier}
+
+    def added_to(self, status: Status) -> Status:
+        """Return a status with these times. A problem that has ended loses its time."""
+        self._times = {each.id: self._times.get(each.id) for each in status.problems if each.since is None}
+        found = (
+            replace(each, since=since, settled=True) if (since := self._times.get(each.id)) else each
+            for each in status.problems
+        )
+        return replace(status, problems=tuple(found))
+
+
+async def _in_place(followed: Followed, choice: Choice, starts: _Starts) -> None:
     from rich.console import Console, Group  # noqa: PLC0415 - only where it draws
     from rich.live import Live as Screen  # noqa: PLC0415 - likewise
 
@@ -44,7 +65,7 @@ async def _in_place(followed: Followed, choice: Choice) -> None:
         while True:
             last = followed.live.journal.latest
             head = status.lines()
-            page = fitted(followed.document, choice, console.width, console.height - len(head) - 1)
+            page = fitted(starts.added_to(followed.document), choice, console.width, console.height - len(head) - 1)
             lines = [render.text_of(line) for line in [*head, *page]]
             for line in lines:
                 line.truncate(console.width)
@@ -53,11 +74,11 @@ async def _in_place(followed: Followed, choice: Choice) -> None:
             await followed.wait(last, _REDRAW_SECONDS - _SPACING_SECONDS)
 
 
-async def _page_after_page(followed: Followed, choice: Choice) -> None:
+async def _page_after_page(followed: Followed, choice: Choice, starts: _Starts) -> None:
     status = _StatusLine(followed)
     while True:
         last, trouble = followed.live.journal.latest, followed.trouble
-        render.print_lines([*status.lines(), *overview(followed.document, choice, None), []])
+        render.print_lines([*status.lines(), *overview(starts.added_to(followed.document), choice, None), []])
         sys.stdout.flush()
         while followed.trouble == trouble and not await followed.wait(last, _TROUBLE_SECONDS):
             pass

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from msgspec.structs import replace
 
 from pathfleet.cluster.live import Live
-from pathfleet.core.alerts.conditions import Condition, of_problems
+from pathfleet.core.alerts.conditions import Condition, harm_of, of_problems
+from pathfleet.core.doctor.harm import Harm
 from pathfleet.store import Store
 
 
@@ -29,3 +30,8 @@ class Conditions:
         self._live.review()
         view, now = self._live.view, self._wall_clock()
         return of_problems(view.problems(now), replace(view.examined(now), noticed=view.noticed))
+
+    def harm(self, conditions: Collection[Condition]) -> tuple[Harm, ...]:
+        """Return the harm of some of the `current` problems."""
+        view, now = self._live.view, self._wall_clock()
+        return harm_of(conditions, view.problems(now), replace(view.examined(now), noticed=view.noticed))

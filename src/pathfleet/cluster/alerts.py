@@ -191,6 +191,7 @@ class Alerts:
             self._page(),
             datetime.now().astimezone().tzinfo or UTC,
             self._live.name or f"cluster of {min(columns, default=self._store.node)}",
+            self.conditions.harm,
         )
 
     def _page(self) -> str | None:

@@ -9,11 +9,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.core.doctor.findings import PATHS, PROXMOX, Examined, Match, Severity
+from pathfleet.core.doctor.findings import PATHS, PROXMOX, Examined, Match, Rule, Severity, filled
+from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Problem, in_use, title
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN
+from pathfleet.core.fabric.users import without_users
 from pathfleet.core.matrix.reason import shortened
 
 #: How long a cause must last before it is reported. Errors have settled, which takes 10 to 25 s.
@@ -40,7 +42,8 @@ class Condition(Struct, frozen=True):
     """A problem that exists now. `since`: epoch seconds, None if it is older than the agent.
 
     It must last for `delay` seconds before it is reported. `settled`: only a further failure can change it.
-    `by_proxmox`: notifications of Proxmox VE report it too.
+    `by_proxmox`: notifications of Proxmox VE report it too. `evidence`: the effect without its users.
+    `short_id`, `action` and `note` are those of its problem.
     """
 
     id: str
@@ -57,6 +60,10 @@ class Condition(Struct, frozen=True):
     by_proxmox: bool = False
     luns: tuple[str, ...] = ()
     cause: str | None = None
+    short_id: str = ""
+    action: str = ""
+    note: str = ""
+    evidence: str = ""
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
@@ -109,7 +116,7 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             kind,
             problem.severity,
             problem.title,
-            problem.detail if cause else f"{problem.meaning} Reason: {problem.detail}.",
+            problem.detail if cause else _evidence(problem, problem.detail),
             problem.remedy,
             cause.since if cause else None,
             problem.nodes,
@@ -119,12 +126,34 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             examined.by_proxmox and kind in _OF_PROXMOX,
             (cause or problem).luns,
             problem.cause,
+            problem.short_id,
+            problem.action,
+            cause.note if cause else problem.note,
+            without_users(problem.detail, cause.users) if cause else _evidence(problem, without_users(problem.detail)),
         )
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
         for each in _lun_by_lun(whole, problem, aliases, examined) if is_of_luns else [whole]:
             found.setdefault(each.id, each)
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
+
+
+def harm_of(conditions: Iterable[Condition], problems: Iterable[Problem], examined: Examined) -> tuple[Harm, ...]:
+    """Return the harm of these conditions, each of which can have some LUNs of its problem."""
+    luns: dict[str, set[str]] = {}
+    for each in conditions:
+        luns.setdefault(each.short_id, set()).update(each.luns)
+    told = [_of_luns(each, luns[each.short_id]) for each in problems if each.short_id in luns]
+    return tuple(each for each in harm(told, examined) if each.severity != "info")
+
+
+def _of_luns(problem: Problem, luns: set[str]) -> Problem:
+    cells = (replace(each, luns=tuple(luns.intersection(each.luns))) for each in problem.cells)
+    return replace(problem, cells=tuple(cells))
+
+
+def _evidence(problem: Problem, detail: str) -> str:
+    return detail if detail == problem.meaning else f"{problem.meaning} Reason: {detail}."
 
 
 def _delay(problem: Problem, *, comes_back: bool) -> int:
@@ -142,19 +171,33 @@ def _lun_by_lun(
         yield replace(whole, id=f"{problem.code}:cluster")
         return
     rule = BY_CODE[problem.code]
+    names = _names(rule, examined) if rule.is_local else {}
     for wwid in whole.luns:
         cells = [each for each in problem.cells if wwid in each.luns]
         nodes = tuple(sorted({node for each in cells for node in each.nodes}))
-        alone = rule.with_remedy(Match("lun", wwid, "", nodes), examined)
+        alone = rule.with_remedy(Match("lun", wwid, "", nodes, names.get(wwid, {})), examined)
+        reason = shortened(
+            "; ".join(dict.fromkeys(each.reason for each in cells)) if rule.is_local else cells[0].reason, 600
+        )
         yield replace(
             whole,
             id=f"{problem.code}:{wwid}",
             title=title(problem.code, [aliases.get(wwid, wwid)], nodes),
-            effect=f"{problem.meaning} Reason: {shortened(cells[0].reason)}{in_use(problem, examined, wwid)}.",
+            effect=_evidence(problem, reason + in_use(problem, examined, wwid)),
+            evidence=_evidence(problem, reason),
+            action=filled(rule.action, alone),
             remedy=rule.finding(alone, {}).remedy if whole.luns[1:] else problem.remedy,
             nodes=nodes,
             luns=(wwid,),
         )
+
+
+def _names(rule: Rule, examined: Examined) -> dict[str, Mapping[str, str]]:
+    """Return by WWID the names for the remedy, such as the device, on which all matches of the LUN agree."""
+    found: dict[str, Mapping[str, str]] = {}
+    for match in rule.matches(examined):
+        found[match.subject] = dict(found.get(match.subject, match.names).items() & match.names.items())
+    return found
 
 
 if not TYPE_CHECKING:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Final
 
@@ -15,6 +15,7 @@ from pathfleet.core.alerts.record import Alert, Event, Item, Message, Record
 from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
+from pathfleet.core.doctor.harm import Harm
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.typed import natural
@@ -34,7 +35,7 @@ class Now(Struct, frozen=True):
     """What a decision depends on. `time`: epoch seconds. `unknown`: nodes whose state is unknown.
 
     `heir` returns the id of the condition that includes a former one, the former id if its end is unknown, or None if
-    it ended. `page`: the address of the web UI. `cluster`: its name.
+    it ended. `page`: the address of the web UI. `cluster`: its name. `harm` returns that of some conditions.
     """
 
     time: int
@@ -45,6 +46,7 @@ class Now(Struct, frozen=True):
     page: str | None = None
     zone: tzinfo = UTC
     cluster: str = ""
+    harm: Callable[[Collection[Condition]], Sequence[Harm]] = lambda _: ()
 
 
 def follow(record: Record, now: Now) -> Record:
@@ -119,7 +121,7 @@ def _announced(
     wanted = {name: _wanting(new[name], now.routes) for name in due}
     for told, to in _shared(wanted, after, now):
         earlier = [alerts[name].title for name, heir in heirs.items() if heir in told]
-        parts = [_paragraph(new[name], each.since, now.zone) for name, each in told.items()][:_SHOWN]
+        parts = _beginning([replace(new[name], since=each.since) for name, each in told.items()], now)
         parts += ["This includes what was reported before:\n" + "\n".join(earlier[:_SHOWN])] if earlier else []
         messages.append(_message("begin", told, parts, to, now))
     for name in due:
@@ -264,8 +266,24 @@ def _clean(line: str) -> str:
     return "".join(each if each.isprintable() else "\N{REPLACEMENT CHARACTER}" for each in line)
 
 
-def _paragraph(condition: Condition, since: int, zone: tzinfo) -> str:
-    return f"{condition.title}.\n{condition.effect}\n{condition.remedy}\nSince {_moment(since, zone)}."
+def _beginning(conditions: Sequence[Condition], now: Now) -> list[str]:
+    """Return the paragraphs about new alerts: their harm with one line for each, then their details."""
+    harm, shown = now.harm(conditions), conditions[:_SHOWN]
+    lines = [f"{each.severity}: {each.text}" for each in harm]
+    lines += [f"  {each.short_id}  {each.title}: {each.action}" for each in shown if each.action]
+    details = [_paragraph(each, now.zone, with_users=not harm) for each in shown]
+    return ["\n".join(lines), "Details:", *details] if lines else details
+
+
+def _paragraph(condition: Condition, zone: tzinfo, *, with_users: bool) -> str:
+    lines = (
+        f"{condition.short_id}  {condition.title}.".lstrip(),
+        condition.effect if with_users else condition.evidence or condition.effect,
+        condition.remedy,
+        condition.note and f"Note: {condition.note}",
+        f"Since {_moment(condition.since or 0, zone)}.",
+    )
+    return "\n".join(filter(None, lines))
 
 
 def _end(alert: Alert, zone: tzinfo) -> str:

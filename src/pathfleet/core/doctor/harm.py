@@ -2,13 +2,64 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from itertools import compress
+from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.doctor.findings import Examined, Severity
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
 from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.fabric.graph import UsedDisk
 from pathfleet.core.fabric.naming import count, listed
+from pathfleet.core.fabric.users import incomplete, summary
+from pathfleet.core.matrix.cells import cells
+from pathfleet.core.matrix.column import reported_users
+from pathfleet.core.matrix.matrix import Cell, State
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.users import Users
+from pathfleet.core.typed import in_order
+
+#: The kinds of harm, the worst first, with the words after one node and after several.
+_KINDS: Final[Mapping[str, tuple[Severity, str, str]]] = {
+    "no-path": ("error", "has no path to {}", "have no path to {}"),
+    "no-map": ("error", "has no map of {}", "have no map of {}"),
+    "other-lun": ("error", "may send writes for {} to another LUN", "may send writes for {} to another LUN"),
+    "one-path": ("error", "uses {} through a single path", "use {} through a single path"),
+    "suspended": ("warning", "holds all I/O to {}", "hold all I/O to {}"),
+    "standby": ("warning", "has only standby paths to {}", "have only standby paths to {}"),
+    "last": ("warning", "runs on its last path to {}", "run on their last path to {}"),
+    "fewer": ("warning", "runs on fewer paths to {}", "run on fewer paths to {}"),
+    "half": ("warning", "runs on half its paths to {}", "run on half their paths to {}"),
+    "one-part": ("warning", "has a single point of failure for {}", "have a single point of failure for {}"),
+    "unreliable": ("warning", "has unreliable paths to {}", "have unreliable paths to {}"),
+    "unknown": ("warning", "has {} in an unknown state", "have {} in an unknown state"),
+}
+_RANKS: Final = {kind: rank for rank, kind in enumerate(_KINDS)}
+#: The harm of each code, and of each effect of a cause. The cells tell what `fewer` leaves.
+_OF: Final = {
+    "no-path": "no-path",
+    "luns-failed": "no-path",
+    "luns-missing": "no-map",
+    "path-of-another-lun": "other-lun",
+    "duplicate-wwid": "other-lun",
+    "component-device-in-use": "one-path",
+    "lvm-on-component-device": "one-path",
+    "luns-suspended": "suspended",
+    "luns-standby-only": "standby",
+    "fewer-paths": "fewer",
+    "luns-degraded": "fewer",
+    "luns-below-expected": "fewer",
+    "single-point-of-failure": "one-part",
+    "marginal": "unreliable",
+    "luns-marginal": "unreliable",
+    "unknown": "unknown",
+    "luns-unknown": "unknown",
+}
+#: Why a harm is only an info. Of two problems with the same harm, the first of these counts.
+_EXCUSES: Final = ("", "muted", "accepted", "planned")
+_NODES_NAMED: Final = 2
 
 
 class Harm(Struct, frozen=True):
@@ -18,8 +69,151 @@ class Harm(Struct, frozen=True):
     text: str
 
 
-def harm(problems: Collection[Problem], examined: Examined) -> tuple[Harm, ...]:  # noqa: ARG001
-    """Return the harm of all problems, the worst first."""
-    lost = [each for problem in problems for each in problem.cells if each.reason == "no-path"]
-    nodes, luns = sorted({node for each in lost for node in each.nodes}), {w for each in lost for w in each.luns}
-    return (Harm("error", f"No path to {count(len(luns), 'LUN')} on {listed(nodes)}"),) if lost else ()
+#: A kind of harm, and one of `_EXCUSES`.
+_Line = tuple[str, str]
+_Luns = frozenset[str]
+
+
+def harm(problems: Collection[Problem], examined: Examined) -> tuple[Harm, ...]:
+    """Return the harm of all problems, the worst first. A LUN on a node and a user count only under their worst."""
+    lines = _worst(_hits(problems, examined))
+    known = reported_users(examined.columns.values()) if lines else {}
+    named = set[tuple[str, str, str]]()
+    found = [*_of_disks(problems, examined)]
+    for (kind, excuse), luns in lines.items():
+        text = _sentence(kind, luns, examined) + ("" if kind == "unknown" else _users(luns, known, named))
+        found.append(_excused(_KINDS[kind][0], text, excuse))
+    return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
+
+
+def harms(problem: Problem) -> bool:
+    """Return whether a problem is of a kind that `harm` states."""
+    return bool(problem.cause) or (problem.code in _OF and problem.severity != "info")
+
+
+def _excuse(problem: Problem) -> str:
+    if problem.severity == "info":
+        return "planned"
+    return "" if problem.mute is None else "accepted" if problem.mute.accepted else "muted"
+
+
+def _excused(severity: Severity, text: str, excuse: str) -> Harm:
+    return Harm("info", f"{excuse}: {text}") if excuse else Harm(severity, text)
+
+
+def _groups(
+    problems: Iterable[Problem], examined: Examined
+) -> Iterator[tuple[str | None, str, Collection[str], Collection[str]]]:
+    """Yield a kind of harm, its excuse, nodes and LUNs."""
+    unsteady = {cause.id: cause for cause in examined.causes if cause.state == "unsteady"}
+    for problem in filter(harms, problems):
+        excuse = _excuse(problem)
+        for each in problem.cells:
+            yield _OF.get(each.reason if problem.cause else problem.code), excuse, each.nodes, each.luns
+        if cause := unsteady.get(problem.cause or ""):
+            yield "unreliable", excuse, cause.nodes, cause.luns
+    yield from ((_OF[each.effect], "planned", each.nodes, each.luns) for each in examined.planned.cells)
+
+
+def _hits(problems: Iterable[Problem], examined: Examined) -> dict[str, list[tuple[_Line, _Luns]]]:
+    """Return the harmed LUNs of each node."""
+    found = defaultdict[str, list[tuple[_Line, _Luns]]](list)
+    for kind, excuse, nodes, wwids in _groups(problems, examined):
+        luns = frozenset(wwids)
+        for node in nodes if kind and luns else ():
+            parts = _by_paths_left(luns, _cells(node, examined)) if kind == "fewer" else [(kind or "", luns)]
+            found[node] += [((left, excuse), of) for left, of in parts]
+    return found
+
+
+def _cells(node: str, examined: Examined) -> Mapping[str, Cell]:
+    if examined.noticed:
+        return examined.noticed.cells.get(node, {})
+    return cells(examined.columns[node], examined.expectations) if node in examined.columns else {}
+
+
+def _by_paths_left(luns: _Luns, known: Mapping[str, Cell]) -> list[tuple[str, _Luns]]:
+    """Split LUNs that have lost paths. Equal cells are mostly one object, so no step here is for a single LUN."""
+    found = [*map(known.get, luns)]
+    if found.count(found[0]) == len(found):
+        return [(_left(found[0]), luns)]
+    kinds = {key: _left(cell) for key, cell in dict(zip(map(id, found), found, strict=True)).items()}
+    left = [*map(kinds.__getitem__, map(id, found))]
+    return [(kind, frozenset(compress(luns, map(kind.__eq__, left)))) for kind in {*kinds.values()}]
+
+
+def _left(cell: Cell | None) -> str:
+    if cell is None or not cell.paths_active:  # the path checker has not noticed yet, or another problem has it
+        return "fewer"
+    if cell.state is State.UNKNOWN:
+        return "unknown"
+    return "last" if cell.paths_active == 1 else "half" if cell.paths_active * 2 == cell.paths_total else "fewer"
+
+
+def _order(line: _Line) -> tuple[int, int]:
+    return _RANKS[line[0]], _EXCUSES.index(line[1])
+
+
+def _worst(hits: Mapping[str, list[tuple[_Line, _Luns]]]) -> dict[_Line, dict[str, _Luns]]:
+    """Return the LUNs of each line by node, the worst line first."""
+    alike = defaultdict[frozenset[tuple[_Line, _Luns]], list[str]](list)
+    for node, of_node in hits.items():
+        alike[frozenset(of_node)].append(node)
+    lines = defaultdict[_Line, dict[str, _Luns]](dict)
+    for shared, nodes in alike.items():
+        counted, own = _Luns(), dict[_Line, _Luns]()
+        for line, luns in sorted(shared, key=lambda each: _order(each[0])):
+            if new := luns - counted:
+                own[line], counted = own.get(line, new) | new, counted | new
+        for line, luns in own.items():
+            lines[line] |= dict.fromkeys(nodes, luns)
+    for excuse in _EXCUSES:  # half is also fewer
+        if (fewer := lines.get(("fewer", excuse))) is not None:
+            fewer |= {node: fewer.get(node, luns) | luns for node, luns in lines.pop(("half", excuse), {}).items()}
+    return {line: lines[line] for line in sorted(lines, key=_order)}
+
+
+def _sentence(kind: str, luns: Mapping[str, _Luns], examined: Examined) -> str:
+    _, one, several = _KINDS[kind]
+    words, sets, columns = several if len(luns) > 1 else one, {*luns.values()}, examined.columns
+    is_all = all(node in columns and len(of) == len(columns[node].maps) > 1 for node, of in luns.items())
+    if kind in ("last", "fewer", "half") and is_all:
+        return f"{_nodes(luns)} {words.removesuffix(' to {}')}"
+    sizes, first = {*map(len, sets)}, min(next(iter(sets)))
+    if len(sets) > 1:
+        which = f"{'up to ' * (len(sizes) > 1)}{count(max(sizes), 'LUN')} each"
+    else:
+        which = (
+            f"LUN {shortened(examined.aliases().get(first, first), 100)}" if sizes == {1} else count(max(sizes), "LUN")
+        )
+    return f"{_nodes(luns)} {words.format(which)}"
+
+
+def _nodes(nodes: Collection[str]) -> str:
+    return count(len(nodes), "node") if len(nodes) > _NODES_NAMED else listed(in_order(nodes))
+
+
+def _users(luns: Mapping[str, _Luns], known: Mapping[str, Users], named: set[tuple[str, str, str]]) -> str:
+    """Return a clause with the users of these LUNs that are not `named` yet, and add them there."""
+    found = {
+        (node, user.kind, user.name)
+        for node in luns.keys() & known.keys()
+        for user in known[node].users
+        if not user.luns.isdisjoint(luns[node])
+    }
+    names = summary(found - named)
+    named |= found
+    is_partial = incomplete(luns, known) or (names and luns.keys() - known.keys())
+    return (names and f": {names}") + ("; not all users are known" if is_partial else "")
+
+
+def _of_disks(problems: Iterable[Problem], examined: Examined) -> Iterator[Harm]:
+    """Yield the harm to disks that are in use without a map, and whose connection is down."""
+    down = {cause.id: cause.disks for cause in examined.causes if cause.state != "unsteady"}
+    found = defaultdict[str, set[UsedDisk]](set)
+    for problem in problems:
+        found[_excuse(problem)].update(disk for disk in down.get(problem.cause or "", ()) if disk.users)
+    for excuse, disks in ((excuse, found[excuse]) for excuse in _EXCUSES if found[excuse]):
+        nodes, users = {disk.node for disk in disks}, sorted({user for disk in disks for user in disk.users})
+        text = f"{_nodes(nodes)} {'have' if len(nodes) > 1 else 'has'} lost {count(len(disks), 'disk')} without a map"
+        yield _excused("error", f"{text}: {listed(users)}", excuse)

@@ -42,6 +42,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `slowness`: the evidence against a part that is slow or lossy. Its state is `unsteady`.
     `maintenance`: the window that explains it, which makes it `info`. `name`: what an admin called its part.
     `users`: up to 200 guests, mounts and volume groups on its LUNs. `users_unknown`: nodes that cannot report all.
+    `note`: the reason and author of the window in which its part is. A user typed it.
     """
 
     id: str
@@ -65,6 +66,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     users: tuple[AffectedUser, ...] = ()
     slowness: Slowness | None = None
     users_unknown: tuple[str, ...] = ()
+    note: str = ""
 
 
 class CausesDocument(Struct, frozen=True):

@@ -232,11 +232,13 @@ class Maintenance:
         if placed is None:
             window = next((each.window for each in self._active if cause and cause.part in each.parts), None)
             if window and found.severity == "error":
-                return replace(found, remedy=f"It is in maintenance: {entry(window).purpose}. {found.remedy}")
+                return replace(found, remedy=f"It is in maintenance. {found.remedy}", note=entry(window).purpose)
             return found
-        number = placed.window.id
-        remedy = f"Planned: {entry(placed.window).purpose}. After the work, run `pathfleet maintenance end {number}`."
-        return replace(found, severity="info", title=PLANNED + found.title, remedy=remedy, maintenance=number)
+        number, note = placed.window.id, entry(placed.window).purpose
+        remedy = f"This is planned. After the work, run `pathfleet maintenance end {number}`."
+        return replace(
+            found, severity="info", title=PLANNED + found.title, remedy=remedy, maintenance=number, note=note
+        )
 
     def _explaining(self, found: CauseEntry, cause: Cause | None) -> _Placed | None:
         if cause is None:

@@ -11,7 +11,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.effects import Affected
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.naming import count, listed
-from pathfleet.core.report.users import GROUP, HIDEPID, KINDS, OLD, POOL, Users
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, KINDS, MOUNT, OLD, POOL, Users
 from pathfleet.core.typed import in_order, natural
 
 Fate = Literal["no-path", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
@@ -32,6 +32,8 @@ _WORDS: Final[Mapping[Fate, tuple[str, str]]] = {
     "fewer-paths": ("runs on fewer paths", "run on fewer paths"),
 }
 _PREFIXES: Final = {GROUP: "volume group ", POOL: "ZFS pool "}
+_NOUNS: Final = {MOUNT: "mount", POOL: "ZFS pool", GROUP: "volume group"}
+_GUESTS_NAMED: Final = 3
 _UNSEEN: Final = {
     HIDEPID: "The guests on {} are unknown, because /proc has hidepid.",
     OLD: "The guests and mounts on {} are unknown until pathfleet is upgraded there.",
@@ -104,6 +106,29 @@ def used_by(cells: Iterable[tuple[str, Collection[str]]], known: Mapping[str, Us
     names = listed(_names(affected_users(hits, known)), _NAMED)
     unknown = listed(incomplete((node for _, node, _ in hits), known))
     return (names and f"; in use by {names}") + (unknown and f"; not all users on {unknown} are known")
+
+
+def summary(users: Collection[tuple[str, str, str]]) -> str:
+    """Return a few users by name and others counted. Each is a node, a kind and a name."""
+    parts = []
+    for kind in KINDS:
+        # nodes share volume groups
+        names = [name for _, name in {("" if of == GROUP else node, name) for node, of, name in users if of == kind}]
+        if len(names) <= (_GUESTS_NAMED if kind == GUEST else 1):
+            parts += [_PREFIXES.get(kind, "") + name for name in sorted(names, key=natural)]
+        else:
+            noun = _NOUNS.get(kind) or ("VM" if all(name.startswith("VM ") for name in names) else "guest")
+            parts.append(count(len(names), noun))
+    return ", ".join(parts)
+
+
+def without_users(text: str, users: Sequence[AffectedUser] = ()) -> str:
+    """Return the evidence of a problem without the clause of `used_by`, or without the `sentences` of `users`."""
+    if not users:
+        return text.partition("; in use by ")[0]
+    first = _PREFIXES.get(users[0].kind, "") + users[0].name
+    before, found, _ = text.partition(f". {first[:1].upper()}{first[1:]} on ")
+    return f"{before}." if found else text
 
 
 def _names(users: Sequence[AffectedUser]) -> list[str]:

@@ -158,9 +158,9 @@ def _windows(examined: Examined, state: str, verb: str) -> Iterator[Match]:
     for window in examined.planned.windows:
         if window.state == state:
             progress = window.progress if state == "overdue" else window.summary
-            title, detail = f"Maintenance of {window.subject} {verb}", f"{window.purpose}; {progress}"
-            found = Match("cluster", f"window-{window.id}", f"{window.subject}: {detail}", detail=detail, title=title)
-            yield replace(found, names={"WINDOW": str(window.id)})
+            title = f"Maintenance of {window.subject} {verb}"
+            found = Match("cluster", f"window-{window.id}", f"{window.subject}: {progress}", detail=progress)
+            yield replace(found, title=title, names={"WINDOW": str(window.id)}, note=window.purpose)
 
 
 @rule(

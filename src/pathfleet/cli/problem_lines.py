@@ -1,0 +1,160 @@
+"""Problems as all commands print them: the harm once, then one line for each, and details on request."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from pathfleet.cli import render
+from pathfleet.cli.remarks import number
+from pathfleet.cli.render import Line
+from pathfleet.core.doctor.findings import SEVERITIES, listed
+from pathfleet.core.doctor.harm import Harm, harms
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.problems import Problem, Unchecked
+
+STYLES: Final = {"error": "bold red", "warning": "yellow", "info": "cyan"}
+
+#: The width of the word before a harm or a detail.
+_LABEL: Final = 9
+#: A list that is cut has this many lines, and this many with one code.
+_MOST, _MOST_ALIKE = 15, 5
+_UNEXAMINED_SHOWN: Final = 2
+#: Without a terminal, longer titles do not move the actions of the others.
+_ALIGNED: Final = 70
+
+
+def problem_lines(
+    found: Sequence[Problem],
+    harm: Sequence[Harm],
+    width: int | None,
+    *,
+    details: bool = False,
+    rest: str | None = None,
+) -> Iterator[Line]:
+    """Yield the harm with its problems, then the other problems, then advice. With `rest`, long lists are cut.
+
+    `rest` is the command that lists all.
+    """
+    for each in harm:
+        yield from labeled(each.severity, STYLES[each.severity], each.text, width, style="bold")
+    stated = {each.severity for each in harm}
+    sections: dict[str, list[Problem]] = {name: [] for name in ("", *SEVERITIES, "advice")}
+    for problem in found:
+        severity = "info" if problem.mute else problem.severity
+        sections["advice" if problem.advice else "" if harms(problem) and severity in stated else severity] += [
+            problem
+        ]
+    shown = {name: _some(of) if rest else of for name, of in sections.items()}
+    column = _column([each for of in shown.values() for each in of], width)
+    is_first = not harm
+    for name, of in ((name, of) for name, of in sections.items() if of):
+        if name:
+            noun = "suggestion" if name == "advice" else "notice" if name == "info" else "problem"
+            text = number(len(of), noun if is_first or noun != "problem" else "more problem")
+            yield from labeled(name, STYLES.get(name, "cyan"), text, width, style="bold")
+        is_first = False
+        for problem in shown[name]:
+            yield from _line(problem, column, width)
+            yield from _details(problem, width) if details else ()
+        if more := len(of) - len(shown[name]):
+            yield [(f"  and {more} more; to show them: `{rest}`", "dim")]
+
+
+def unexamined_lines(found: Sequence[Unchecked], width: int | None, *, details: bool = False) -> Iterator[Line]:
+    """Yield what is not examined. Without `details`, several things share a line and have no reasons."""
+    texts = [f"{each.what} on {listed(each.nodes)}: {each.why}" for each in found]
+    if found[_UNEXAMINED_SHOWN:] and not details:
+        nodes = listed(dict.fromkeys(node for each in found for node in each.nodes))
+        texts = [f"{listed(dict.fromkeys(each.what for each in found))} on {nodes}"]
+    for text in texts:
+        yield from ([(line, "dim")] for line in render.wrapped(f"not examined: {text}", width, 0))
+
+
+def labeled(
+    label: str, label_style: str, text: str, width: int | None, *, style: str = "", indent: int = 0
+) -> Iterator[Line]:
+    """Yield a text that wraps beside a word."""
+    for place, line in enumerate(render.wrapped(text, width, indent + _LABEL)):
+        yield [(" " * indent + ("" if place else label).ljust(_LABEL), label_style), (line, style)]
+
+
+def mute_word(mute: Mute) -> str:
+    """Return `accepted` or `muted`."""
+    return "accepted" if mute.accepted else "muted"
+
+
+def mute_text(mute: Mute) -> str:
+    """Return the end of a mute with its reason."""
+    end = "no date" if mute.until == FOREVER else f"until {last_day(mute.until)}"
+    return f"{end}: {mute.reason}" if mute.reason else end
+
+
+def last_day(until: int) -> str:
+    """Return the last day before `until` (epoch seconds)."""
+    try:
+        return "no date" if until == FOREVER else time.strftime("%Y-%m-%d", time.localtime(until - 1))
+    except (OverflowError, ValueError, OSError):  # the store may have any number
+        return "?"
+
+
+def _some(found: Iterable[Problem]) -> list[Problem]:
+    """Return the first problems, but few with one code, so that many silent nodes hide nothing else."""
+    seen, some = Counter[str](), []
+    for each in found:
+        seen[each.code] += 1
+        some += [each] if seen[each.code] <= _MOST_ALIKE else []
+    return some[:_MOST]
+
+
+def _start(problem: Problem) -> str:
+    return f"  {problem.short_id or '-':3}  "
+
+
+def _text(problem: Problem) -> str:
+    notes = [_age(int(time.time()) - problem.since)] if problem.since else []
+    # without a start time, this process has not watched for long enough to tell
+    notes += ["not settled yet"] if problem.since and not problem.settled else []
+    return ", ".join((problem.title, *notes)) + (f" ({mute_word(problem.mute)})" if problem.mute else "")
+
+
+def _age(seconds: int) -> str:
+    units = ((86400, "d", 2), (3600, "h", 2), (60, "min", 1))
+    return next(
+        (f"{seconds // of} {unit}" for of, unit, least in units if seconds >= of * least), f"{max(seconds, 0)} s"
+    )
+
+
+def _column(found: Iterable[Problem], width: int | None) -> int:
+    """Return where actions begin: after the longest title that has room for its own."""
+    ends = ((render.width_of(_start(each) + _text(each)) + 2, len(each.action)) for each in found)
+    return max((end for end, action in ends if (end + action <= width if width else end <= _ALIGNED)), default=0)
+
+
+def _line(problem: Problem, column: int, width: int | None) -> Iterator[Line]:
+    start, action = _start(problem), problem.action
+    is_quiet = problem.mute or problem.advice
+    lines = render.wrapped(_text(problem), width, len(start))
+    end = len(start) + render.width_of(lines[-1])
+    place = max(end + 2, column if width is None else min(column, width - len(action)))
+    is_beside = width is None or place + len(action) <= width
+    for row, text in enumerate(lines):
+        line = [(" " * len(start) if row else start, "cyan" if is_quiet else STYLES[problem.severity]), (text, "")]
+        yield [*line, (" " * (place - end), ""), (action, "bold")] if is_beside and row == len(lines) - 1 else line
+    if width and action and not is_beside:
+        yield [(" " * max(min(max(column, len(start) + 2), width - len(action)), 0), ""), (action, "bold")]
+
+
+def _details(problem: Problem, width: int | None) -> Iterator[Line]:
+    texts = {
+        "meaning": problem.meaning,
+        "evidence": "" if problem.detail == problem.meaning else problem.detail,
+        "since": render.moment(problem.since) if problem.since else "",
+        "note": problem.note,
+        **({mute_word(problem.mute): mute_text(problem.mute)} if problem.mute else {}),
+        "remedy": problem.remedy,
+    }
+    for label, text in texts.items():
+        yield from labeled(label, "dim", text, width, indent=len(_start(problem))) if text else ()

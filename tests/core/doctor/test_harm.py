@@ -1,0 +1,103 @@
+"""The harm of all problems together."""
+
+from __future__ import annotations
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import Examined, Noticed
+from pathfleet.core.doctor.harm import harm
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.doctor.problems import Concerned, Problem
+from pathfleet.core.fabric.actions import action_of
+from pathfleet.core.fabric.parts import KINDS
+from pathfleet.core.fabric.users import AffectedUser, sentences, without_users
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.published import Published
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, User, Users
+from tests.cli.documents import broken_switch, cell
+
+
+def problem(code: str, nodes: str, luns: str, **more: object) -> Problem:
+    """A problem of nodes and LUNs that have one letter each."""
+    cells = (Concerned(tuple(nodes), tuple(luns), ""),)
+    found = Problem(code, "warning", "cluster", "", (), "", "", "", id=code, title="", detail="", plugin="OK")
+    return replace(found, cells=cells, **more)
+
+
+def stated(*problems: Problem, usable: dict[str, int] | None = None, users: Users | None = None) -> list[str]:
+    """The harm, if each node has these users, and these numbers of four paths by LUN."""
+    cells = {wwid: cell("degraded", active) for wwid, active in (usable or {}).items()}
+    columns = {node: Column(node, True, Published(users=users)) for node in "abc"}
+    examined = Examined(0, columns, noticed=Noticed(dict.fromkeys(columns, cells)))
+    return [f"{each.severity} {each.text}" for each in harm(problems, examined)]
+
+
+@pytest.mark.parametrize(
+    ("usable", "lines"),
+    [
+        ({"x": 2, "y": 2}, ["warning 3 nodes run on half their paths to 2 LUNs"]),
+        ({"x": 2, "y": 3}, ["warning 3 nodes run on fewer paths to 2 LUNs"]),
+        ({"x": 2}, ["warning 3 nodes run on fewer paths to 2 LUNs"]),
+        (
+            {"x": 2, "y": 1},
+            ["warning 3 nodes run on their last path to LUN y", "warning 3 nodes run on half their paths to LUN x"],
+        ),
+    ],
+)
+def test_half_is_said_only_of_half(usable: dict[str, int], lines: list[str]) -> None:
+    assert stated(problem("luns-degraded", "abc", "xy"), usable=usable) == lines
+
+
+def test_a_lun_on_a_node_counts_only_under_its_worst_harm() -> None:
+    found = (
+        problem("single-point-of-failure", "ab", "xy"),
+        problem("component-device-in-use", "a", "xy"),
+        problem("path-of-another-lun", "a", "xy"),
+        problem("luns-failed", "a", "x"),
+    )
+    assert stated(*found) == [
+        "error a has no path to LUN x",
+        "error a may send writes for LUN y to another LUN",
+        "warning b has a single point of failure for 2 LUNs",
+    ]
+
+
+def test_nodes_with_different_luns_are_not_said_to_lack_all() -> None:
+    found = problem("luns-failed", "a", "x"), problem("luns-failed", "b", "yz")
+    assert stated(*found) == ["error a and b have no path to up to 2 LUNs each"]
+
+
+def test_known_problems_harm_quietly_unless_another_has_the_same_harm() -> None:
+    accepted = problem("luns-failed", "ab", "x", mute=Mute("luns-failed", FOREVER, "", accepted="error"))
+    assert stated(accepted, problem("luns-failed", "b", "x")) == [
+        "error b has no path to LUN x",
+        "info accepted: a has no path to LUN x",
+    ]
+
+
+def test_users_are_named_once_and_counted_if_many() -> None:
+    guests = [User(GUEST, f"VM {number}", frozenset("y")) for number in range(5)]
+    groups = [User(GROUP, name, frozenset("x")) for name in ("one", "two")]
+    users = Users(users=(User(GUEST, "VM 103 (wiki)", frozenset("xy")), *guests, *groups))
+    assert stated(problem("luns-failed", "a", "x"), problem("luns-marginal", "a", "y"), users=users) == [
+        "error a has no path to LUN x: VM 103 (wiki), 2 volume groups",
+        "warning a has unreliable paths to LUN y: 5 VMs",
+    ]
+
+
+def test_unknown_users_are_not_taken_for_none() -> None:
+    (line,) = stated(problem("luns-failed", "a", "x"), users=Users(unseen=HIDEPID))
+    assert line.endswith("; not all users are known")
+
+
+@pytest.mark.parametrize("kind", [GUEST, GROUP])
+def test_evidence_can_be_had_without_users(kind: str) -> None:
+    users = [AffectedUser("a", kind, "data", "no-path"), AffectedUser("b", GUEST, "VM 1", "fewer-paths")]
+    assert without_users(" ".join(("One. Two.", *sentences(users))), users) == "One. Two."
+
+
+@pytest.mark.parametrize("state", ["down", "isolated", "unsteady"])
+def test_each_cause_has_a_short_action_of_its_own(state: str) -> None:
+    actions = [action_of(replace(broken_switch(), kind=kind, state=state)) for kind in KINDS]
+    assert all(0 < len(each) <= 32 and each != "check the part" for each in actions)
