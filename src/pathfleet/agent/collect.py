@@ -17,6 +17,7 @@ from pathfleet.agent.kernel import SETTLE_SECONDS, Kernel, KernelPaths
 from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.agent.namespaces import NvmeSource
 from pathfleet.agent.traffic import Traffic
+from pathfleet.agent.without_map import WithoutMap
 from pathfleet.core.fabric.measured import UNMEASURED
 from pathfleet.core.paths import arrays
 from pathfleet.core.paths.health import Verdict, judge_all
@@ -24,6 +25,7 @@ from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.core.paths.stalls import Stalls
 from pathfleet.core.report import node_luns
 from pathfleet.core.report.node_luns import ExpectedLun
+from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, SettingsError
 from pathfleet.system import devicemapper
@@ -71,6 +73,7 @@ class Collector:
         self._kernel = Kernel(self._sysfs, kernel_paths=kernel_paths, settle_seconds=settle_seconds)
         self._baseline = baseline
         self._known = known or KnownMaps()
+        self._without_map = WithoutMap(self._sysfs)
         directory = baseline.directory if baseline else None
         self._nvme = NvmeSource(Namespaces(self._sysfs), self._known.for_namespaces(), directory)
         self._connections = connections
@@ -148,7 +151,11 @@ class Collector:
             daemon = Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING
             count = await self._kernel.map_count()
             unchecked = f"; the kernel has {count} multipath map(s) whose paths are not checked" if count else ""
-            return Snapshot(daemon, f"{error}{unchecked}", gone=self._known.all(), unchecked_maps=count)
+            gone = self._known.all()
+            if daemon is Daemon.NOT_RUNNING and not count and not self._known.has_seen_maps:  # as after a boot
+                marked = await self._without_map.marked({**self._known.lost, **self._known.last_seen()})
+                gone = {**gone, **{wwid: each for wwid, each in marked.items() if each.state == NO_MAP}}
+            return Snapshot(daemon, f"{error}{unchecked}", gone=gone, unchecked_maps=count)
         except CannotTell as error:
             return Snapshot(Daemon.NOT_RESPONDING, str(error), version=self._version, gone=self._known.all())
         of_kernel, forgotten = await self._kernel.look(maps, self._known.present)
@@ -168,14 +175,16 @@ class Collector:
             told = arrays.arrays(verdict.map for verdict in verdicts)
             last, self._maps = Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=told), maps
         self._known.update(last.verdicts, self._sysfs.running_luns)
-        if last.gone is not self._known.lost:
-            last = msgspec.structs.replace(last, gone=self._known.lost)
+        if last.gone is not (gone := await self._without_map.marked(self._known.lost)):
+            last = msgspec.structs.replace(last, gone=gone)
         self._last = last
         return last
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. The kernel is read again after one about a map, unless only the state of a path changed."""
         self._known.hear(event)
+        if event.dm_action is None:
+            self._without_map.expect_change()
         if event.of_map and event.dm_action is None:
             self._kernel.expect_change()
         if event.of_nvme:

@@ -21,6 +21,7 @@ from pathfleet.core.fabric.outage_log import Log
 from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
 from pathfleet.core.paths.health import Facts, Verdict, usable
 from pathfleet.core.paths.ports import Port
+from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.reuse import Reused
 from pathfleet.core.wire import Content
 from pathfleet.errors import SettingsError
@@ -211,10 +212,13 @@ class Connections:
         devices |= {pair: (device, facts.ports.get(device, Port())) for pair, device in paths.devices.items()}
         letters = {} if verdicts is None else {**{wwid: {} for wwid in gone}, **paths.letters}
         expected = {**facts.baseline, **{wwid: map_.paths_total for wwid, map_ in gone.items()}}
+        # the connections of a LUN that only lacks its map have not failed
+        bare = {wwid: 0 for wwid, map_ in gone.items() if map_.state == NO_MAP}
+        expected |= bare
         expected |= {wwid: expected.get(wwid, 0) - surplus for wwid, surplus in paths.surplus.items()}
         found = observation.observe(self._all_sessions(devices), letters, expected, before, read.idle)
         self._known = now = found.known
-        if not complete:  # for when the maps are known again
+        if bare or not complete:  # for when the maps are known again
             self._known = Known(
                 {**before.initiators, **now.initiators}, {**before.targets, **now.targets}, {**before.luns, **now.luns}
             )

@@ -105,11 +105,20 @@ class KnownMaps:
         """The WWIDs of the maps that the node had when they were last read."""
         return frozenset(self._former) | {verdict.map.uuid for verdict in self._verdicts}
 
+    @property
+    def has_seen_maps(self) -> bool:
+        """Whether the last reading since the start had maps."""
+        return bool(self._verdicts)
+
     def all(self) -> Reports:
         """Return all maps as they were last seen. They are used while the current ones are unknown."""
         # without a report beside them, only the state tells the lost maps from the others
         lost = {wwid: replace(map_, state=Health.FAILED.value, paths_active=0) for wwid, map_ in self.lost.items()}
-        return {**lost, **self._former, **_gone(_reports(self._verdicts), self._seen)}
+        return {**lost, **self.last_seen()}
+
+    def last_seen(self) -> Reports:
+        """Return the maps that were not lost when they were last read."""
+        return {**self._former, **_gone(_reports(self._verdicts), self._seen)}
 
     def update(self, verdicts: tuple[Verdict, ...], running_luns: Callable[[], Collection[str]]) -> None:
         """Update the maps after a reading.

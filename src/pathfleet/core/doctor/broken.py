@@ -17,6 +17,7 @@ from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.paths.health import Flag, Health, corrected, health_of
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.typed import in_order
 
 #: The findings about flags that are a problem even if all paths work.
@@ -81,7 +82,8 @@ def broken(
         found = known.get(node, {}) if known is not None else cells(column, expectations) if column else {}
         newer = {wwid: cell for wwid, cell in _examined(facts.get(node)).items() if _is_news(cell, wwid, column)}
         for wwid, cell in {**found, **newer}.items():
-            for code in _codes(cell):
+            is_bare = cell.state is State.MISSING and column and wwid in column.had and column.had[wwid].state == NO_MAP
+            for code in ("luns-without-map",) if is_bare else _codes(cell):
                 if code not in explained or wwid not in explained[code].get(node, ()):
                     common = reason.common_reason(cell.reason)
                     paths = bool(cell.paths_total), cell.paths_active or 0

@@ -11,7 +11,7 @@ from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.paths.health import Flag, Health, corrected
 from pathfleet.core.paths.nvme import is_namespace
 from pathfleet.core.report.detail import MapDetail
-from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.report import NO_MAP, MapReport
 
 _REPORTED = {state.value: state for state in (Health.OPTIMAL, Health.DEGRADED, Health.FAILED)}
 _BY_PROXMOX = "reported by Proxmox VE"
@@ -108,6 +108,8 @@ def _without_map(column: Column, had: MapReport | None, expecting: str, kinds: t
     """Return the cell of a LUN that is expected but not reported."""
     since = had.since if had else None
     doubt = next(filter(None, (column.absence_doubt(native=native) for native in kinds)), None)
+    if doubt is None and had and had.state == NO_MAP:
+        return Cell(State.MISSING, None, None, reason.of_disks(had.paths_active, column.daemon), since=since)
     if doubt is None:
         why = reason.of_absence(
             column.daemon, expecting, lost=had is not None, reported=bool(column.maps), native=any(kinds)

@@ -16,7 +16,7 @@ from pathfleet.core.paths import arrays
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import proxmox
 from pathfleet.core.report.detail import MapDetail
-from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.report import NO_MAP, MapReport, Report
 from pathfleet.core.report.users import OLD, Users
 from pathfleet.core.wire import STALE
 
@@ -362,6 +362,8 @@ def _unreported(published: Published, now: int) -> str | None:
         return f"multipathd is not responding: {shortened(info.reason or 'no reason reported')}"
     if _uses_nvme(published) and not (told or published.had or info.unchecked_maps):
         return None  # a node with only namespaces needs no multipathd
+    if not told and published.had and any(each.state == NO_MAP for each in published.had.maps.values()):
+        return None  # the kernel has no maps, so these are missing
     is_newer = told is None or told.time <= info.time
     if info.multipathd == Daemon.NOT_RUNNING and is_newer:
         return shortened(info.reason or "multipathd is not running")

@@ -172,7 +172,7 @@ def node_head(column: Column) -> NodeHead:
 
 
 def _state_of(column: Column) -> State:
-    if column.doubt is None:
+    if column.doubt is None and not (column.daemon == Daemon.NOT_RUNNING and column.dm.had):
         return State.UNKNOWN if column.gap and not column.by_proxmox else State.OPTIMAL
     return State.FAILED if column.online and column.daemon == Daemon.NOT_RUNNING else State.UNKNOWN
 

@@ -63,6 +63,12 @@ def of_absence(daemon: str, expecting: str, *, lost: bool, reported: bool, nativ
     return f"{expecting}, but the node has no {'map of it' if reported else 'maps'}"
 
 
+def of_disks(disks: int, daemon: str) -> str:
+    """Return why a LUN is missing although the node has its disks."""
+    why = ", because multipathd does not run" if daemon == Daemon.NOT_RUNNING else ""
+    return f"{disks} running disk{'s' * (disks != 1)}, but no map{why}"
+
+
 def expecting(node: str, expected: Expected) -> str:
     """Return which files of the cluster expect a LUN on a node, or an empty text."""
     by_storages = expected.storages and (expected.nodes is None or node in expected.nodes)

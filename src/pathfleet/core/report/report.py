@@ -49,6 +49,10 @@ _UNPACKED_LIMIT = 2 * 1024 * 1024
 _TOO_LARGE = f"the report exceeds the limit of {MAPS_LIMIT} maps for one node"
 
 
+#: A state under EXPECTED_KEY: the node has no map of the LUN, but `paths_active` running disks.
+NO_MAP = "no-map"
+
+
 class MapReport(Struct, frozen=True, gc=False, rename="kebab", omit_defaults=True):
     """The report of one map. A newer release may report other words in `state`.
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathfleet.core import typed
 from pathfleet.core.config import blacklist, syntax
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.fabric.naming import count
 from pathfleet.core.facts import Disk, LvmDevice, NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage import storagecfg
@@ -89,7 +90,8 @@ def _without_map(facts: NodeFacts, wwid: str) -> str:
         return ""
     tree = syntax.Tree(tuple(section for file in facts.files for section in syntax.parse(file.text).sections))
     lines = [shortened(each.line.value, 100) for each in blacklist.hidden(tree, [wwid]) if each.sure]
-    return "; the LUN has no map" + (f" because of blacklist wwid {lines[0]!r}" if lines else "")
+    disks = count(sum(disk.wwid == wwid for disk in facts.disks or ()), "disk")
+    return f"; the LUN has {disks} and no map" + (f" because of blacklist wwid {lines[0]!r}" if lines else "")
 
 
 @rule(

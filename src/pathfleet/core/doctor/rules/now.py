@@ -37,6 +37,7 @@ from pathfleet.core.matrix.matrix import State
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
 
@@ -244,6 +245,17 @@ luns_missing = _luns(
     without_agent="Check that the array maps the LUN to NODE. Then run `rescan-scsi-bus.sh`.",
 )
 
+luns_without_map = _luns(
+    "luns-without-map",
+    "error",
+    "The node has the disks of a LUN, but no longer its map. Services cannot open the LUN, or use a single path.",
+    "On NODE, run `systemctl enable --now multipathd`. If it runs, stop what uses the disks, and run `multipath -a "
+    "WWID` and `multipathd reconfigure`. If the LUN needs no map, run `pathfleet baseline accept WWID`.",
+    title="{luns} {have} disks but no map on {nodes}",
+    action="check multipathd and its wwids file",
+    groups=(PATHS, TOGETHER),
+)
+
 
 @rule(
     "last-report-failed",
@@ -300,7 +312,7 @@ def _unusable(column: Column) -> set[str]:
             last = max((each.since or 0 for each in source.had.values()), default=0)
             gone = {wwid for wwid in gone if (source.had[wwid].since or last) < last}
         lost |= gone
-    failed = {wwid for wwid, each in {**column.had, **column.maps}.items() if each.state == Health.FAILED}
+    failed = {wwid for wwid, each in {**column.had, **column.maps}.items() if each.state in (Health.FAILED, NO_MAP)}
     return lost | failed | {wwid for wwid, each in column.details.items() if Flag.DUPLICATE_WWID in each.flags}
 
 
