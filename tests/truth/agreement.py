@@ -5,23 +5,24 @@ from __future__ import annotations
 import time
 from collections import Counter
 
+from msgspec.structs import replace
+
 from pathfleet.api.metrics import Cluster, Scrape
 from pathfleet.cli.one_line import CRITICAL, OK
 from pathfleet.cli.overview import Choice, overview
-from pathfleet.cluster import doctor
 from pathfleet.core.alerts.conditions import of_problems
-from pathfleet.core.doctor.problems import HANDLING
+from pathfleet.core.doctor.problems import of_matches, run
+from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.lab.node import facts_of
 
-#: docs/reference/findings.md lists these: the doctor rates them higher than the other outputs.
-_HIGHER_IN_DOCTOR = ("daemon-not-running", "daemon-cannot-tell", "single-domain")
 #: As in docs/problems.md: a stopped multipathd on a node without LUNs.
 _WARNING_IN_ONE_LINE = ("daemon-not-running", "info")
 
 
-def disagreements(live, status, fabric, line):
-    """Yield where an output differs from the list in `status`, which the web UI shows."""
+def disagreements(live, status, fabric, line, san=None):
+    """Yield where an output differs from the lists in `status`. The doctor examines the hosts of the `san` itself."""
     examined = live.view.examined(time.time())
     listed = Counter((each.code, each.severity) for each in status.problems)
     serious = {severity for _, severity in listed} - {"info"}
@@ -30,14 +31,16 @@ def disagreements(live, status, fabric, line):
     if (line.code == CRITICAL, line.code == OK) != ("error" in serious, is_ok):
         yield f"--one-line exits with {line.code} for {[*listed]}"
 
-    page = ("".join(text for text, _ in each).split() for each in overview(status, Choice(), None))
-    if (printed := {words[0] for words in page if words} & {"error", "warning"}) != serious:
-        yield f"status prints {printed} for {[*listed]}"
+    page = {word for each in overview(status, Choice(True), None) for word in "".join(t for t, _ in each).split()}
+    if unprinted := [each.id for each in (*status.problems, *status.advice) if each.short_id not in page]:
+        yield f"status does not print {unprinted}"
 
-    findings, failed = doctor.look(examined)
-    found = {(each.code, each.severity) for each, _ in findings if each.code in HANDLING}
-    if failed or _comparable(found) != _comparable(listed):
-        yield f"the doctor has {found} and {failed} for {[*listed]}"
+    agents = [node for node in san.nodes.values() if node.powered and node.agent_runs] if san else []
+    fresh = replace(examined, facts={node.name: facts_of(node, examined.now) for node in agents})
+    found, failed = run(fresh, RULES)
+    told = {_comparable(each) for each in of_matches(found, fresh, in_doctor=True)}
+    if failed or told != (shown := {_comparable(each) for each in (*status.problems, *status.advice)}):
+        yield f"only the doctor has {told - shown} and {failed}, only status has {shown - told}"
 
     alerts = of_problems(status.problems, examined)
     wanted = {(each.cause or each.code, each.severity) for each in status.problems if each.severity != "info"}
@@ -55,5 +58,6 @@ def disagreements(live, status, fabric, line):
         yield f"metrics have {counted} and {states} for {listed}"
 
 
-def _comparable(problems):
-    return {code if code in _HIGHER_IN_DOCTOR else (code, severity) for code, severity in problems}
+def _comparable(problem):
+    severity = None if BY_CODE[problem.code].ceiling != "error" else problem.severity
+    return problem.id, problem.short_id, severity, problem.advice, problem.nodes, problem.luns

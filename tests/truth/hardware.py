@@ -31,6 +31,26 @@ def paths(san):
     }
 
 
+def wiring(san):
+    """Return by host and LUN the connections that were built for it, whether they work or not."""
+    return {
+        (name, live.lun): [nexus for nexus in san.fabric.nexuses[name] if live in san.fabric.luns_over(nexus)]
+        for name in san.nodes
+        for live in san.fabric.luns.values()
+        if name in live.lun.hosts
+    }
+
+
+def weak(san):
+    """Return each host and WWID with fewer paths than another host, with the parts that all these paths share."""
+    wired = {cell: nexuses for cell, nexuses in wiring(san).items() if nexuses and not cell[1].mount}
+    return {
+        (host, lun.wwid): set.intersection(*({*each.parts} for each in nexuses)) - {host, lun.array}
+        for (host, lun), nexuses in wired.items()
+        if any(len(other) > len(nexuses) for (_, same), other in wired.items() if same is lun)
+    }
+
+
 def serving(san):
     """Return by host and LUN the connections over which I/O succeeds now."""
     return {

@@ -21,7 +21,7 @@ from pathfleet.lab.fabric import Change
 from pathfleet.lab.faults import PARTS, inflict, relieve
 from tests.truth import hardware, timelapse
 from tests.truth.invariants import Watcher
-from tests.truth.shapes import SHAPES, drawn
+from tests.truth.shapes import SHAPES, drawn, with_quirks
 from tests.truth.stepped import stepped
 
 _STEPS = 10
@@ -36,7 +36,8 @@ _MEMORY = Path("/dev/shm")
 class History:
     """The steps of one history. After each, `watcher` compares the outputs with the lab."""
 
-    def __init__(self, cluster, random):
+    def __init__(self, cluster, random, *, has_quirks=True):
+        self._has_quirks = has_quirks
         self.watcher = Watcher(cluster)
         self._cluster, self._san, self._random = cluster, cluster.san, random
         parts = [name for name, kind in self._san.fabric.kinds.items() if kind in PARTS]
@@ -111,6 +112,8 @@ class History:
             ("unmap", lun.name, self._random.choice(("", *lun.hosts))),
             ("alua", lun.name, f"{where}={self._random.choice(('standby', 'unavailable'))}"),
         ]
+        if self._has_quirks and array.transport != "nvme-tcp":
+            faults.append(("reuse", lun.name, ""))
         fault, name, value = self._random.choice(faults)
         self._begin(fault, name, value=value)
         await self._settled(f"{fault} {name} {value}".strip())
@@ -154,15 +157,16 @@ class History:
         await self._settled(f"wait {seconds} s")
 
 
-def outcome(seed):
-    """Run the history with this number."""
+def outcome(seed, *, has_quirks=True):
+    """Run the history with this number. Its quirks are drawn apart, so that it can also run without them."""
     random, shape = Random(seed), [*SHAPES][seed % len(SHAPES)]
     content = drawn(shape, random)
+    content = with_quirks(content, Random(f"quirks {seed}")) if has_quirks else content
 
     async def run(directory):
         topology = san_file.expand(msgspec.convert(content, san_file.TopologyFile))
         async with stepped(topology, directory) as cluster:
-            history = History(cluster, random)
+            history = History(cluster, random, has_quirks=has_quirks)
             history.watcher.outcome.log.append(f"history {seed}, {shape}: {content}")
             await history.run()
             return history.watcher.outcome

@@ -7,6 +7,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from pathfleet.cli.one_line import CRITICAL, OK, verdict
+from pathfleet.lab.fabric import Access
 from tests.truth import hardware
 from tests.truth.agreement import disagreements
 
@@ -33,6 +34,8 @@ class Watcher:
         self._cluster, self._san = cluster, cluster.san
         self._wired = {cell: len(paths) for cell, paths in hardware.paths(self._san).items()}
         self._flapped = {}
+        self._weak = hardware.weak(self._san)
+        self._on_one_disk = {cell for cell, disks in hardware.wiring(self._san).items() if cell[1].mount and disks[1:]}
         self._step = ""
         self._lost_in_error = set()
         self._ids = None
@@ -56,12 +59,13 @@ class Watcher:
         self.outcome.log += [f"    {cause.severity} {cause.id} {cause.state}" for cause in status.causes]
         checks = (
             self._cells(status, line.code),
+            self._dangers(status),
             self._errors_stay(line.code, is_repair=is_repair),
             self._answers(fabric),
             self._blame(status.causes, fabric),
             self._one_cause(status.causes),
             self._recovery(status, fabric, line, is_quiet=is_quiet),
-            (("outputs disagree", text) for text in disagreements(live, status, fabric, line)),
+            (("outputs disagree", text) for text in disagreements(live, status, fabric, line, self._san)),
         )
         for check in checks:
             for rule, text in check:
@@ -79,6 +83,7 @@ class Watcher:
         rows, serving = {row.wwid: row.nodes for row in status.luns}, hardware.serving(self._san)
         for (host, lun), paths in hardware.paths(self._san).items():
             if lun.mount:
+                yield from self._disk_in_use(host, lun, paths, status, code)
                 continue
             cell, wired = rows.get(lun.wwid, {}).get(host), self._wired[host, lun]
             shown = cell.state.value if cell else "absent"
@@ -99,6 +104,38 @@ class Watcher:
                 yield "cluster looks healthy", text
             if code != CRITICAL and "missing" in right:
                 yield "no error", text
+
+    def _disk_in_use(self, host, lun, paths, status, code):
+        """A LUN without a map has no cell. It is an error if it has other disks, or if its disk does not respond."""
+        node = self._san.nodes[host]
+        if not (node.powered and node.agent_runs and any(path.lun.lun is lun for path in node.kernel.mounts)):
+            return
+        is_named = (host, lun.wwid) in _cells_of(status, "component-device-in-use")
+        is_cut_off = any(disk.node == host for cause in status.causes for disk in cause.disks)
+        if is_named and (host, lun) not in self._on_one_disk:
+            yield "false alarm", f"{lun.name} has only one disk on {host}"
+        if ((host, lun) in self._on_one_disk or not paths) and not (code == CRITICAL and (is_named or is_cut_off)):
+            yield "no error", f"{lun.name} is mounted on one path of {host}, exit code {code}"
+
+    def _dangers(self, status):
+        """Compare the problems that no failed path shows with the hardware."""
+        weak, single = (_cells_of(status, code) for code in ("luns-below-peers", "single-point-of-failure"))
+        if wrong := (weak - self._weak.keys()) | (single - {cell for cell, parts in self._weak.items() if parts}):
+            yield "false alarm", f"{wrong} are not weaker than their peers"
+        if not self._san.applied and (unnamed := self._weak.keys() - weak - single):
+            yield "looks healthy", f"{unnamed} have fewer paths than their peers"
+        elsewhere = {
+            (host, lun.wwid)
+            for (host, lun), paths in hardware.paths(self._san).items()
+            if self._san.fabric.lun(lun.name).successor and not lun.mount
+            if paths and hardware.reports(self._san.nodes[host])
+        }
+        named = _cells_of(status, "path-of-another-lun")
+        if unnamed := elsewhere - named:
+            yield "looks healthy", f"{unnamed} lead to another LUN"
+        reused = {live.lun.wwid for live in self._san.fabric.luns.values() if live.successor}
+        if wrong := {cell for cell in named if cell[1] not in reused and hardware.reports(self._san.nodes[cell[0]])}:
+            yield "false alarm", f"{wrong} lead to their own LUN"
 
     def _errors_stay(self, code, *, is_repair):
         """While all LUNs that were unusable at an error still are, only a repair can end it."""
@@ -179,7 +216,25 @@ class Watcher:
         if self._ids != set(fabric.answers):
             yield "ids changed", str(sorted(self._ids ^ set(fabric.answers)))
         is_unsteady = any(cause.state == "unsteady" for cause in status.causes) and not is_quiet
-        if any(cause.state != "unsteady" for cause in status.causes) or (line.code != OK and not is_unsteady):
+        others = [each for each in status.problems if each.plugin != "OK" and not self._is_built_in(each)]
+        if any(cause.state != "unsteady" for cause in status.causes) or (others and not is_unsteady):
             yield "not healthy again", line.line
         if (is_quiet or not self.losses) and "cannot-tell" in (fabric.answers[each.id] for each in fabric.fabrics):
             yield "no definite answer", str(fabric.answers)
+
+    def _is_built_in(self, problem):
+        """Return whether the SAN has this problem while all its parts work."""
+        best = {"no-optimized-path": Access.NON_OPTIMIZED, "luns-standby-only": Access.STANDBY}.get(problem.code)
+        if best is None:  # `_dangers` and `_disk_in_use` compare these with the hardware
+            return problem.code in ("component-device-in-use", "luns-below-peers", "single-point-of-failure")
+        only = {
+            (host, lun.wwid)
+            for (host, lun), paths in hardware.paths(self._san).items()
+            if {self._san.fabric.access(path.nexus, path.lun) for path in paths} == {best}
+        }
+        return {(node, wwid) for each in problem.cells for node in each.nodes for wwid in each.luns} <= only
+
+
+def _cells_of(status, code):
+    found = (each for problem in (*status.problems, *status.advice) if problem.code == code for each in problem.cells)
+    return {(node, wwid) for each in found for node in each.nodes for wwid in each.luns}

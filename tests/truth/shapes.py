@@ -62,3 +62,31 @@ def drawn(shape: str, random: Random) -> dict:
         "hosts": [{"name": name, "version": random.choice(_VERSIONS)} | own.get("host", {}) for name in hosts],
         "luns": luns,
     } | own.get("file", {})
+
+
+def with_quirks(content: dict, random: Random) -> dict:
+    """Return the SAN with what real ones have: a zoning mistake, a boot LUN for each host, a disk without a map."""
+    hosts, arrays = [host["name"] for host in content["hosts"]], content["arrays"]
+    luns, first = [*content["luns"]], arrays[0]
+    has_maps = not first.get("native")
+    if has_maps and random.random() < 0.1:
+        luns[0] = luns[0] | {"mount": "/mnt/data", "in-use": True}
+    if has_maps and random.random() < 0.25:
+        content = content | {"defaults": content["defaults"] | {"user_friendly_names": "yes"}}
+        boot = {"size": "10G", "array": first["name"], "in-use": True}
+        luns = [lun if lun.get("mount") or _is_native(lun, arrays) else lun | {"alias": lun["name"]} for lun in luns]
+        luns = [*(boot | {"name": f"boot-{host}", "hosts": [host]} for host in hosts), *luns]
+    if content["switches"] and random.random() < 0.25:
+        wrong, names = random.choice(hosts), [array["name"] for array in arrays]
+        mistakes = (
+            [[wrong, *(f"{name}-ct0" for name in names)]],
+            [[f"{wrong}-hba0", *names]],
+            [[f"{wrong}-hba{side}", *(f"{name}-ct{side}" for name in names)] for side in (0, 1)],
+        )
+        zones = [[host, *names] for host in hosts if host != wrong] + random.choice(mistakes[: 1 + first["ports"]])
+        content = content | {"zones": [{"name": f"zone{n}", "members": each} for n, each in enumerate(zones)]}
+    return content | {"luns": luns}
+
+
+def _is_native(lun: dict, arrays: list[dict]) -> bool:
+    return any(array.get("native") for array in arrays if array["name"] == lun["array"])

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from contextlib import asynccontextmanager
+from functools import partial
 
+from pathfleet.agent.examination import Examiner, context
 from pathfleet.agent.loop import Agent
 from pathfleet.cluster.live import Live
 from pathfleet.lab.demo import collector_of
+from pathfleet.lab.node import facts_of
 from pathfleet.lab.san import San
 from pathfleet.system.notify import Notifier
 from pathfleet.system.uevents import LOST
@@ -25,14 +29,17 @@ class Stepped:
         self._agents = {}
 
     async def after(self, *pauses):
-        """After each pause (seconds), let all agents publish once."""
-        for seconds in pauses:
+        """After each pause (seconds), let all agents publish once. After the last, they examine their nodes."""
+        for place, seconds in enumerate(pauses, 1):
             self._follow_power()
             await asyncio.sleep(seconds)
             self.san.clock.catch_up()
-            for agent, collector in self._agents.values():
+            for agent, collector, store, examiner in self._agents.values():
                 await collector.connections_changed()
                 await agent.once()
+                if place == len(pauses):
+                    async with store:
+                        await examiner.once()
             await self.live.read()
 
     def _follow_power(self):
@@ -46,7 +53,15 @@ class Stepped:
                 collector.hear(LOST)
                 node.channel.listeners.append(collector)
                 store = MemoryStore(name, self.store.memory)
-                self._agents[name] = Agent(store, collector, uevents=node.uevents, notifier=Notifier(None)), collector
+                examiner = Examiner(store, partial(_facts, node), lambda: context(self.live.files, {}))
+                agent = Agent(
+                    store, collector, uevents=node.uevents, notifier=Notifier(None), introduce=examiner.introduce
+                )
+                self._agents[name] = agent, collector, store, examiner
+
+
+async def _facts(node):
+    return facts_of(node, int(time.time()))
 
 
 @asynccontextmanager

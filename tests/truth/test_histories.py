@@ -25,13 +25,13 @@ def test_outputs_stay_true_through_breaks_repairs_reboots_and_waits(shape, caplo
 
 @pytest.mark.parametrize("seed", [177, 183], ids=["disk without a map", "all maps lost at a boot"])
 def test_an_error_stays_when_its_node_stops_reporting(seed):
-    found = outcome(seed)
+    found = outcome(seed, has_quirks=False)
     assert any("The last report of" in line for line in found.log)
     assert not found.violations, "\n".join(found.log)
 
 
 def test_a_controller_that_flaps_is_one_cause_with_its_port_that_has_no_luns():
-    found = outcome(1983)
+    found = outcome(1983, has_quirks=False)
     [line] = [line for line in found.log if line.startswith("flap box1-ct0:")]
     assert "Controller 1 of array EXAMPLE ARRAY comes and goes" in line
     assert "Several connections" not in line

@@ -6,8 +6,7 @@ import asyncio
 import logging
 import math
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import suppress
-from typing import Final
+from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
@@ -29,6 +28,8 @@ from pathfleet.system.examine import LIMIT_SECONDS
 from pathfleet.system.uevents import Uevent
 
 log = logging.getLogger(__name__)
+
+T = TypeVar("T")
 
 #: The time between two examinations of a node on which nothing changes.
 PERIOD_SECONDS: Final = 900.0
@@ -95,9 +96,10 @@ class Examiner:
         cluster = self._cluster()
         if self._store.has_proxmox_multipath:
             cluster = replace(cluster, digest="", by_proxmox=True)
-        with suppress(Malformed, KeyError):
-            own = Published(applied=applied.decode((stored or {})[applied.KEY]))
-            cluster = replace(cluster, columns={node: Column(node, True, own)})
+        # after a restart, the store has the last result
+        earlier = self._last or _read(stored, examination.KEY, examination.decode)
+        own = Published(applied=_read(stored, applied.KEY, applied.decode), examination=earlier)
+        cluster = replace(cluster, columns={node: Column(node, True, own)})
         found = self._last = await asyncio.to_thread(local.examination, replace(facts, node=node), cluster, self._last)
         await self._publish(stored)
         return found
@@ -143,3 +145,10 @@ class Examiner:
                 await self._store.put(examination.KEY, value)
             except PathfleetError as error:
                 log.warning("examination-not-published error=%s", error)
+
+
+def _read(stored: Mapping[str, bytes] | None, key: str, decode: Callable[[bytes], T]) -> T | None:
+    try:
+        return decode(stored[key]) if stored and key in stored else None
+    except Malformed:
+        return None

@@ -8,12 +8,14 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.graph import Graph, LunGroup
+from pathfleet.core.fabric.graph import Graph, LunGroup, members
 from pathfleet.core.fabric.naming import Names, part_name
 from pathfleet.core.fabric.parts import DIRECT_CABLES, Part
+from pathfleet.core.fabric.report import NO_ROOM, UNNAMED
 
 #: The parts of which a node should use two. The first one that has all paths names the weakness best.
 _KINDS: Final = ("connection", "host-port", "array-port", "interface", "controller", "fabric", "switch", "adapter")
+_BELOW: Final = ("interface", "adapter")
 
 
 class Weakness(Struct, frozen=True):
@@ -42,8 +44,11 @@ def weaknesses(graph: Graph, names: Names) -> tuple[Weakness, ...]:
         own[part.node].append(part)
     shaped: list[tuple[LunGroup, _Shape, dict[str, Part]]] = []
     luns = defaultdict[_Shape, set[str]](set)
-    for group in (each for each in (*graph.luns, *graph.last_luns) if each.paths):
-        near = (*own[group.node], *own[None])
+    incomplete = {gap.node for gap in graph.gaps if gap.reason in (UNNAMED, NO_ROOM)}
+    for group in (each for each in (*graph.luns, *graph.last_luns) if each.paths and each.node not in incomplete):
+        # the parts below a bond depend on which of its links work now
+        is_bonded = any(_is_bond(graph, number) for number in members(group.paths))
+        near = (*(each for each in own[group.node] if not (is_bonded and each.kind in _BELOW)), *own[None])
         single = {part.kind: part for part in near if part.through & group.paths == group.paths}
         shaped.append((group, shape := (group.paths.bit_count(), frozenset(single)), single))
         luns[shape].update(group.luns)
@@ -60,6 +65,11 @@ def weaknesses(graph: Graph, names: Names) -> tuple[Weakness, ...]:
         for group, shape, single in shaped
         for luns, best, kind, is_usual in _compared(group, shape, peers)
     )
+
+
+def _is_bond(graph: Graph, number: int) -> bool:
+    connection = graph.connections[number]
+    return len(graph.initiators[connection.node, connection.initiator].physical or ()) > 1
 
 
 def _compared(

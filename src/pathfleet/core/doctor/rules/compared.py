@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
 from pathfleet.core.fabric.naming import count
@@ -30,8 +30,9 @@ _SET_UP_SECONDS = 600
 )
 def single_point_of_failure(examined: Examined) -> Iterator[Match]:
     for node, luns, found in _by_node((each for each in examined.weaknesses if each.part), examined):
-        parts = listed(dict.fromkeys(each.part or "" for each in found))
-        title = f"{node} reaches {count(len(luns), 'LUN')} only through {parts}"
+        first, *others = dict.fromkeys(each.part or "" for each in found)
+        way = "one path" if all(each.paths == 1 for each in found) else "one part each" if others else first
+        title = f"{node} reaches {count(len(luns), 'LUN')} only through {way}"
         yield Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
 
 
@@ -56,15 +57,17 @@ def luns_below_peers(examined: Examined) -> Iterator[Match]:
 
 
 def _by_node(
-    weaknesses: Iterable[Weakness], examined: Examined, but: Iterable[str] = ()
+    weaknesses: Iterable[Weakness], examined: Examined, but: Collection[str] = ()
 ) -> Iterator[tuple[str, tuple[str, ...], list[Weakness]]]:
-    """Yield each node with its weak LUNs. Those that have lost paths for good are left to `luns-below-expected`."""
+    """Yield each node with its weak LUNs. Those that have lost paths are left to the rules about that."""
     luns, found = defaultdict[str, set[str]](set), defaultdict[str, list[Weakness]](list)
     for each in weaknesses:
         column = examined.columns.get(each.node)
         maps, details = (column.maps, column.details) if column else ({}, {})
-        counted = (wwid for wwid in each.luns.difference(but) if wwid in maps and maps[wwid].paths_total <= each.paths)
-        if whole := {wwid for wwid in counted if wwid not in details or details[wwid].expected <= each.paths}:
+        # the connections of failed or removed paths can be unknown
+        lacking = {w for w in each.luns & maps.keys() if maps[w].paths_active < maps[w].paths_total > each.paths}
+        lacking |= {wwid for wwid in each.luns & details.keys() if details[wwid].expected > each.paths}
+        if whole := each.luns.difference(but, lacking):
             luns[each.node] |= whole
             found[each.node].append(each)
     return ((node, tuple(sorted(luns[node])), found[node]) for node in in_order(luns))
@@ -72,8 +75,13 @@ def _by_node(
 
 def _evidence(found: Iterable[Weakness], luns: Iterable[str], examined: Examined) -> str:
     names = examined.aliases()
-    counts = dict.fromkeys(f"{count(each.paths, 'path')} where another node has {each.best}" for each in found)
+    counts = dict.fromkeys(_counts(each) for each in found)
     return f"{listed(counts)}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+
+
+def _counts(found: Weakness) -> str:
+    through = f" through {found.part}" if found.part else ""
+    return count(found.paths, "path") + through + (f" where a peer has {found.best}" if found.best > found.paths else "")
 
 
 @rule(

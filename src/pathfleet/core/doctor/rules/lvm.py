@@ -19,6 +19,10 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     disks = facts.disks or ()
     how_often = Counter(disk.wwid for disk in disks)
     luns = {*examined.configuration.wwids, *(map_.wwid for map_ in facts.maps or ())}
+    # a LUN that was used through one of its disks does not get better when the others disappear
+    column = examined.columns.get(facts.node)
+    earlier = column.published.examination.matches if column and column.published.examination else ()
+    luns |= {each.subject for each in earlier if each.code in ("lvm-on-component-device", "component-device-in-use")}
     luns -= {wwid for each in facts.subsystems for wwid in each.namespaces}  # their disk has all paths
     found: dict[str, tuple[str, Disk]] = {}
     for disk in disks:
