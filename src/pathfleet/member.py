@@ -119,7 +119,9 @@ class Member:
         users = users or LunUsers(Path(settings.sysfs)).read
         on_store["users"] = partial(publish_users, store, lambda: self.agent.snapshot, users)
         on_store["examination"] = partial(
-            self._examiner.run, lambda: self.agent.snapshot, partial(signs, Path(settings.sysfs))
+            self._examiner.run,
+            lambda: self.agent.snapshot,
+            partial(signs, Path(settings.sysfs), Path(settings.executor_socket)),
         )
         self.agent: Agent = Agent(
             store,

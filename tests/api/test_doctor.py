@@ -131,7 +131,7 @@ async def test_an_operator_mutes_and_unmutes_a_finding() -> None:
         given = new_mute(subject=EVIL)
         answer = await operator.post(MUTES, json=given)
         assert answer.status_code == 200, answer.text
-        assert await a.data(MUTES) == [{**given, "affected": [], "author": "operator-a"}]
+        assert await a.data(MUTES) == [{**given, "affected": [], "author": "operator-a", "accepted": None}]
         said = await a.data("/nodes/a/doctor")
         assert isinstance(said, dict)
         assert said["findings"] == []

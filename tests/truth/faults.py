@@ -50,6 +50,8 @@ def _by_kind() -> Iterator[list[Case]]:
     for name, fault in FAULTS.items():
         if name in ("lag", "errors"):  # they change no path, and tests/agent/test_traffic.py follows them over time
             continue
+        if name == "reuse":  # only an examination finds it, so `maps` differs from the matrix; the histories have it
+            continue
         for kind in filter(_COMPONENTS.__contains__, fault.applies_to):  # the histories have the other kinds
             yield [
                 (Applied(name, component, value),)

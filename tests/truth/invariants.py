@@ -94,7 +94,9 @@ class Watcher:
             elif not serving[host, lun]:
                 right = ("degraded", "failed")
             else:
-                right = ("degraded",) if len(paths) < wired else ("optimal",)
+                right = (
+                    ("degraded",) if len(paths) < wired or self._san.fabric.lun(lun.name).successor else ("optimal",)
+                )
             text = f"{lun.name} on {host} is {shown} with {len(paths)} of {wired} paths, exit code {code}"
             if shown not in right:
                 yield "looks healthy" if shown in ("optimal", "absent") else "wrong state", text

@@ -5,6 +5,7 @@ Synchronous, call it through `to_thread`. Omits devices that disappear meanwhile
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -20,6 +21,8 @@ from pathfleet.system.sysfs import MapDevice, Sysfs, cleaned
 
 #: SCSI's unit serial number page starts with a header of four bytes (SPC-4, 7.8.15).
 _PAGE_HEADER_BYTES = 4
+#: Cheap disks and enclosures on these buses can all have the same WWID, although they are no paths of one LUN.
+_LOCAL = re.compile(r"/(usb|ata)[0-9]+/")
 
 
 def disks(
@@ -39,7 +42,10 @@ def in_sysfs(
     wwids = {device: wwid for wwid, devices in luns.items() for device in devices}
     map_of = {device: wwid for wwid, map_ in maps.items() for device in map_.slaves or ()}
     reader = DiskReader(sysfs, mounts[0], sysfs.names("block") or ())
-    names = sorted({*wwids, *map_of})
+    twins = (device for devices in luns.values() if devices[1:] for device in devices if device not in map_of)
+    names = sorted(
+        {*wwids, *map_of} - {name for name in twins if _LOCAL.search(sysfs.real_path(f"block/{name}") or "")}
+    )
     found = tuple(reader.disk(name, wwids.get(name), map_of.get(name), targets.get(name)) for name in names)
     unreadable = (f"cannot read /sys/{each}" for each in reader.stacks.unreadable[:1])
     return found, (*filter(None, mounts[1:]), *unreadable)

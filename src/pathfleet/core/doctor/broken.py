@@ -11,7 +11,7 @@ from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.maintenance import Planned
 from pathfleet.core.facts import MapFacts, NodeFacts
 from pathfleet.core.matrix import reason
-from pathfleet.core.matrix.cells import cells
+from pathfleet.core.matrix.cells import OTHER_LUN, cells
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Cell, State
@@ -82,7 +82,9 @@ def broken(
         found = known.get(node, {}) if known is not None else cells(column, expectations) if column else {}
         newer = {wwid: cell for wwid, cell in _examined(facts.get(node)).items() if _is_news(cell, wwid, column)}
         for wwid, cell in {**found, **newer}.items():
-            is_bare = cell.state is State.MISSING and column and wwid in column.had and column.had[wwid].state == NO_MAP
+            is_bare = (
+                cell.state is State.MISSING and column and wwid in column.had and column.had[wwid].state == NO_MAP
+            )
             for code in ("luns-without-map",) if is_bare else _codes(cell):
                 if code not in explained or wwid not in explained[code].get(node, ()):
                     common = reason.common_reason(cell.reason)
@@ -104,7 +106,8 @@ def _codes(cell: Cell) -> tuple[str, ...]:
     # standby paths are normal during a failover, in which the cell stays optimal
     flags = {*cell.flags} - ({Flag.STANDBY_ONLY} if cell.state is State.OPTIMAL else set())
     is_whole = cell.paths_active == cell.paths_total
-    is_flagged = Flag.BELOW_EXPECTED in flags or (is_whole and corrected(Health.OPTIMAL, flags) is Health.DEGRADED)
+    is_wrong = OTHER_LUN in flags or corrected(Health.OPTIMAL, flags) is Health.DEGRADED
+    is_flagged = Flag.BELOW_EXPECTED in flags or (is_whole and is_wrong)
     is_said = cell.state is State.OPTIMAL or (cell.state is State.DEGRADED and is_flagged)
     own = () if is_said else (f"luns-{cell.state.value}",)
     return (*own, *(code for flag, code in _CODES.items() if flag in flags))

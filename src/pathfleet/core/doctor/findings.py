@@ -334,6 +334,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 def lacking(facts: NodeFacts) -> frozenset[str]:
     """Return the needs of rules that these facts do not meet, or only in part."""
     unread = {each.what for each in facts.unexamined}
+    asked = [disk for disk in facts.disks or () if disk.map and disk.device.startswith("sd")]
     lacks: Mapping[Need, object] = {
         "maps": facts.maps is None,
         "disks": facts.disks is None or "disks" in unread,
@@ -341,7 +342,7 @@ def lacking(facts: NodeFacts) -> frozenset[str]:
         "files": any(what.endswith((".conf", "conf.d")) for what in unread),
         "wwids": facts.wwids is None,
         "effective": facts.effective is None,
-        "answers": not any(disk.answered for disk in facts.disks or ()),
+        "answers": facts.disks is None or (asked and not any(disk.answered for disk in asked)),
     }
     return frozenset(need for need, is_lacking in lacks.items() if is_lacking)
 

@@ -195,7 +195,11 @@ def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
             continue
         gaps = [*found.unexamined] if found else []
         if found is None:
-            why = "the first examination has not finished" if info.examines else "upgrade pathfleet there"
+            why = (
+                "the first examination has not finished"
+                if info.examines
+                else "the agent is too old for it; upgrade pathfleet"
+            )
             gaps.append(("disks, LVM and local files", why))
         elif found.cut:
             gaps.append(("further findings", "they do not fit into the report; run `pathfleet doctor`"))

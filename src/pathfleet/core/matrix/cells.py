@@ -11,8 +11,12 @@ from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.paths.health import Flag, Health, corrected
 from pathfleet.core.paths.nvme import is_namespace
 from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import mark
 from pathfleet.core.report.report import NO_MAP, MapReport
 
+#: A flag that only cells have, because an examination finds it and not the report.
+OTHER_LUN = "other-lun"
+_WORKING = (State.OPTIMAL, State.DEGRADED)
 _REPORTED = {state.value: state for state in (Health.OPTIMAL, Health.DEGRADED, Health.FAILED)}
 _BY_PROXMOX = "reported by Proxmox VE"
 _UNMAPPED = f"the node sees the LUN but has no map of it; {_BY_PROXMOX}"
@@ -31,6 +35,8 @@ def cells(column: Column, expectations: Expectations) -> dict[str, Cell]:
         found |= dict.fromkeys(column.published.proxmox.missing, Cell(State.MISSING, None, None, _UNMAPPED))
     for source in column.sources:
         found |= _reported(source, expectations, native=source is column.nvme)
+    if misled := column.misled:
+        found |= {w: _misled(cell) for w, cell in found.items() if cell.state in _WORKING and mark(w) in misled}
     made: dict[object, Cell] = {}
     had = column.had
     for wwid in (*had, *(wwid for wwid, expected in expectations.items() if expected.on(column.node))):
@@ -48,6 +54,11 @@ def _kinds(column: Column, wwid: str, expected: Expected) -> tuple[bool, ...]:
     if expected.native or wwid in column.nvme.had:
         return (True,)
     return (False, True) if is_namespace(wwid) and wwid not in column.had else (False,)
+
+
+def _misled(cell: Cell) -> Cell:
+    why = f"{cell.reason}; a path leads to another LUN"
+    return replace(cell, state=State.DEGRADED, reason=why, flags=(*cell.flags, OTHER_LUN))
 
 
 def _told_by_proxmox(cell: Cell) -> Cell:

@@ -162,6 +162,11 @@ class Column(Struct, frozen=True, dict=True):
         return _joined(self.dm.had, self.nvme.had)
 
     @property
+    def misled(self) -> frozenset[str]:
+        """The marks of the LUNs that have a path to another LUN."""
+        return self.published.examination.misled if self.published.examination else frozenset()
+
+    @property
     def is_nvme_only(self) -> bool:
         """Whether the node has only namespaces, and so does not need the multipathd that it lacks."""
         is_absent = self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_INSTALLED)

@@ -59,6 +59,12 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     initiators: tuple[_Text, ...] = ()
     cut: Count = 0
 
+    @property
+    def misled(self) -> frozenset[str]:
+        """The marks of the LUNs whose map has a path to another LUN, which multipathd counts as healthy."""
+        found = (each for each in self.matches if each.code in ("path-of-another-lun", "disk-in-two-maps"))
+        return frozenset(lun for each in found for lun in split(each.luns) or [mark(each.subject)])
+
 
 def mark(text: str) -> str:
     """Return 36 bits that stand for a WWID, because 1,000 of these must fit into the value several times."""

@@ -81,7 +81,9 @@ def _evidence(found: Iterable[Weakness], luns: Iterable[str], examined: Examined
 
 def _counts(found: Weakness) -> str:
     through = f" through {found.part}" if found.part else ""
-    return count(found.paths, "path") + through + (f" where a peer has {found.best}" if found.best > found.paths else "")
+    return (
+        count(found.paths, "path") + through + (f" where a peer has {found.best}" if found.best > found.paths else "")
+    )
 
 
 @rule(

@@ -1,0 +1,141 @@
+"""What a node publishes of its examination, and what the view makes of it."""
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.core.doctor import local
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.problems import advice, in_turn, named, problems, unchecked
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.facts import LvmDevice, Unexamined
+from pathfleet.core.matrix import published
+from pathfleet.core.report import examination, node
+from pathfleet.core.report.examination import VERSION, Examination, LocalMatch
+from pathfleet.core.report.node import NodeInfo, Versions
+from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.wire import VALUE_LIMIT, stamp
+from pathfleet.errors import BadRequest, NotFound
+from tests.core.examined import NOW, OTHER, WWID, column, disk, facts, found, info, lvm, map_
+
+ON_A_PATH = facts(lvm=lvm(LvmDevice("sda", "uuid-2", "san")))
+WITHOUT_ROOT = facts(lvm=None, wwids=None, unexamined=(Unexamined("LVM", "reading LVM requires root"),))
+
+
+def cluster(*results, **more):
+    """Return nodes a, b, … that published these results, each through its value."""
+    decoded = (examination.decode(examination.encode(each)) for each in results)
+    return Examined(NOW, {name: column(name, examination=each, **more) for name, each in zip("abc", decoded, strict=False)})
+
+
+def codes(found):
+    return [each.code for each in found]
+
+
+def many(count, **more):
+    wwids = [f"3600{number:029x}" for number in range(count)]
+    return wwids, facts(
+        maps=tuple(map_(wwid, None, f"sd{number}", queues=True) for number, wwid in enumerate(wwids)),
+        disks=tuple(disk(f"sd{number}", wwid, serial=wwid) for number, wwid in enumerate(wwids)),
+        settings=(({"no_path_retry": "queue"}, tuple(wwids)),),
+        key_checksums=dict.fromkeys(wwids, "12345678"),
+        **{"wwids": tuple(wwids), **more},
+    )
+
+
+@pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.code)
+def test_no_error_is_only_advice(rule):
+    assert not (rule.is_advice and rule.severity == "error")
+
+
+def test_a_published_match_is_the_finding_of_the_doctor():
+    (direct,) = found(Examined(NOW, facts={"a": ON_A_PATH}), "lvm-on-component-device")
+    examined = cluster(local.examination(ON_A_PATH))
+    assert found(examined, "lvm-on-component-device") == [direct]
+    assert "vgchange -an san" in direct.remedy
+    assert codes(problems(examined)) == ["lvm-on-component-device"]
+    assert codes(advice(examined)) == ["lvm-filter-missing"]
+
+
+def test_a_match_stays_while_its_facts_cannot_be_read_and_ends_when_they_can():
+    blind = local.examination(WITHOUT_ROOT, before=local.examination(ON_A_PATH))
+    blind = local.examination(WITHOUT_ROOT, before=blind)
+    assert codes(problems(cluster(blind))) == ["lvm-on-component-device"]
+    assert [(each.what, each.nodes) for each in unchecked(cluster(blind))] == [("LVM", ("a",))]
+    assert local.examination(facts(), before=blind).matches == ()
+
+
+def test_a_doctor_without_root_keeps_what_the_agent_found_and_one_with_root_replaces_it():
+    examined = cluster(local.examination(ON_A_PATH))
+    assert found(replace(examined, facts={"a": WITHOUT_ROOT}), "lvm-on-component-device")
+    assert not found(replace(examined, facts={"a": facts()}), "lvm-on-component-device")
+
+
+def test_a_mount_on_one_path_stays_an_error_when_the_other_disk_disappears():
+    used, spare = disk("sdc", OTHER, map=None, holders=(), mounts=("/data",)), disk("sdd", OTHER, map=None, holders=())
+    assert local.examination(facts(disks=(used,))).matches == ()
+    before = cluster(local.examination(facts(disks=(used, spare))))
+    assert codes(local.examination(facts(disks=(used,)), before).matches) == ["component-device-in-use"]
+
+
+def test_a_node_cannot_put_a_command_into_a_remedy():
+    names = {"GROUP": "x; reboot", "vgchange": "reboot", "(": "y"}
+    match = LocalMatch("lvm-on-component-device", "error", "lun", WWID, "seen", names)
+    (problem,) = problems(cluster(Examination(VERSION, (match,))))
+    assert "reboot" not in problem.remedy
+
+
+def test_nodes_compare_identities_settings_keys_and_names():
+    def of(name, serial, retries):
+        own = facts(name, disks=(disk("sda", serial=serial),), initiator_names=("iqn.1993-08.org.debian:01:a",))
+        return local.examination(replace(own, settings=(({"no_path_retry": retries}, (WWID,)),), key_checksums={WWID: "1"}))
+
+    same, other = cluster(of("a", "1", "5"), of("b", "1", "5")), cluster(of("a", "1", "5"), of("b", "2", "queue"))
+    assert (codes(problems(same)), codes(advice(same))) == (["iscsi-initiator-name-shared"], ["reservation-key-shared"])
+    assert codes(problems(other)) == ["duplicate-wwid", "iscsi-initiator-name-shared"]
+    assert advice(other)[0].detail.startswith("'5' on a; 'queue' on b")
+
+
+def test_a_thousand_luns_fit_with_all_their_traits():
+    wwids, of_node = many(1000)
+    result = local.examination(of_node)
+    value = examination.encode(result)
+    assert len(value) < VALUE_LIMIT
+    assert examination.decode(value) == result
+    report = Report(dict.fromkeys(wwids, MapReport("optimal", 2, 2)), NOW)
+    assert advice(cluster(result, report=report))[0].luns == tuple(wwids)
+
+
+def test_what_has_no_room_is_listed_as_not_examined_and_errors_stay():
+    _, of_node = many(9000, lvm=lvm(LvmDevice("sd0", "uuid-2", "san")))
+    result = local.examination(of_node)
+    assert len(examination.encode(result)) < VALUE_LIMIT
+    assert "lvm-on-component-device" in codes(problems(cluster(result)))
+    assert "further findings" in [each.what for each in unchecked(cluster(result))]
+
+
+def test_a_node_without_a_result_or_with_a_later_finding_is_not_fully_examined():
+    later = Examination(VERSION, (LocalMatch("new-danger", "error", "node", "a", "seen"),))
+    assert [each.what for each in unchecked(cluster(later))] == ["the finding new-danger"]
+    old, starting = column("a"), column("b", info=replace(info(), examines=VERSION))
+    reasons = {each.nodes: each.why for each in unchecked(Examined(NOW, {"a": old, "b": starting}))}
+    assert "upgrade" in reasons["a",]
+    assert "not finished" in reasons["b",]
+
+
+@pytest.mark.parametrize(("examines", "holds"), [(VERSION, True), (0, False), (VERSION + 1, False)])
+def test_the_value_holds_only_while_the_agent_writes_this_version(examines, holds):
+    own = stamp(node.content(NodeInfo("running", 1, Versions(), examines=examines)), NOW)
+    values = {node.KEY: own, examination.KEY: examination.encode(local.examination(ON_A_PATH))}
+    assert (published.read(values).examination is not None) is holds
+
+
+def test_short_ids_differ_and_never_name_another_problem():
+    (one,) = problems(cluster(local.examination(ON_A_PATH)))
+    listed = in_turn(replace(one, id=f"part-down:{number}") for number in range(500))
+    assert all(named(each.short_id.upper(), listed) is each for each in listed)
+    assert named("part-down:7", listed).id == "part-down:7"
+    longer = next(each for each in listed if len(each.short_id) > 3)
+    with pytest.raises(BadRequest, match="fits several"):
+        named(longer.short_id[:3], listed)
+    with pytest.raises(NotFound, match="no problem has the id"):
+        named("k", listed)

@@ -1,0 +1,179 @@
+"""Agents find by themselves what no failed path shows, and all outputs have it."""
+
+import asyncio
+import functools
+import json
+import tempfile
+from pathlib import Path
+
+from pathfleet.agent.examination import PERIOD_SECONDS
+from pathfleet.cli.one_line import verdict
+from pathfleet.cluster import live
+from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.core.report import examination
+from pathfleet.lab import san_file
+from pathfleet.lab.demo import Demo
+from pathfleet.lab.faults import inflict, relieve
+from pathfleet.store import open_store
+from tests.cli.commands import run
+from tests.truth import timelapse
+
+SAN = """
+    name = "site"
+    switches = [{name = "switch-a", fabric = "a"}, {name = "switch-b", fabric = "b"}]
+    arrays = [{name = "array1"}]
+    hosts = [{name = "pve", count = 4}]
+"""
+LUNS = 'luns = [{name = "vm", count = 2, size = "9G", aliases = ["db", "log"]}]\n'
+ZONES = """zones = [
+    {name = "good", members = ["pve1", "pve2", "array1"]},
+    {name = "one-controller", members = ["pve3", "array1-ct0"]},
+    {name = "one-fabric", members = ["pve4-hba0", "array1"]},
+]"""
+BOOT = """
+    defaults = {user_friendly_names = "yes"}
+    luns = [
+        {name = "boot1", size = "9G", hosts = ["pve1"]},
+        {name = "boot2", size = "9G", hosts = ["pve2"]},
+        {name = "db", size = "9G", alias = "db"},
+    ]
+"""
+
+
+class Cluster:
+    def __init__(self, demo, store):
+        self.demo, self.san, self.store = demo, demo.san, store
+
+    async def after(self, seconds=40):
+        """Return the status, the word of `--one-line`, and the kinds of the alerts."""
+        await asyncio.sleep(seconds)
+        seen = await live.look(self.store)
+        status = seen.document()
+        return status, verdict(status).line.split()[1], {each.kind for each in Conditions(self.store, seen).current()}
+
+    async def command(self, *words):
+        return await timelapse.beside(lambda: run("--config", str(self.demo.settings_file("pve1")), *words))
+
+
+def in_demo(text, san=SAN):
+    def decorate(test):
+        async def work(directory):
+            demo = Demo.prepared(san_file.load(san + text), directory)
+            async with demo.running(), open_store(f"sqlite://{directory}/store/cluster.db") as store:
+                await test(Cluster(demo, store))
+
+        @functools.wraps(test, assigned=("__name__", "__doc__"))
+        def timed():
+            with tempfile.TemporaryDirectory() as directory:
+                timelapse.run(work(Path(directory)))
+
+        del timed.__wrapped__
+        return timed
+
+    return decorate
+
+
+def codes(problems):
+    return {each.code: each for each in problems}
+
+
+@in_demo(LUNS + ZONES)
+async def test_a_node_that_depends_on_one_controller_or_port_is_a_problem(cluster):
+    status, word, alerts = await cluster.after()
+    single = {each.subject: each.title for each in status.problems if each.code == "single-point-of-failure"}
+    assert single.keys() == {"pve3", "pve4"}
+    assert "2 LUNs only through controller 1" in single["pve3"]
+    assert "2 LUNs only through initiator port" in single["pve4"]
+    assert (word, "single-point-of-failure" in alerts) == ("WARNING", True)
+    assert "single-domain" not in codes(status.problems)
+    doctor = json.loads((await cluster.command("doctor", "-o", "json")).out)
+    assert {"single-point-of-failure", "single-domain"} <= {each["code"] for each in doctor["findings"]}
+    assert [each["short-id"] for each in doctor["problems"] if not each["advice"]] == [
+        each.short_id for each in status.problems
+    ]
+
+    for host in ("pve1", "pve2"):  # the problem does not end because the better nodes fall silent
+        inflict(cluster.san, "agent", host)
+    status, _, _ = await cluster.after(200)
+    assert {"pve3", "pve4"} <= {each.subject for each in status.problems if each.code == "single-point-of-failure"}
+
+
+@in_demo(BOOT)
+async def test_a_sound_cluster_that_boots_from_san_stays_quiet(cluster):
+    status, word, alerts = await cluster.after()
+    assert [lun.alias for lun in status.luns].count("mpatha") == 2
+    assert (word, alerts, status.problems, status.unexamined) == ("OK", set(), (), ())
+    assert not any(lun.warnings for lun in status.luns)
+    assert (await cluster.command("doctor")).code == 0
+
+
+@in_demo(LUNS)
+async def test_a_lun_without_an_optimized_path_is_a_problem_until_it_has_one(cluster):
+    inflict(cluster.san, "alua", "vm1", "array1=non-optimized")
+    status, word, alerts = await cluster.after(60)
+    assert [each.title for each in status.problems] == ["LUN db has no optimized path on pve1, pve2, pve3, pve4"]
+    assert (word, alerts) == ("WARNING", {"no-optimized-path"})
+    relieve(cluster.san, "alua", "vm1")
+    assert (await cluster.after(60))[1:] == ("OK", set())
+
+
+@in_demo(LUNS)
+async def test_a_path_that_returns_with_another_lun_is_an_error(cluster):
+    await cluster.after()
+    inflict(cluster.san, "break", "array1")
+    await cluster.after(25)
+    inflict(cluster.san, "reuse", "vm1")
+    relieve(cluster.san, "break", "array1")
+    status, word, alerts = await cluster.after()
+    assert (word, alerts, [*codes(status.problems)]) == ("CRITICAL", {"path-of-another-lun"}, ["path-of-another-lun"])
+    cells = {lun.alias: lun.nodes["pve2"] for lun in status.luns}
+    assert (cells["db"].state, cells["db"].flags, cells["log"].state) == ("degraded", ("other-lun",), "optimal")
+
+
+@in_demo(LUNS)
+async def test_a_change_without_any_sign_is_found_within_the_period_and_the_value_stays_at_rest(cluster):
+    await cluster.after()
+    before = (await cluster.store.values("pve1"))[examination.KEY]
+    assert b'"time"' not in before
+    await cluster.after(PERIOD_SECONDS)
+    assert (await cluster.store.values("pve1"))[examination.KEY] == before
+    inflict(cluster.san, "reuse", "vm1")
+    assert (await cluster.after(PERIOD_SECONDS))[1] == "CRITICAL"
+
+
+@in_demo('luns = [{name = "db", size = "9G"}, {name = "data", size = "9G", mount = "/data"}]')
+async def test_a_mount_on_one_path_alerts_and_names_the_disk(cluster):
+    status, word, alerts = await cluster.after()
+    (problem,) = status.problems
+    assert (problem.code, word, alerts) == ("component-device-in-use", "CRITICAL", {"component-device-in-use"})
+    assert "mounted at /data; the LUN has 4 disks and no map" in problem.cells[0].reason
+
+
+@in_demo(LUNS, SAN.replace("count = 4}", 'count = 3}, {name = "old", version = "0.9.4"}'))
+async def test_advice_is_listed_apart_and_counts_only_in_the_doctor(cluster):
+    status, word, alerts = await cluster.after()
+    assert codes(status.advice)["version-spread"].advice
+    assert (word, alerts, status.problems) == ("OK", set(), ())
+    assert (await cluster.command("doctor")).code == 1
+
+
+@in_demo(LUNS)
+async def test_luns_are_missing_after_a_boot_without_multipathd(cluster):
+    await cluster.after()
+    inflict(cluster.san, "break", "pve2")
+    await cluster.after()
+    inflict(cluster.san, "agent", "pve2")
+    node = cluster.san.nodes["pve2"]
+    node.powered = True
+    node.kernel.boot()
+    assert not node.kernel.maps
+    relieve(cluster.san, "agent", "pve2")
+    status, word, _ = await cluster.after()
+    problem = codes(status.problems)["luns-without-map"]
+    assert (word, problem.title) == ("CRITICAL", "2 LUNs have disks but no map on pve2")
+    assert "enable --now multipathd" in problem.remedy
+    assert {(lun.nodes["pve2"].state, lun.nodes["pve2"].reason) for lun in status.luns} == {
+        ("missing", "4 running disks, but no map, because multipathd does not run")
+    }
+    node.start_daemon()
+    assert (await cluster.after())[1] == "OK"
