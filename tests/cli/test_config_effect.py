@@ -115,7 +115,8 @@ async def test_boot_luns_with_one_name_are_no_conflict_and_can_be_left_out(tmp_p
         assert (f"+/{boot}/" in ran.out, f"+/{shared}/" in ran.out, "only pve1" in ran.err) == (False, True, False)
 
         await cluster.change("config import")
-        assert (await cluster.run("config diff")).code == 0
+        diff = await cluster.run("config diff")
+        assert (diff.code, "keeps the name" in diff.out) == (0, False)
         for node in ("pve1", "pve2"):
             assert sorted(each.name for each in cluster.lab.san.nodes[node].daemon.maps) == ["mpatha", "mpathb"]
 
@@ -130,3 +131,24 @@ async def test_the_remedy_for_recheck_wwid_works_as_printed(tmp_path):
         printed = await until(lambda: remedies(cluster, "recheck-wwid-off"))
         assert (await cluster.change(offered("".join(printed)))).err == ""
         assert await remedies(cluster, "recheck-wwid-off") == []
+
+
+async def test_the_remedy_for_the_queueing_of_a_built_in_entry_works_as_printed(tmp_path):
+    async with running(ONTAP_AND_LIO, tmp_path) as cluster:
+        (printed,) = await until(lambda: remedies(cluster, "queues-for-ever"))
+        await cluster.change(offered(printed))
+        assert await remedies(cluster, "queues-for-ever") == []
+        assert json.loads((await cluster.run("config show -o json")).out)["wwids"] == []
+
+
+async def test_a_device_entry_applies_only_to_its_revision(tmp_path):
+    async with running(ONTAP_AND_LIO, tmp_path / "lab") as cluster:
+        for revision, is_changed in (("^9", True), ("^8", False)):
+            entry = f'vendor NETAPP\nproduct LUN\nrevision "{revision}"\nno_path_retry 5'
+            (tmp_path / "overrides").write_text(f"devices {{\ndevice {{\n{entry}\n}}\n}}\n")
+            ran = await cluster.run(f"config overrides set {tmp_path}/overrides --dry-run")
+            assert ran.code == 0, ran.err
+            assert ("no_path_retry 5 instead of queue for db" in ran.out, "can change" in ran.out) == (
+                is_changed,
+                False,
+            )

@@ -69,7 +69,9 @@ class Naming:
         """Return the maps whose names differ from the configuration in the drop-ins."""
         found = self._files.on_disk()
         aliases = names.given(found) if found.names else {}
-        pins = names.pinned(found.names)
+        pins, maps = names.pinned(found.names), self._sysfs.multipath_maps() if found.names else None
+        # a LUN of other nodes is pinned to its WWID if its alias is taken here, but it has no map to rename
+        pins = {wwid: name for wwid, name in pins.items() if name != wwid or maps is None or wwid in maps}
         return tuple(
             names.Kept(wwid, name, aliases[wwid]) for wwid, name in pins.items() if aliases.get(wwid, name) != name
         )
@@ -142,6 +144,7 @@ async def read_setup(multipathd: Multipathd, files: Files, wwids: Wwids, sysfs: 
         {map_.uuid: (map_.vend.strip(), map_.prod.strip()) for map_ in maps},
         effective,
         version,
+        {map_.uuid: map_.revision for map_ in maps if map_.revision},
     )
 
 

@@ -36,6 +36,7 @@ DEFAULTS: Mapping[str, str] = {
     "alias_prefix": "mpath",
     "marginal_pathgroups": "off",
 }
+_LIO = "(LIO-ORG|SUSE)", ".*", ""
 #: Some entries of the hardware table of multipath-tools 0.9.4, with the keywords that the lab obeys.
 _BUILT_IN: Mapping[tuple[str, str, str], Mapping[str, str]] = {
     ("NETAPP", "LUN", ""): {
@@ -44,7 +45,7 @@ _BUILT_IN: Mapping[tuple[str, str, str], Mapping[str, str]] = {
         "no_path_retry": "queue",
         "user_friendly_names": "no",
     },
-    ("(LIO-ORG|SUSE)", ".*", ""): {
+    _LIO: {
         "path_grouping_policy": "group_by_prio",
         "failback": "immediate",
         "no_path_retry": "12",
@@ -140,6 +141,8 @@ def read(directory: Path | None, dialect: Dialect, base: Configuration) -> Confi
     found = Configuration(dict(base.defaults), {wwid: dict(each) for wwid, each in base.multipaths.items()})
     found.blacklist += base.blacklist
     found.devices, found.models = {patterns: dict(values) for patterns, values in _BUILT_IN.items()}, base.models
+    if not dialect.knows("0.8.9"):
+        del found.devices[_LIO]  # the entry was only for the product RBD
     for file in _files(directory):
         try:
             _take(found, _sections(_text(file)))

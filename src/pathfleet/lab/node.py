@@ -225,4 +225,7 @@ def _base(fabric: Fabric) -> Configuration:
     aliases = {lun.wwid: {"alias": lun.alias} for lun in luns if lun.alias}
     wwids = frozenset(lun.wwid for lun in luns if lun.listed)
     blacklist = [f"^{lun.wwid}$" for lun in luns if lun.mount]
-    return Configuration({**DEFAULTS, **fabric.topology.defaults}, aliases, blacklist, wwids=wwids)
+    scsi = (each for each in fabric.topology.arrays if each.transport != "nvme-tcp")
+    arrays = {each.name: (each.vendor, each.product, each.revision) for each in scsi}
+    models = {lun.wwid: arrays[lun.array] for lun in luns if lun.array in arrays}
+    return Configuration({**DEFAULTS, **fabric.topology.defaults}, aliases, blacklist, wwids=wwids, models=models)

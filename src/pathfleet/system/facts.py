@@ -72,7 +72,9 @@ def facts_of(node: str, time: int, sysfs: Sysfs, outputs: Outputs) -> NodeFacts:
         tuple(replace(each, node=node) for each in unexamined),
         key_checksums=reservations.checksums(reservation_keys(outputs), outputs.prkeys),
         subsystems=nvme.subsystems(sysfs, namespaces),
-        settings=effective.of_maps(listed, outputs.effective or "", outputs.shown),
+        settings=effective.of_maps(
+            listed, outputs.effective or "", outputs.shown, (file.text for file in outputs.files)
+        ),
         non_optimized=tuple(
             sorted(lun.uuid for lun in (*listed, *namespaces) if _is_non_optimized(lun, sysfs, outputs.shown))
         ),

@@ -46,6 +46,7 @@ def test_every_version_is_decoded(version: str) -> None:
             features="1 queue_if_no_path",
             vend="NETAPP  ",
             prod="LUN",
+            rev="1.0",
             path_groups=(
                 PathGroup(50, "active", (Path("sda", "active", "running", "ready", 50, **unknown),)),
                 PathGroup(0, "enabled", (Path("sdb", "failed", "offline", "faulty", -1, **unknown),)),

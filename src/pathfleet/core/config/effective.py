@@ -57,7 +57,7 @@ class Choice(Struct, frozen=True):
 
 def model_of(map_: Map) -> Model:
     """Return the model of the LUN of a map."""
-    return Model(map_.vendor, map_.product)
+    return Model(map_.vendor, map_.product, map_.revision)
 
 
 def settings(tree: Tree) -> dict[tuple[str, ...], str]:

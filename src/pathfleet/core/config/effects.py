@@ -42,7 +42,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     def model(self, wwid: str) -> Model:
         """Return the model of a LUN that has a map."""
         vendor, product = self.arrays.get(wwid, ("", ""))
-        return replace(model_of(Map(vend=vendor, prod=product)), revision=self.revisions.get(wwid))
+        return model_of(Map(vend=vendor, prod=product, rev=self.revisions.get(wwid, "")))
 
 
 class Configured(Struct, frozen=True):

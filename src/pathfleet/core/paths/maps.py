@@ -50,7 +50,13 @@ class PathGroup(Struct, frozen=True, gc=False):
     paths: tuple[Path, ...] = ()
 
 
-class Map(Struct, frozen=True, gc=False):
+class _Revised(Struct, frozen=True, gc=False, kw_only=True):
+    """A field by keyword, so that those of subclasses keep their positions."""
+
+    rev: str = ""
+
+
+class Map(_Revised, frozen=True, gc=False):
     """The multipath device of a LUN on this node. `uuid` is the WWID, `sysfs` is `dm-N`."""
 
     name: str = ""
@@ -78,6 +84,11 @@ class Map(Struct, frozen=True, gc=False):
     def product(self) -> str | None:
         """The product name of the LUN, None if unknown."""
         return _word(self.prod)
+
+    @property
+    def revision(self) -> str | None:
+        """The revision of the LUN, None if unknown."""
+        return _word(self.rev)
 
 
 def _word(padded: str) -> str | None:
