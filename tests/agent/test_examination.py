@@ -20,8 +20,12 @@ def test_an_error_stays_and_the_gap_is_named_while_the_node_cannot_be_examined()
 
     async def work():
         replies = iter((works, fails, asyncio.Event().wait))
+
+        def facts():
+            return next(replies)()
+
         async with MemoryStore("a", Memory()) as store:
-            examiner, told = Examiner(store, lambda: next(replies)(), lambda: Examined(0)), []
+            examiner, told = Examiner(store, facts, lambda: Examined(0)), []
             for _ in range(3):
                 await examiner.once()
                 told.append(examination.decode((await store.values("a"))[examination.KEY]))

@@ -61,3 +61,31 @@ def disagreements(live, status, fabric, line, san=None):
 def _comparable(problem):
     severity = None if BY_CODE[problem.code].ceiling != "error" else problem.severity
     return problem.id, problem.short_id, severity, problem.advice, problem.nodes, problem.luns
+
+
+def audit_disagreements(status, audit):
+    """Yield where an audit of all nodes differs from `status`. Its earlier captures are those of the sound SAN."""
+    live, captured = ({(node, lun.wwid): cell for lun in each.luns for node, cell in lun.nodes.items()} for each in (status, audit))
+    fewer = cells_of(status, "luns-below-peers", "single-point-of-failure")
+    for place in live.keys() | captured.keys():
+        own, other = (cells[place].state.value if place in cells else "absent" for cells in (live, captured))
+        # an audit has the paths of the peers as its baseline
+        if own != other and not (place in fewer and (own, other) == ("optimal", "degraded")):
+            yield f"{place} is {own} in status, and {other} in the audit"
+    if unnamed := [place for place in fewer if captured[place].state == "optimal"]:
+        if unnamed := set(unnamed) - cells_of(audit, "luns-below-peers", "single-point-of-failure"):
+            yield f"only status has fewer paths for {unnamed}"
+    for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
+        if (own := cells_of(status, code)) != (other := cells_of(audit, code)) and (own - other or (other - own) - fewer):
+            yield f"{code}: status has {own}, the audit {other}"
+    # one capture cannot show that a part comes and goes
+    worst = {each.severity for each in status.problems if each.code != "part-unsteady"}
+    worst |= {each.severity for each in status.advice} | {"warning" for each in status.problems if each.code == "single-domain"}
+    wanted = "error" if "error" in worst else "warning" if "warning" in worst else "healthy"
+    if audit.result != wanted:
+        yield f"the audit is {audit.result} for {[each.id for each in (*audit.problems, *audit.advice)]}, not {wanted}"
+
+
+def cells_of(status, *codes):
+    found = (each for problem in (*status.problems, *status.advice) if problem.code in codes for each in problem.cells)
+    return {(node, wwid) for each in found for node in each.nodes for wwid in each.luns}

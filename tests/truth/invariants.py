@@ -9,7 +9,8 @@ from dataclasses import dataclass, field
 from pathfleet.cli.one_line import CRITICAL, OK, verdict
 from pathfleet.lab.fabric import Access
 from tests.truth import hardware
-from tests.truth.agreement import disagreements
+from tests.truth.agreement import audit_disagreements, cells_of, disagreements
+from tests.truth.captured import audit_of, captures_of
 
 #: As in docs/fabric.md: so many losses make a part come and go, for at least this time.
 _LOSSES, _UNSTEADY_SECONDS = 3, 500
@@ -39,6 +40,7 @@ class Watcher:
         self._step = ""
         self._lost_in_error = set()
         self._ids = None
+        self._earlier = []
 
     def has_flapped(self):
         """Note that the last loss was one of a series."""
@@ -60,6 +62,7 @@ class Watcher:
         checks = (
             self._cells(status, line.code),
             self._dangers(status),
+            self._audit(status),
             self._errors_stay(line.code, is_repair=is_repair),
             self._answers(fabric),
             self._blame(status.causes, fabric),
@@ -112,7 +115,7 @@ class Watcher:
         node = self._san.nodes[host]
         if not (node.powered and node.agent_runs and any(path.lun.lun is lun for path in node.kernel.mounts)):
             return
-        is_named = (host, lun.wwid) in _cells_of(status, "component-device-in-use")
+        is_named = (host, lun.wwid) in cells_of(status, "component-device-in-use")
         is_cut_off = any(disk.node == host for cause in status.causes for disk in cause.disks)
         if is_named and (host, lun) not in self._on_one_disk:
             yield "false alarm", f"{lun.name} has only one disk on {host}"
@@ -121,7 +124,7 @@ class Watcher:
 
     def _dangers(self, status):
         """Compare the problems that no failed path shows with the hardware."""
-        weak, single = (_cells_of(status, code) for code in ("luns-below-peers", "single-point-of-failure"))
+        weak, single = (cells_of(status, code) for code in ("luns-below-peers", "single-point-of-failure"))
         if wrong := (weak - self._weak.keys()) | (single - {cell for cell, parts in self._weak.items() if parts}):
             yield "false alarm", f"{wrong} are not weaker than their peers"
         if not self._san.applied and (unnamed := self._weak.keys() - weak - single):
@@ -132,12 +135,19 @@ class Watcher:
             if self._san.fabric.lun(lun.name).successor and not lun.mount
             if paths and hardware.reports(self._san.nodes[host])
         }
-        named = _cells_of(status, "path-of-another-lun")
+        named = cells_of(status, "path-of-another-lun")
         if unnamed := elsewhere - named:
             yield "looks healthy", f"{unnamed} lead to another LUN"
         reused = {live.lun.wwid for live in self._san.fabric.luns.values() if live.successor}
         if wrong := {cell for cell in named if cell[1] not in reused and hardware.reports(self._san.nodes[cell[0]])}:
             yield "false alarm", f"{wrong} lead to their own LUN"
+
+    def _audit(self, status):
+        """Compare with an audit of bundles. It cannot know less than status only while all nodes report."""
+        if self._all_report:
+            audit = audit_of(self._san, self._earlier)
+            self._earlier = self._earlier or captures_of(self._san)
+            yield from (("audit disagrees", text) for text in audit_disagreements(status, audit))
 
     def _errors_stay(self, code, *, is_repair):
         """While all LUNs that were unusable at an error still are, only a repair can end it."""
@@ -235,8 +245,3 @@ class Watcher:
             if {self._san.fabric.access(path.nexus, path.lun) for path in paths} == {best}
         }
         return {(node, wwid) for each in problem.cells for node in each.nodes for wwid in each.luns} <= only
-
-
-def _cells_of(status, code):
-    found = (each for problem in (*status.problems, *status.advice) if problem.code == code for each in problem.cells)
-    return {(node, wwid) for each in found for node in each.nodes for wwid in each.luns}

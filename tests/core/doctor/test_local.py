@@ -24,7 +24,9 @@ WITHOUT_ROOT = facts(lvm=None, wwids=None, unexamined=(Unexamined("LVM", "readin
 def cluster(*results, **more):
     """Return nodes a, b, … that published these results, each through its value."""
     decoded = (examination.decode(examination.encode(each)) for each in results)
-    return Examined(NOW, {name: column(name, examination=each, **more) for name, each in zip("abc", decoded, strict=False)})
+    return Examined(
+        NOW, {name: column(name, examination=each, **more) for name, each in zip("abc", decoded, strict=False)}
+    )
 
 
 def codes(found):
@@ -87,10 +89,15 @@ def test_a_node_cannot_put_a_command_into_a_remedy():
 def test_nodes_compare_identities_settings_keys_and_names():
     def of(name, serial, retries):
         own = facts(name, disks=(disk("sda", serial=serial),), initiator_names=("iqn.1993-08.org.debian:01:a",))
-        return local.examination(replace(own, settings=(({"no_path_retry": retries}, (WWID,)),), key_checksums={WWID: "1"}))
+        return local.examination(
+            replace(own, settings=(({"no_path_retry": retries}, (WWID,)),), key_checksums={WWID: "1"})
+        )
 
     same, other = cluster(of("a", "1", "5"), of("b", "1", "5")), cluster(of("a", "1", "5"), of("b", "2", "queue"))
-    assert (codes(problems(same)), codes(advice(same))) == (["iscsi-initiator-name-shared"], ["reservation-key-shared"])
+    assert (codes(problems(same)), codes(advice(same))) == (
+        ["iscsi-initiator-name-shared"],
+        ["reservation-key-shared"],
+    )
     assert codes(problems(other)) == ["duplicate-wwid", "iscsi-initiator-name-shared"]
     assert advice(other)[0].detail.startswith("'5' on a; 'queue' on b")
 
