@@ -5,6 +5,7 @@ import os
 import re
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -264,6 +265,33 @@ class TestWithoutASetting:
                 await Multipathd(pid_file=pid_file, proc=mine.parent).maps()
         assert (first.connections, second.connections) == (0, 0)
 
+    async def test_a_connection_is_kept_until_the_daemon_closes_it(
+        self, addresses: tuple[str, str], pid_file: Path, process: int
+    ) -> None:
+        async def twice(daemon: FakeDaemon, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            for _ in range(2):
+                writer.write(framed((await daemon.question(reader)).encode()))
+            writer.close()
+            await writer.wait_closed()
+            closed.set()
+
+        pid_file.write_text(str(process))
+        client, closed = Multipathd(pid_file=pid_file), asyncio.Event()
+        async with FakeDaemon(addresses[0], GOOD, twice) as daemon:
+            assert [await client.ask("a"), await client.ask("b"), daemon.connections] == [b"a", b"b", 1]
+            await closed.wait()
+            assert (len(await client.maps()), daemon.connections) == (1, 2)
+
+    async def test_a_connection_without_a_reply_is_not_kept(
+        self, addresses: tuple[str, str], pid_file: Path, process: int
+    ) -> None:
+        pid_file.write_text(str(process))
+        client = Multipathd(pid_file=pid_file)
+        async with FakeDaemon(addresses[0], GOOD, hangs) as daemon:
+            with pytest.raises(CannotTell, match="hangs"):
+                await client.maps(deadline_seconds=0.5)
+            assert (len(await client.maps()), daemon.connections) == (1, 2)
+
     async def test_a_daemon_that_lives_but_does_not_listen_is_starting_or_stopping(
         self, addresses: tuple[str, str], pid_file: Path, process: int
     ) -> None:
@@ -271,6 +299,75 @@ class TestWithoutASetting:
         pid_file.write_text(str(process))
         with pytest.raises(CannotTell, match="starting or stopping"):
             await Multipathd(pid_file=pid_file).maps(deadline_seconds=0.5)
+
+
+#: Treats SIGTERM like multipathd. Each line of input starts a thread that listens or works.
+_WITHOUT_LISTENER = """
+import hashlib, signal, sys, threading, time
+def listen():
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
+    time.sleep(600)
+def work():
+    hashlib.pbkdf2_hmac("sha256", b"", b"", 1 << 30)
+signal.signal(signal.SIGTERM, print)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+with open("/proc/self/comm", "w") as name:
+    name.write("multipathd")
+print(flush=True)
+for line in sys.stdin:
+    threading.Thread(target=globals()[line.strip()], daemon=True).start()
+"""
+
+
+class TestADaemonWithoutAListener:
+    """systemd would start the daemon again for a connection that it did not accept."""
+
+    @pytest.fixture
+    def daemon(self, pid_file: Path) -> Iterator[subprocess.Popen[bytes]]:
+        command = [sys.executable, "-c", _WITHOUT_LISTENER]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as running:
+            running.stdout.readline()
+            pid_file.write_text(str(running.pid))
+            yield running
+            running.kill()
+
+    @pytest.mark.parametrize("stage", ["cleans up", "removed its pid file", "zombie"])
+    async def test_gets_no_connection_while_it_exits(
+        self, addresses: tuple[str, str], pid_file: Path, daemon: subprocess.Popen[bytes], tmp_path: Path, stage: str
+    ) -> None:
+        proc = tmp_path / "proc"
+        proc.mkdir()
+        for pid in (1, daemon.pid):
+            (proc / str(pid)).symlink_to(f"/proc/{pid}")
+        if stage != "cleans up":
+            pid_file.unlink()
+        if stage == "zombie":
+            daemon.kill()
+        client = Multipathd(pid_file=pid_file, proc=proc)
+        async with FakeDaemon(addresses[0], GOOD) as queue:
+            waiting = asyncio.create_task(client.maps(deadline_seconds=BUSY_SECONDS))
+            with pytest.raises(CannotTell, match="neither listened nor exited"):
+                await client.maps(deadline_seconds=1.5)
+            daemon.kill()
+            daemon.wait()
+            with pytest.raises(NotRunning):
+                await waiting
+        assert queue.connections == 0
+
+    @pytest.mark.parametrize("thread", [b"listen", b"work"])
+    async def test_is_asked_once_it_has_started_or_if_it_is_busy(
+        self, addresses: tuple[str, str], pid_file: Path, daemon: subprocess.Popen[bytes], thread: bytes
+    ) -> None:
+        async with FakeDaemon(addresses[0], GOOD):
+            asyncio.get_running_loop().call_soon(daemon.stdin.write, thread + b"\n")
+            assert len(await Multipathd(pid_file=pid_file).maps(deadline_seconds=BUSY_SECONDS)) == 1
+
+    async def test_is_asked_if_proc_hides_it(
+        self, addresses: tuple[str, str], pid_file: Path, daemon: subprocess.Popen[bytes], tmp_path: Path
+    ) -> None:
+        assert daemon
+        async with FakeDaemon(addresses[0], GOOD):
+            assert len(await Multipathd(pid_file=pid_file, proc=tmp_path / "hidepid").maps()) == 1
 
 
 @hostile.needs_root

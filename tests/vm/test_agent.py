@@ -10,6 +10,7 @@ import pytest
 
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
+from tests.vm.installation import GUEST_HOME
 from tests.vm.machine import Machine
 from tests.vm.reading import configured, lun, overridden, paths
 
@@ -177,6 +178,13 @@ def test_a_stopped_multipathd_clears_the_report_and_stays_stopped(machine: Machi
     found = agent.until("info['multipathd'] == 'not-running' and 'multipath' not in values")
     assert "multipath-detail" not in found.values
     assert "3 multipath map(s)" in json.loads(found.values["pathfleet"])["reason"]
+    agent.polls_again()
+    assert machine.run("systemctl is-active multipathd.service", check=False).stdout == b"inactive\n"
+
+
+def test_a_multipathd_that_exits_slowly_stays_stopped(machine: Machine, agent: Agent) -> None:
+    machine.run(f"python3 {GUEST_HOME}/guest/slow_exit.py pathfleet maps")
+    agent.until("info['multipathd'] != 'running'")
     agent.polls_again()
     assert machine.run("systemctl is-active multipathd.service", check=False).stdout == b"inactive\n"
 

@@ -2,7 +2,7 @@
 
 Requests and replies are a native `size_t` length and a NUL-terminated text. Queries need no privilege, and they never
 start the daemon. If systemd owns the socket (multipathd.socket, the default before 0.9.8), a connection would start
-it. So this module looks for the process first.
+it, also one that arrives while the daemon exits. So this module connects only while the process listens.
 """
 
 from __future__ import annotations
@@ -12,9 +12,15 @@ import errno
 import io
 import os
 import re
+import select
 import shutil
+import signal
 import socket
 import struct
+import weakref
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, suppress
+from itertools import islice
 from pathlib import Path
 
 from msgspec import Struct
@@ -36,6 +42,12 @@ DEADLINE_SECONDS = 6.0
 _TRIES = 3
 _PAUSE_SECONDS = 0.2
 _BUSY_PAUSE_SECONDS = 0.05
+_FIRST_PAUSE_SECONDS = 0.001
+#: An exiting daemon cancels its threads at once. One that still works after this time belongs to a busy daemon.
+_CANCEL_SECONDS = 1.0
+#: The listener is among the first threads. Path checkers can add thousands.
+_THREADS = 16
+_SIGTERM = 1 << (signal.SIGTERM - 1)
 #: The limit of libmpathcmd (MAX_REPLY_LEN).
 _REPLY_LIMIT = 32 * 1024 * 1024
 _LENGTH = struct.Struct("@N")
@@ -79,6 +91,8 @@ class Multipathd:
         self._pid_file = pid_file
         self._proc = proc
         self._search_path = search_path
+        self._kept: list[socket.socket] = []
+        weakref.finalize(self, _close, self._kept)
 
     async def maps(self, *, deadline_seconds: float | None = None) -> tuple[Map, ...]:
         """Return all maps, as the same tuple while the reply does not change. Retries within the deadline."""
@@ -130,13 +144,10 @@ class Multipathd:
 
     async def ask(self, command: str, *, deadline_seconds: float | None = None) -> bytes:
         """Return the reply to a command, without its NUL."""
-        addresses = (self._address,) if self._address else self._addresses()
         reached, seconds = _Progress(), self._seconds(deadline_seconds)
         try:
             async with asyncio.timeout(max(seconds, 0.001)):
-                with await _connected(addresses) as connection:
-                    if not self._address:
-                        _check_owner(connection)
+                async with self._connection(reached) as connection:
                     reached.connected = True
                     return await _exchange(connection, command, reached, self._replies.last)
         except TimeoutError:
@@ -144,12 +155,38 @@ class Multipathd:
         except OSError as error:
             raise self._unreachable(error) from error
 
+    @asynccontextmanager
+    async def _connection(self, reached: _Progress) -> AsyncIterator[socket.socket]:
+        """Lend a connection. One to the node's daemon is kept, because only a new one can start the daemon."""
+        connection = self._kept.pop() if self._kept else None
+        if connection is not None and not _is_idle(connection):
+            connection.close()
+            connection = None
+        if connection is None:
+            addresses = (self._address,) if self._address else await self._addresses()
+            reached.listens = True
+            connection = await _connected(addresses)
+        with ExitStack() as closing:
+            closing.enter_context(connection)
+            if not self._address:
+                _check_owner(connection)
+            yield connection
+            if not self._address and not self._kept:
+                closing.pop_all()
+                self._kept.append(connection)
+
     def _seconds(self, deadline_seconds: float | None) -> float:
         return self.deadline_seconds if deadline_seconds is None else deadline_seconds
 
-    def _addresses(self) -> tuple[str, ...]:
-        if daemon_alive(self._pid_file, self._proc):
-            return ADDRESSES
+    async def _addresses(self) -> tuple[str, ...]:
+        """Return where to connect, once the daemon would accept the connection. The caller limits the time."""
+        now, pause = asyncio.get_running_loop().time, _FIRST_PAUSE_SECONDS
+        began = now()
+        while process := _daemon(self._pid_file, self._proc):
+            if _listens(process, or_works=now() - began > _CANCEL_SECONDS):
+                return ADDRESSES
+            await asyncio.sleep(pause)
+            pause = min(2 * pause, _BUSY_PAUSE_SECONDS)
         if shutil.which("multipathd", path=self._search_path) is None:
             raise NotInstalled("multipath-tools is not installed on this node; install it and start multipathd")
         raise NotRunning("multipathd is not running; start it with `systemctl start multipathd`")
@@ -171,6 +208,7 @@ class Multipathd:
 class _Progress:
     """The progress of an exchange, for the error if it hangs."""
 
+    listens = False
     connected = False
     received = 0
     announced = 0
@@ -181,6 +219,8 @@ class _Progress:
             what = f"stopped after {self.received} of {self.announced} bytes of its reply"
         elif self.connected:
             what = "did not reply"
+        elif not self.listens:
+            what = "neither listened nor exited"
         return (
             f"multipathd hangs: it {what} within {seconds:.3g} s; "
             "see `systemctl status multipathd` and `ps -C multipathd -o stat,wchan`"
@@ -202,6 +242,18 @@ async def _connected(addresses: tuple[str, ...]) -> socket.socket:
             if place == len(addresses) - 1 or error.errno not in (errno.ENOENT, errno.ECONNREFUSED):
                 raise
     raise AssertionError
+
+
+def _is_idle(connection: socket.socket) -> bool:
+    """Whether a connection is open and has nothing to read."""
+    poll = select.poll()
+    poll.register(connection, select.POLLIN)
+    return not poll.poll(0)
+
+
+def _close(connections: list[socket.socket]) -> None:
+    for connection in connections:
+        connection.close()
 
 
 def _check_owner(connection: socket.socket) -> None:
@@ -266,16 +318,43 @@ async def _read(connection: socket.socket, length: int, reached: _Progress | Non
 
 def daemon_alive(pid_file: Path = PID_FILE, proc: Path = PROC) -> bool:
     """Check whether a multipathd process exists, without a connection."""
+    return _daemon(pid_file, proc) is not None
+
+
+def _daemon(pid_file: Path, proc: Path) -> Path | None:
+    """Return the directory of a multipathd process in /proc."""
     pid = _pid_in(pid_file)
     if pid is None:
-        return any(_is_multipathd(process) for process in proc.glob("[0-9]*"))
+        return next(filter(_is_multipathd, proc.glob("[0-9]*")), None)
     try:
         os.kill(pid, 0)
     except ProcessLookupError:
-        return False
+        return None
     except PermissionError:
         pass  # it exists; with the mount option hidepid, /proc does not list it
-    return _is_multipathd(proc / str(pid), unseen=True)
+    return proc / str(pid) if _is_multipathd(proc / str(pid), unseen=True) else None
+
+
+def _listens(process: Path, *, or_works: bool) -> bool:
+    """Whether the daemon waits for clients, or /proc cannot tell. With `or_works`, a busy second thread also counts.
+
+    All its threads block SIGTERM, except the listener while it sleeps in ppoll() (multipathd/uxlsnr.c, since 0.7).
+    """
+    try:
+        with os.scandir(process / "task") as threads:
+            for thread in islice(threads, _THREADS):
+                with suppress(FileNotFoundError, ProcessLookupError):  # it ended
+                    fields = Path(thread, "stat").read_bytes().rpartition(b")")[2].split()
+                    state, blocked, caught = fields[0], int(fields[29]), int(fields[31])  # proc_pid_stat(5)
+                    if state == b"S" and not blocked & caught & _SIGTERM:
+                        return True
+                    if state == b"R" and or_works and thread.name != process.name:
+                        return True
+    except (FileNotFoundError, ProcessLookupError):
+        return not (process.parent / "1").exists()  # hidepid hides init too; otherwise the daemon just exited
+    except OSError:
+        return True
+    return False
 
 
 def _pid_in(pid_file: Path) -> int | None:
