@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.capture.audit import Audited
-from tests.capture.hosts import DOWN, UP, audit_of, audited, captured, codes, listing, scripted
+from tests.capture.hosts import DOWN, UP, audit_of, audited, captured, codes, listing, scripted, wwid
 from tests.cli.commands import run
 
 GOOD, WEB = listing(UP, UP, UP, UP), listing(UP, UP, lun=2, name="web")
@@ -121,3 +121,22 @@ def test_only_non_optimized_paths_show_a_controller_that_all_nodes_lost():
     assert codes(audit_of(a=slow.replace("1 alua", "0"))) == []
     controllers = "".join(f"+- nvme{n} tcp traddr=192.0.2.{n} live non-optimized\n" for n in (1, 2))
     assert codes(audit_of(a=f"nvme-subsys1 - NQN=nqn.a\n{controllers}")) == ["no-optimized-path"]
+
+
+def test_the_terminal_states_the_harm_and_prints_remedies_and_the_advice_that_counts():
+    message = "Dec 20 09:00:00 | /etc/multipath.conf line 5, invalid keyword: x\n"
+    ran = run("audit", "-", "--all", stdin=(message + listing(UP, DOWN)).encode())
+    assert ran.code == 1
+    assert ran.out.splitlines()[2].startswith("warning  stdin runs on")
+    for text in ("all paths of SCSI host 8 have failed", "remedy", "invalid lines on stdin (warning)", "duplicate-pv"):
+        assert text in ran.out
+
+
+def test_released_codes_keep_their_ids_and_their_place():
+    found = audit_of(a=listing(UP) + listing(UP, lun=2, name="web"), b=listing(UP, features="0"))
+    assert {each.id for each in found.problems} == {
+        *(f"single-path:{wwid(lun)}" for lun in (1, 2)),
+        f"settings-differ:queue_if_no_path:{wwid(1)}",
+        f"luns-on-some-nodes:{wwid(2)}",
+    }
+    assert (found.result, found.advice) == ("warning", ())

@@ -43,13 +43,13 @@ def outline(audited):
     )
 
 
-async def broken(text, directory, fault="break", part="controller", pauses=(1, 30, 700, 30)):
+async def broken(text, directory, fault="break", part="controller"):
     async with stepped(san_file.load(text), directory) as lab:
         await lab.after(1, 60)
         before = captured(**await of_lab(lab.san, directory / "before"))
         assert answers(Audited(before).view.fabric) == answers(lab.live.fabric)
         inflict(lab.san, fault, next(name for name, kind in lab.san.components().items() if kind == part))
-        await lab.after(*pauses)
+        await lab.after(1, 30, 700, 30)
         return before, captured(**await of_lab(lab.san, directory / "after")), lab.live.document()
 
 
@@ -113,8 +113,17 @@ def test_bundles_of_the_hosts_have_the_cells_and_causes_of_their_agents(name):
     assert [each.code for each in (*found.problems, *found.advice) if "`pathfleet " in each.remedy] == []
 
 
-def test_namespaces_belong_to_the_cause_of_their_link():
+def test_a_controller_that_hides_its_local_address_belongs_to_the_cause_of_its_link(tmp_path):
+    async def both(directory):
+        async with stepped(san_file.load(SANS["native"]), directory) as lab:
+            await lab.after(1, 60)
+            inflict(lab.san, "break", next(name for name, kind in lab.san.components().items() if kind == "hba"))
+            await lab.after(1, 30, 30)
+            return await of_lab(lab.san, tmp_path), lab.live.document()
+
     with tempfile.TemporaryDirectory() as directory:
-        _, after, live = timelapse.run(broken(SANS["native"], Path(directory), part="hba", pauses=(1, 30, 30)))
-    found = Audited(after).document()
+        texts, live = timelapse.run(both(Path(directory)))
+    hidden = {node: re.sub(r",(?:src_addr|host_traddr)=[0-9.]+", "", text) for node, text in texts.items()}
+    assert hidden != texts
+    found = Audited(captured(**hidden)).document()
     assert (verdict(found), codes(found)) == (verdict(live), ["part-down"])

@@ -2,29 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
 import click
+from msgspec.structs import replace
 
 from pathfleet.capture import bundle, html, sources, ssh
 from pathfleet.capture.anonymize import Anonymizer
 from pathfleet.capture.audit import Audit, Audited
 from pathfleet.cli import impact, render
 from pathfleet.cli.bundle import FILE, captures_of, refuse_unwritable, source_options
-from pathfleet.cli.causes import STYLES
 from pathfleet.cli.grid import grid
+from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.remarks import name_of, number, tally
 from pathfleet.cli.render import Line
-from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.fabric.naming import listed
 from pathfleet.errors import PathfleetError
 
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
 #: Without --all, each list ends after so many entries.
 _ROWS = 30
-_INDENT = 8
 
 
 @click.command()
@@ -118,7 +117,7 @@ def _write(file: Path, page: str) -> None:
 def _page(found: Audit, most: int | None) -> Iterator[Line]:
     luns = f"{number(len(found.luns), 'LUN')} ({tally(found.luns)})" if found.luns else "no LUNs"
     yield [(f"{found.result}: {luns} on {number(len(found.nodes), 'node')}", f"bold {_RESULTS[found.result][1]}")]
-    for part in (_problems, _advice, _changes, _matrix, _captures):
+    for part in (_problems, _changes, _matrix, _captures):
         if lines := [*part(found, most)]:
             yield from ([("", "")], *lines)
     if found.not_examined or found.unexamined:
@@ -131,9 +130,9 @@ def _page(found: Audit, most: int | None) -> Iterator[Line]:
         yield from _indented(f"{gap.what} (on {listed(gap.nodes)}): {gap.why}", ("  - ", ""))
 
 
-def _indented(text: str, lead: tuple[str, str], style: str = "") -> Iterator[Line]:
+def _indented(text: str, lead: tuple[str, str]) -> Iterator[Line]:
     for place, line in enumerate(render.wrapped(text, render.terminal_width(), len(lead[0]))):
-        yield [(" " * len(lead[0]), "") if place else lead, (line, style)]
+        yield [(" " * len(lead[0]), "") if place else lead, (line, "")]
 
 
 def _more(total: int, shown: int | None, what: str) -> Iterator[Line]:
@@ -142,20 +141,14 @@ def _more(total: int, shown: int | None, what: str) -> Iterator[Line]:
 
 
 def _problems(found: Audit, most: int | None) -> Iterator[Line]:
-    return _listed(found.problems, most)
-
-
-def _advice(found: Audit, most: int | None) -> Iterator[Line]:
-    if found.advice:
-        yield from ([("advice:", "bold")], *_listed(found.advice, most))
-
-
-def _listed(problems: Sequence[Problem], most: int | None) -> Iterator[Line]:
-    for each in problems[:most]:
-        word, style = ("unknown", "magenta") if each.plugin == "UNKNOWN" else (each.severity, STYLES[each.severity])
-        yield from _indented(each.title, (word.ljust(_INDENT), style), "bold")
-        yield from _indented(f"{each.detail.rstrip('.')}. {each.remedy}".strip(), (" " * _INDENT, ""))
-    yield from _more(len(problems), most, "problem")
+    """Yield the problems with their remedies, because no second command can show those."""
+    # unlike in a cluster, such advice decides the result
+    advice = (
+        each if each.plugin == "OK" else replace(each, title=f"{each.title} ({each.severity})")
+        for each in found.advice
+    )
+    rest = None if most is None else "pathfleet audit --all"
+    return problem_lines((*found.problems, *advice), found.harm, render.terminal_width(), details=True, rest=rest)
 
 
 def _changes(found: Audit, most: int | None) -> Iterator[Line]:
