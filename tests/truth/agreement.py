@@ -76,10 +76,13 @@ def audit_disagreements(status, audit):
         if unnamed := set(unnamed) - cells_of(audit, "luns-below-peers", "single-point-of-failure"):
             yield f"only status has fewer paths for {unnamed}"
     for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
-        if (own := cells_of(status, code)) != (other := cells_of(audit, code)) and (own - other or (other - own) - fewer):
+        # in the audit, a LUN with fewer paths than its peers has that problem instead
+        own, other = (cells_of(each, code) - (fewer if code == "no-optimized-path" else set()) for each in (status, audit))
+        if own != other:
             yield f"{code}: status has {own}, the audit {other}"
-    # one capture cannot show that a part comes and goes
-    worst = {each.severity for each in status.problems if each.code != "part-unsteady"}
+    # one capture shows that a part comes and goes only by marginal paths
+    is_marginal = any("marginal" in cell.flags for cell in live.values())
+    worst = {each.severity for each in status.problems if each.code != "part-unsteady" or is_marginal}
     worst |= {each.severity for each in status.advice} | {"warning" for each in status.problems if each.code == "single-domain"}
     wanted = "error" if "error" in worst else "warning" if "warning" in worst else "healthy"
     if audit.result != wanted:

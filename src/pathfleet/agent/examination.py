@@ -98,8 +98,8 @@ class Examiner:
             cluster = replace(cluster, digest="", by_proxmox=True)
         # after a restart, the store has the last result
         earlier = self._last or _read(stored, examination.KEY, examination.decode)
-        own = Published(applied=_read(stored, applied.KEY, applied.decode), examination=earlier)
-        cluster = replace(cluster, columns={node: Column(node, True, own)})
+        own = Published(applied=_read(stored, applied.KEY, applied.decode))
+        cluster = replace(cluster, columns={node: Column(node, True, own)}, earlier=earlier)
         found = self._last = await asyncio.to_thread(local.examination, replace(facts, node=node), cluster, self._last)
         await self._publish(stored)
         return found

@@ -180,6 +180,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     weaknesses: tuple[Weakness, ...] = ()
     #: The nodes of an audit, None for a cluster with agents.
     captures: Mapping[str, Captured] | None = None
+    #: While a node examines itself, its last result.
+    earlier: Examination | None = None
 
     @cached_property
     def results(self) -> Mapping[str, Examination]:
@@ -299,7 +301,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         for node in self.nodes:
             facts, column = self.facts.get(node), self.columns.get(node)
             if facts is not None and facts.maps is not None:
-                for each in (each for each in facts.maps if chosen is None or each.wwid in chosen):
+                known = (each for each in facts.maps if each.listed is not None)
+                for each in (each for each in known if chosen is None or each.wwid in chosen):
                     yield NodeMap(
                         node, each.wwid, each.name, each.size, each.paths_active, each.paths_total, each.flags
                     )

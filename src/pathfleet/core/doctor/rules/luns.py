@@ -15,6 +15,7 @@ from pathfleet.core.doctor.findings import Examined, Match, NodeMap, by_lun, lis
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.disagreement import meeting, taken
+from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.report import examination
@@ -39,11 +40,15 @@ _RESIZE = "If the LUN grew on the array, rescan its paths, and run `multipathd r
 )
 def single_path(examined: Examined) -> Iterator[Match]:
     noticed = examined.noticed.cells.values() if examined.noticed else None
-    luns = None if noticed is None else {w for of in noticed for w, cell in of.items() if cell.paths_total == 1}
+    luns = None if noticed is None else {w for of in noticed for w, cell in of.items() if _may_have_one_path(cell)}
     alone = (map_ for map_ in examined.maps(luns) if map_.total == 1)
     return _weak(
         (map_ for map_ in alone if map_.wwid not in examined.explained.get(map_.node, ())), "one path", examined
     )
+
+
+def _may_have_one_path(cell: Cell) -> bool:
+    return cell.paths_total == 1 or (Flag.BELOW_EXPECTED in cell.flags and cell.paths_active in (0, 1))
 
 
 def _weak(maps: Iterable[NodeMap], seen: str, examined: Examined) -> Iterator[Match]:

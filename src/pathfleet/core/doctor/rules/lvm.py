@@ -21,7 +21,8 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     luns = {*examined.configuration.wwids, *(map_.wwid for map_ in facts.maps or ())}
     # a LUN that was used through one of its disks does not get better when the others disappear
     column = examined.columns.get(facts.node)
-    earlier = column.published.examination.matches if column and column.published.examination else ()
+    last = examined.earlier or (column.published.examination if column else None)
+    earlier = last.matches if last else ()
     luns |= {each.subject for each in earlier if each.code in ("lvm-on-component-device", "component-device-in-use")}
     luns -= {wwid for each in facts.subsystems for wwid in each.namespaces}  # their disk has all paths
     found: dict[str, tuple[str, Disk]] = {}
