@@ -65,7 +65,9 @@ def _comparable(problem):
 
 def audit_disagreements(status, audit):
     """Yield where an audit of all nodes differs from `status`. Its earlier captures are those of the sound SAN."""
-    live, captured = ({(node, lun.wwid): cell for lun in each.luns for node, cell in lun.nodes.items()} for each in (status, audit))
+    live, captured = (
+        {(node, lun.wwid): cell for lun in each.luns for node, cell in lun.nodes.items()} for each in (status, audit)
+    )
     fewer = cells_of(status, "luns-below-peers", "single-point-of-failure")
     for place in live.keys() | captured.keys():
         own, other = (cells[place].state.value if place in cells else "absent" for cells in (live, captured))
@@ -77,13 +79,17 @@ def audit_disagreements(status, audit):
             yield f"only status has fewer paths for {unnamed}"
     for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
         # in the audit, a LUN with fewer paths than its peers has that problem instead
-        own, other = (cells_of(each, code) - (fewer if code == "no-optimized-path" else set()) for each in (status, audit))
+        own, other = (
+            cells_of(each, code) - (fewer if code == "no-optimized-path" else set()) for each in (status, audit)
+        )
         if own != other:
             yield f"{code}: status has {own}, the audit {other}"
     # one capture shows that a part comes and goes only by marginal paths
     is_marginal = any("marginal" in cell.flags for cell in live.values())
     worst = {each.severity for each in status.problems if each.code != "part-unsteady" or is_marginal}
-    worst |= {each.severity for each in status.advice} | {"warning" for each in status.problems if each.code == "single-domain"}
+    worst |= {each.severity for each in status.advice} | {
+        "warning" for each in status.problems if each.code == "single-domain"
+    }
     wanted = "error" if "error" in worst else "warning" if "warning" in worst else "healthy"
     if audit.result != wanted:
         yield f"the audit is {audit.result} for {[each.id for each in (*audit.problems, *audit.advice)]}, not {wanted}"

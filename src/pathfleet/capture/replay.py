@@ -15,6 +15,7 @@ from pathfleet.capture import scsi, topology
 from pathfleet.capture.model import SIZE_LIMIT, Capture, paths
 from pathfleet.core import wire
 from pathfleet.core.doctor import local
+from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.rules import captures as rules
 from pathfleet.core.doctor.rules.now import daemon_not_running
 from pathfleet.core.fabric.naming import count
@@ -128,13 +129,14 @@ def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> 
     if (details := told.get(detail.KEY)) and "cut" in details:  # no store limits the names here
         told[detail.KEY] = detail.content(found.verdicts, found.facts, report=str(details["report"]), limit=SIZE_LIMIT)
     stamped = {key: wire.stamp(content, now) for key, content in told.items() if content is not None}
-    return stamped | {examination.KEY: examination.encode(_examination(capture), SIZE_LIMIT)}
+    return stamped | {examination.KEY: examination.encode(_examination(capture, before), SIZE_LIMIT)}
 
 
-def _examination(capture: Capture) -> Examination:
+def _examination(capture: Capture, before: Capture | None) -> Examination:
     """Return the matches of the node's facts, and of the messages in its listing. `lacks` names the rest."""
     facts = captured.of_capture(capture)
-    found = local.examination(facts)
+    earlier = local.examination(captured.of_capture(before)) if before else None
+    found = local.examination(facts, Examined(facts.time, earlier=earlier))
     told = [
         (rule, text)
         for kind, text in capture.messages

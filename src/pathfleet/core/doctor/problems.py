@@ -232,7 +232,13 @@ def _joined(rule: Rule, matches: Iterable[Match], examined: Examined) -> Iterato
     alike: dict[object, list[Match]] = {}
     for match in matches:
         is_alone = match.kind == "lun" and not match.broken
-        key = (rule.is_advice or match.is_advice,) if is_alone else id(match) if match.broken else match.key or match.subject
+        key = (
+            (rule.is_advice or match.is_advice,)
+            if is_alone
+            else id(match)
+            if match.broken
+            else match.key or match.subject
+        )
         alike.setdefault((key, match.mute), []).append(match)
     for first, *others in alike.values():
         of = first, *others
