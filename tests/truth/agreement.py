@@ -74,9 +74,9 @@ def audit_disagreements(status, audit):
         # an audit has the paths of the peers as its baseline
         if own != other and not (place in fewer and (own, other) == ("optimal", "degraded")):
             yield f"{place} is {own} in status, and {other} in the audit"
-    if unnamed := [place for place in fewer if captured[place].state == "optimal"]:
-        if unnamed := set(unnamed) - cells_of(audit, "luns-below-peers", "single-point-of-failure"):
-            yield f"only status has fewer paths for {unnamed}"
+    whole = {place for place in fewer if place in captured and captured[place].state == "optimal"}
+    if unnamed := whole - cells_of(audit, "luns-below-peers", "single-point-of-failure"):
+        yield f"only status has fewer paths for {unnamed}"
     for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
         # in the audit, a LUN with fewer paths than its peers has that problem instead
         own, other = (

@@ -177,3 +177,18 @@ async def test_luns_are_missing_after_a_boot_without_multipathd(cluster):
     }
     node.start_daemon()
     assert (await cluster.after())[1] == "OK"
+
+
+@in_demo(LUNS)
+async def test_a_lun_that_loses_only_its_map_at_a_boot_blames_no_part_of_the_san(cluster):
+    await cluster.after()
+    node, wwid = cluster.san.nodes["pve2"], cluster.san.topology.luns[0].wwid
+    inflict(cluster.san, "break", "pve2")
+    await cluster.after()
+    (node.directory / "conf.d/hide.conf").write_text(f"blacklist {{\n wwid {wwid}\n}}\n")
+    relieve(cluster.san, "break", "pve2")
+    status, word, _ = await cluster.after()
+    assert (word, status.causes) == ("CRITICAL", ())
+    assert [(each.title, each.detail) for each in status.problems] == [
+        ("LUN db has disks but no map on pve2", "4 running disks, but no map")
+    ]

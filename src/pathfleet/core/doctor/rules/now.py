@@ -418,7 +418,8 @@ luns_below_expected = _luns(
     title="{luns} {have} fewer paths than expected on {nodes}",
     action="check sessions, cables and zones",
     groups=(PATHS,),
-    without_agent="Another node, the earlier capture or another LUN of the array has more paths. Check sessions, cables and zones.",
+    without_agent="Another node, the earlier capture or another LUN of the array has more paths. Check "
+    "sessions, cables and zones.",
 )
 
 luns_marginal = _luns(
