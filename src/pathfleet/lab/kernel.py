@@ -67,6 +67,7 @@ class Kernel:
         self.maps: dict[str, Map] = {}
         #: The mount point of each mounted disk. It stays when the kernel removes the disk.
         self.mounts: dict[Path, str] = {}
+        self.boots = 0
         self.observer: Observer | None = None
         self._emit = emit
         self._by_nexus: dict[Nexus, dict[LiveLun, Path]] = {}
@@ -85,6 +86,7 @@ class Kernel:
         for known in (self.paths, self.maps, self._by_nexus, self.by_minor, self.by_wwid, self._io, self._away):
             known.clear()
         self.mounts.clear()
+        self.boots += 1
         self.nvme.boot()
         self._numbers = {"sd": _Numbers(), "nvme": _Numbers(), "dm": _Numbers()}
         for nexus in self.fabric.nexuses[self.host]:
