@@ -55,7 +55,7 @@ class Match(Struct, frozen=True):
     `names` has values for placeholders of the remedy, such as `DEV`. `mute` is set by rules about several LUNs and
     about causes. A cause has its own `severity` and `remedy`. `broken`: the cells of a rule about several LUNs.
     `detail`: its evidence without their number and nodes. `is_planned`: a maintenance window explains it.
-    `luns`: those of a match about something else. `key` tells matches with one subject apart. `is_advice`: this match
+    `luns`: those of a match about something else. Matches with one `key` are one problem. `is_advice`: this match
     is only advice, although its rule is not. `note`: text that a user typed. `is_repeated`: another problem has the
     same, so only the findings of the doctor list it.
     """
@@ -428,8 +428,8 @@ class Rule(Struct, frozen=True):
         for node, each in examined.published.get(self.code, ()):
             for subject in examined.luns_of(examination.split(each.luns)) if each.luns else [each.subject]:
                 if (subject, node) not in known:
-                    match = Match(each.kind, subject, each.seen, (node,), each.names, severity=each.severity)
-                    yield replace(match, is_advice=True) if each.advice else match
+                    told = each.kind, subject, each.seen, (node,), each.names
+                    yield Match(*told, severity=each.severity, key=each.key, is_advice=each.advice)
 
     def _is_covered(self, match: Match, mute: Mute) -> bool:
         if match.kind == "cause" or match.broken:  # their rules look for mutes

@@ -39,6 +39,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
             {key: name for key, name in match.names.items() if len(name) <= TEXT_LIMIT},
             tuple(need for need in rule.needs if need not in lacks),
             advice=rule.is_advice or match.is_advice,
+            key=match.key,
         )
         for rule, match in found
         if match.nodes == (facts.node,) and match.kind != "cause"

@@ -245,7 +245,10 @@ def _joined(rule: Rule, matches: Iterable[Match], examined: Examined) -> Iterato
         worst = min((each.severity or rule.severity for each in of), key=SEVERITIES.index)
         if first.kind != "lun" or first.broken:
             seen, nodes = "; ".join(dict.fromkeys(each.seen for each in of)), {n for each in of for n in each.nodes}
-            yield replace(first, seen=seen, nodes=tuple(in_order(nodes)), severity=worst) if others else first
+            whole = replace(first, seen=seen, nodes=tuple(in_order(nodes)), severity=worst)
+            if first.kind == "node" and len(nodes) > 1:
+                whole = rule.with_remedy(replace(whole, kind="cluster", subject="cluster", remedy=None), examined)
+            yield whole if others else first
             continue
         cells = [
             Broken(rule.code, each.subject, node, each.detail or each.seen, each.seen)

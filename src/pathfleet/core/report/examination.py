@@ -31,7 +31,8 @@ _Text = Annotated[str, Meta(max_length=TEXT_LIMIT)]
 class LocalMatch(Struct, frozen=True, omit_defaults=True):
     """A match of a rule on this node: about its `subject`, or else about each LUN in `luns`, which are marks.
 
-    `used`: the facts that it rests on. `names` fill the placeholders of the remedy.
+    `used`: the facts that it rests on. `names` fill the placeholders of the remedy. Matches of nodes with one
+    `key` are one problem.
     """
 
     code: _Text
@@ -43,6 +44,7 @@ class LocalMatch(Struct, frozen=True, omit_defaults=True):
     used: tuple[_Text, ...] = ()
     luns: str = ""
     advice: bool = False
+    key: _Text = ""
 
 
 class Examination(Struct, frozen=True, omit_defaults=True):

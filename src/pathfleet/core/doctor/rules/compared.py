@@ -32,7 +32,7 @@ def single_point_of_failure(examined: Examined) -> Iterator[Match]:
     for node, luns, found in _by_node((each for each in examined.weaknesses if each.part), examined):
         first, *others = dict.fromkeys(each.part or "" for each in found)
         way = "one path" if all(each.paths == 1 for each in found) else "one part each" if others else first
-        title = f"{node} reaches {count(len(luns), 'LUN')} only through {way}"
+        title = f"{node} reaches {count(len(luns), 'LUN')} only through {way.removesuffix(f' on {node}')}"
         yield Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
 
 

@@ -67,4 +67,4 @@ def recheck_wwid_off(examined: Examined) -> Iterator[Match]:
         scsi = (map_.wwid for map_ in facts.maps or () if any(name.startswith("sd") for name in map_.slaves))
         choices = (resolver.choose(wwid, models.get(wwid, Model()), _RECHECK) for wwid in scsi)
         if places := sorted({each.key[0] for each in choices if each.key and each.value == "no" and each.is_sure}):
-            yield on_node(node, f"{_RECHECK} is `no` in {listed(places)}")
+            yield replace(on_node(node, f"{_RECHECK} is `no` in {listed(places)}"), key="nodes")
