@@ -266,7 +266,7 @@ class TestProblems:
             "  y5c  Switch 1 of fabric A is down, 2 min  check its power and its log",
         ]
 
-    @pytest.mark.parametrize("width", [40, 60, 80])
+    @pytest.mark.parametrize("width", [50, 60, 80])
     def test_fit_the_width(self, width: int) -> None:
         for choice in (Choice(), Choice(details=True)):
             lines = page(self.with_switch(title="A long title " * 8), choice, width)

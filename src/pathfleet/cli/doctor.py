@@ -190,12 +190,14 @@ def _problems_by_finding(problems: Iterable[Problem]) -> dict[tuple[object, ...]
     for each in (each for each in problems if each.mute is None):
         for key in (*_keys(each), *((each.code, each.advice, wwid) for wwid in each.luns)):
             found.setdefault(key, each)
+        for code in BY_CODE[each.code].muted_with if each.code in BY_CODE else ():  # it stands for their findings
+            found |= {(code, wwid, each.nodes): each for wwid in each.luns}
     return found
 
 
 def _keys(finding: Finding) -> tuple[tuple[object, ...], ...]:
     key = finding.code, finding.advice, finding.subject
-    return (*key, finding.seen), key
+    return (*key, finding.seen), key, (finding.code, finding.subject, finding.nodes)
 
 
 def _of_code(findings: list[Finding], problems: dict[tuple[object, ...], Problem]) -> Iterator[Line]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -19,7 +20,7 @@ STYLES: Final = {"error": "bold red", "warning": "yellow", "info": "cyan"}
 
 #: The width of the word before a harm or a detail.
 _LABEL: Final = 9
-#: A list that is cut has this many lines, and this many with one code.
+#: A list that is cut has this many lines, and this many problems with one code. Advice has one.
 _MOST, _MOST_ALIKE = 15, 5
 _UNEXAMINED_SHOWN: Final = 2
 #: Without a terminal, longer titles do not move the actions of the others.
@@ -64,13 +65,15 @@ def problem_lines(
 
 
 def unexamined_lines(found: Sequence[Unchecked], width: int | None, *, details: bool = False) -> Iterator[Line]:
-    """Yield what is not examined. Without `details`, several things share a line and have no reasons."""
+    """Yield what is not examined. Without `details`, it takes at most two lines."""
     texts = [f"{each.what} on {listed(each.nodes)}: {each.why}" for each in found]
     if found[_UNEXAMINED_SHOWN:] and not details:
         nodes = listed(dict.fromkeys(node for each in found for node in each.nodes))
         texts = [f"{listed(dict.fromkeys(each.what for each in found))} on {nodes}"]
     for text in texts:
-        yield from ([(line, "dim")] for line in render.wrapped(f"not examined: {text}", width, 0))
+        whole = f"not examined: {text}"
+        lines = [render.cut(whole, width)] if width and not details else render.wrapped(whole, width, 0)
+        yield from ([(line, "dim")] for line in lines)
 
 
 def labeled(
@@ -105,7 +108,7 @@ def _some(found: Iterable[Problem]) -> list[Problem]:
     seen, some = Counter[str](), []
     for each in found:
         seen[each.code] += 1
-        some += [each] if seen[each.code] <= _MOST_ALIKE else []
+        some += [each] if seen[each.code] <= (1 if each.advice else _MOST_ALIKE) else []
     return some[:_MOST]
 
 
@@ -130,13 +133,16 @@ def _age(seconds: int) -> str:
 def _column(found: Iterable[Problem], width: int | None) -> int:
     """Return where actions begin: after the longest title that has room for its own."""
     ends = ((render.width_of(_start(each) + _text(each)) + 2, len(each.action)) for each in found)
-    return max((end for end, action in ends if (end + action <= width if width else end <= _ALIGNED)), default=0)
+    fitting = (end for end, action in ends if (end + action <= width if width else end <= _ALIGNED))
+    return max(fitting, default=(width or 0) // 2)
 
 
 def _line(problem: Problem, column: int, width: int | None) -> Iterator[Line]:
     start, action = _start(problem), problem.action
     is_quiet = problem.mute or problem.advice
     lines = render.wrapped(_text(problem), width, len(start))
+    if lines[1:] and (age := re.search(r" \d+$", lines[-2])) and problem.since:  # keep a number with its unit
+        lines[-2:] = lines[-2][: age.start()], *render.wrapped(f"{age[0].strip()} {lines[-1]}", width, len(start))
     end = len(start) + render.width_of(lines[-1])
     place = max(end + 2, column if width is None else min(column, width - len(action)))
     is_beside = width is None or place + len(action) <= width

@@ -18,7 +18,7 @@ from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.report.users import Users
+from pathfleet.core.report.users import GROUP, Users
 from pathfleet.core.typed import in_order
 
 #: The kinds of harm, the worst first, with the words after one node and after several.
@@ -44,6 +44,7 @@ _OF: Final = {
     "luns-missing": "no-map",
     "path-of-another-lun": "other-lun",
     "duplicate-wwid": "other-lun",
+    "disk-in-two-maps": "other-lun",
     "component-device-in-use": "one-path",
     "lvm-on-component-device": "one-path",
     "luns-suspended": "suspended",
@@ -196,7 +197,7 @@ def _nodes(nodes: Collection[str]) -> str:
 def _users(luns: Mapping[str, _Luns], known: Mapping[str, Users], named: set[tuple[str, str, str]]) -> str:
     """Return a clause with the users of these LUNs that are not `named` yet, and add them there."""
     found = {
-        (node, user.kind, user.name)
+        ("" if user.kind == GROUP else node, user.kind, user.name)  # nodes share volume groups
         for node in luns.keys() & known.keys()
         for user in known[node].users
         if not user.luns.isdisjoint(luns[node])

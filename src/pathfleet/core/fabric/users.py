@@ -112,8 +112,7 @@ def summary(users: Collection[tuple[str, str, str]]) -> str:
     """Return a few users by name and others counted. Each is a node, a kind and a name."""
     parts = []
     for kind in KINDS:
-        # nodes share volume groups
-        names = [name for _, name in {("" if of == GROUP else node, name) for node, of, name in users if of == kind}]
+        names = [name for _, of, name in users if of == kind]
         if len(names) <= (_GUESTS_NAMED if kind == GUEST else 1):
             parts += [_PREFIXES.get(kind, "") + name for name in sorted(names, key=natural)]
         else:
