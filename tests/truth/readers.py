@@ -76,8 +76,8 @@ async def _status(config: Path, cells: list[tuple[str, str]]) -> Reading:
         row = next((line for line in table if wwid in line), None)
         column = re.search(rf"(?<= ){re.escape(node)}(?= |$)", head)
         shown[node, wwid] = _glyph(row[column.start() :].split()[0]) if row and column else ABSENT
-    # causes follow the headline, and other problems the nodes
-    healthy = not lines[1:2] or (not lines[1] and "what is wrong" not in ran.out)
+    # problems follow the headline, and come before advice and what is not examined
+    healthy = not any(line.startswith(("error ", "warning ", "info ")) for line in lines[1:2])
     return Reading("status", shown, healthy=healthy, text=lines[0])
 
 

@@ -2,6 +2,8 @@
 
 import time
 
+from msgspec.structs import replace
+
 from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.core.alerts.conditions import heir
 from pathfleet.core.alerts.follow import Now, follow
@@ -32,3 +34,16 @@ async def test_a_failed_switch_does_not_delay_the_message_about_a_port_that_come
     assert title.startswith("Initiator port ")
     assert title.endswith(" on pve2 comes and goes")
     assert 640 <= seconds <= 680  # ten minutes after the third loss
+
+
+@in_lab()
+async def test_a_message_states_the_harm_then_one_line_for_each_cause(site):
+    for name in ("switch-a", "cable:pve3-hba1"):
+        inflict(site.cluster.san, "break", name)
+    await site.cluster.after(1, 1, 11)
+    (message,) = follow(Record(), replace(now(site), harm=Conditions(site.store, site.live).harm)).messages
+    error, warning, switch, port, *_ = message.text.splitlines()
+    assert error.startswith("error: pve3 has no path to 2 LUNs")
+    assert warning.startswith("warning: pve1 and pve2 run on half their paths")
+    assert switch == "  y5c  Switch 1 of fabric A is down: check its power and its log"
+    assert port.endswith(" on pve3 is down: check cable and transceiver")

@@ -145,7 +145,8 @@ async def test_a_lost_last_path_and_a_wider_failure_alert(site):
     await site.breaks("pve2-hba1")
     assert ("switch:A/1", "error") in site.alerts
     (switch,) = (each for each in site.live.document().causes if each.id == "switch:A/1")
-    assert switch.remedy.startswith("It is in maintenance: firmware (by ")
+    assert switch.remedy.startswith("It is in maintenance. ")
+    assert switch.note.startswith("firmware (by ")
 
 
 @in_lab()

@@ -10,6 +10,7 @@ from pathfleet.core.alerts.conditions import (
     UNSTEADY_SECONDS,
     Condition,
     for_rules,
+    harm_of,
     heir,
     of_problems,
 )
@@ -18,7 +19,7 @@ from pathfleet.core.doctor.mutes import Affected, Mute
 from pathfleet.core.doctor.problems import problems
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.matrix.expectation import Expected
-from tests.core.examined import NOW, WWID, applied, column, healthy, info
+from tests.core.examined import NOW, WWID, applied, column, disk, facts, healthy, info
 
 SWITCH = CauseEntry("switch:A/1", "switch", "down", True, "warning", "t", "e", "r", NOW, nodes=("a",), luns=(WWID,))
 SILENT = replace(SWITCH, id="report:a", kind="report")
@@ -125,3 +126,14 @@ def test_a_condition_can_become_a_worse_one(former: str, now: str, became: str |
     severity: Severity = "warning" if "degraded" in now else "error"
     condition = Condition(now, now.partition(":")[0], severity, "", "", "", luns=(now.partition(":")[2],))
     assert heir(former, [condition], lambda cause: cause) == became
+
+
+def test_each_lun_in_use_through_one_path_has_its_own_device_and_harm() -> None:
+    disks = [disk(name, wwid, map=None, holders=(), mounts=("/mnt",)) for name, wwid in (("sda", "w1"), ("sdc", "w2"))]
+    others = [disk(name, wwid, map=None, holders=()) for name, wwid in (("sdb", "w1"), ("sdd", "w2"))]
+    examined = healthy(facts={"a": facts(disks=(*disks, *others))})
+    first, second = (found(examined)[f"component-device-in-use:{wwid}"] for wwid in ("w1", "w2"))
+    assert ("`lsblk /dev/sda`" in first.remedy, "`lsblk /dev/sdc`" in second.remedy) == (True, True)
+    assert [each.text for each in harm_of([second], problems(examined), examined)] == [
+        "a uses LUN w2 through a single path"
+    ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from functools import lru_cache
 from itertools import compress
 from typing import Final
 
@@ -13,6 +14,7 @@ from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.fabric.graph import UsedDisk
 from pathfleet.core.fabric.naming import count, listed
+from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE
 from pathfleet.core.fabric.users import incomplete, summary
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import reported_users
@@ -122,7 +124,7 @@ def _hits(problems: Iterable[Problem], examined: Examined) -> dict[str, list[tup
     for kind, excuse, nodes, wwids in _groups(problems, examined):
         luns = frozenset(wwids)
         for node in nodes if kind and luns else ():
-            parts = _by_paths_left(luns, _cells(node, examined)) if kind == "fewer" else [(kind or "", luns)]
+            parts = _by_paths_left(luns, node, examined) if kind == "fewer" else [(kind or "", luns)]
             found[node] += [((left, excuse), of) for left, of in parts]
     return found
 
@@ -133,9 +135,12 @@ def _cells(node: str, examined: Examined) -> Mapping[str, Cell]:
     return cells(examined.columns[node], examined.expectations) if node in examined.columns else {}
 
 
-def _by_paths_left(luns: _Luns, known: Mapping[str, Cell]) -> list[tuple[str, _Luns]]:
+def _by_paths_left(luns: _Luns, node: str, examined: Examined) -> list[tuple[str, _Luns]]:
     """Split LUNs that have lost paths. Equal cells are mostly one object, so no step here is for a single LUN."""
-    found = [*map(known.get, luns)]
+    report = examined.columns[node].published.fabric if node in examined.columns else None
+    if report and (kind := _unnoticed(report.profiles, tuple(each[2] in (DOWN, GONE) for each in report.nexuses))):
+        return [(kind, luns)]
+    found = [*map(_cells(node, examined).get, luns)]
     if found.count(found[0]) == len(found):
         return [(_left(found[0]), luns)]
     kinds = {key: _left(cell) for key, cell in dict(zip(map(id, found), found, strict=True)).items()}
@@ -143,12 +148,33 @@ def _by_paths_left(luns: _Luns, known: Mapping[str, Cell]) -> list[tuple[str, _L
     return [(kind, frozenset(compress(luns, map(kind.__eq__, left)))) for kind in {*kinds.values()}]
 
 
+@lru_cache(maxsize=64)
+def _unnoticed(profiles: tuple[str, ...], down: tuple[bool, ...]) -> str | None:
+    """Return the harm on a node whose cells still count paths over connections that are down, else None."""
+    left = [
+        [path for path, is_down in zip(each, down, strict=False) if path in USABLE and not is_down]
+        for each in profiles
+    ]
+    if sum(map(len, left)) == sum(path in USABLE for each in profiles for path in each):
+        return None
+    kinds = {
+        "standby" if {*works} == {STANDBY} else _of_counts(len(works), total)
+        for works, each in zip(left, profiles, strict=True)
+        if 0 < len(works) < (total := len(each) - each.count(NO_PATH))
+    }
+    return kinds.pop() if len(kinds) == 1 else "fewer"
+
+
+def _of_counts(usable: int, total: int | None) -> str:
+    return "last" if usable == 1 else "half" if usable * 2 == total else "fewer"
+
+
 def _left(cell: Cell | None) -> str:
     if cell is None or not cell.paths_active:  # the path checker has not noticed yet, or another problem has it
         return "fewer"
     if cell.state is State.UNKNOWN:
         return "unknown"
-    return "last" if cell.paths_active == 1 else "half" if cell.paths_active * 2 == cell.paths_total else "fewer"
+    return _of_counts(cell.paths_active, cell.paths_total)
 
 
 def _order(line: _Line) -> tuple[int, int]:
