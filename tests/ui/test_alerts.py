@@ -1,4 +1,4 @@
-"""The page with alerts and their routes."""
+"""The alerts of problems, and their routes."""
 
 from __future__ import annotations
 
@@ -11,17 +11,31 @@ from tests.api.site import Site
 from tests.ui.conftest import accessible, picture, signed_in
 
 
-async def test_alerts_have_their_state_effect_and_remedy(page: Page, here: Site) -> None:
-    await signed_in(page, here, "#/alerts")
-    alert = page.get_by_role("list", name="Alerts").get_by_role("listitem").first
-    await expect(alert).to_contain_text("not reported yet")
+async def test_an_auditor_sees_that_no_alerts_are_sent(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/problems")
+    await expect(page.get_by_text("No alerts are sent.")).to_be_visible()
+    await page.get_by_role("link", name="Alerts and mutes").click()
     await expect(page.get_by_text("An administrator can add a route.")).to_be_visible()
     await expect(page.get_by_role("button", name="Add route…")).to_have_count(0)
     await accessible(page)
 
 
+async def test_a_problem_shows_the_state_of_its_alert_and_the_routes_that_take_it(page: Page, here: Site) -> None:
+    chosen = {"ops": Route("json://ops.example.com"), "pager": Route("json://pager.example.com", only_errors=True)}
+    await here.store.swap(routes.FILE, routes.encode(chosen), None)
+    await here.service.alerts.step()
+    await signed_in(page, here, "#/problems")
+    error, warning = (page.get_by_role("listitem").filter(has_text=each) for each in ("no working", "lost paths"))
+    for problem in (error, warning):
+        await problem.get_by_role("button").click()
+        await expect(problem).to_contain_text("Not sent yet, because the problem may end soon.")
+        await expect(problem).to_contain_text("Route ops: no alert sent yet")
+    await expect(error).to_contain_text("Route pager")
+    await expect(warning).not_to_contain_text("Route pager")
+
+
 async def test_an_admin_adds_tests_and_removes_a_route(page: Page, here: Site) -> None:
-    await signed_in(page, here, "#/alerts", token=here.tokens[Role.ADMIN])
+    await signed_in(page, here, "#/problems/alerts", token=here.tokens[Role.ADMIN])
     await page.get_by_role("button", name="Add route…").click()
     await page.get_by_label("Name").fill("ops")
     await page.get_by_label("URL").fill("refuse://s3cret")
@@ -50,7 +64,7 @@ async def test_an_admin_adds_tests_and_removes_a_route(page: Page, here: Site) -
 
 async def test_a_route_that_fails_is_shown_with_the_reason(page: Page, here: Site) -> None:
     await here.store.swap(routes.FILE, routes.encode({"ops": Route("refuse://x")}), None)
-    await signed_in(page, here, "#/alerts", token=here.tokens[Role.ADMIN])
+    await signed_in(page, here, "#/problems/alerts", token=here.tokens[Role.ADMIN])
     await here.service.alerts.step()
     await page.get_by_role("button", name="Test ops").click()
     await expect(page.get_by_role("alert")).to_contain_text("the service refused it")

@@ -43,8 +43,8 @@ async def broken(text: str, *faults: Fault) -> AsyncIterator[Site]:
 
 
 def causes(page: Page) -> Locator:
-    """Return the list of causes."""
-    return page.get_by_role("region", name="cause")
+    """Return the problems above the matrix."""
+    return page.get_by_role("region", name="Problems")
 
 
 def heads(page: Page) -> Locator:
@@ -55,39 +55,57 @@ def heads(page: Page) -> Locator:
 async def test_the_page_opens_with_the_causes(page: Page) -> None:
     async with broken(TOPOLOGIES["demo"], Fault("break", "switch-a")) as here:
         await signed_in(page, here)
-        await expect(causes(page).get_by_role("heading")).to_have_text("1 cause 12 LUNs on 4 nodes affected")
+        await expect(causes(page).get_by_role("group", name="Harm")).to_contain_text("half")
         cause = causes(page).get_by_role("listitem")
-        for told in ("Switch 1 of fabric A is down", "run on half their paths", "Check its power"):
+        for told in ("Switch 1 of fabric A is down", "check its power"):
             await expect(cause).to_contain_text(told)
+        await expect(cause).not_to_contain_text("half")
         await picture(page, "causes")
         await accessible(page)
+        await cause.get_by_role("button", expanded=False).click()
+        await expect(cause).to_contain_text("run on half their paths")
         await cause.get_by_role("link", name="Show in fabric").click()
         await expect(page.get_by_role("complementary")).to_contain_text("Switch 1 of fabric A")
 
 
-async def test_a_click_on_a_cause_shows_only_its_luns_and_nodes(page: Page) -> None:
+async def test_a_button_of_a_cause_shows_only_its_luns_and_nodes(page: Page) -> None:
     async with broken(TOPOLOGIES["demo"], Fault("break", "pve2-hba1"), Fault("unmap", "pve3", "vm2")) as here:
         await signed_in(page, here)
-        await causes(page).get_by_role("button", name="on pve2 is down").click()
+        await causes(page).get_by_role("button", name="Show LUNs: Initiator port").click()
         await expect(heads(page)).to_have_text(["pve2"])
-        await causes(page).get_by_role("button", name="is not served to pve3").click()
+        await causes(page).get_by_role("button", name="Show LUNs: LUN").click()
         await expect(heads(page)).to_have_text(["pve3"])
         await expect(page.locator("tbody .name")).to_have_count(1)
         await page.get_by_role("search").get_by_role("button", name="Show all").click()
         await expect(heads(page)).to_have_text(["pve1", "pve2", "pve3", "pve4"])
 
 
-async def test_an_operator_can_mute_a_cause(page: Page) -> None:
+async def test_an_operator_can_accept_a_cause(page: Page) -> None:
     async with broken(TOPOLOGIES["demo"], Fault("break", "pve2-hba1"), Fault("unmap", "pve3", "vm2")) as here:
         await signed_in(page, here, token=here.tokens[Role.OPERATOR])
-        await causes(page).get_by_role("button", name="Mute: Initiator port").click()
+        await causes(page).get_by_role("button", name="Accept…: Initiator port").click()
         dialog = page.get_by_role("dialog")
         await dialog.get_by_label("Reason").fill("a new adapter is ordered")
         await accessible(page)
-        await dialog.get_by_role("button", name="Mute", exact=True).click()
+        await dialog.get_by_role("button", name="Accept problem").click()
         await expect(causes(page).get_by_role("listitem")).to_have_count(1)
-        await causes(page).get_by_role("link", name="1 muted").click()
-        await expect(page.get_by_text("a new adapter is ordered")).to_be_attached()
+        await causes(page).get_by_role("link", name="1 accepted or muted").click()
+        await expect(page.get_by_text("a new adapter is ordered")).to_be_visible()
+
+
+async def test_the_reason_of_a_window_is_never_formatted_as_a_command(page: Page) -> None:
+    reason = "First run `wipefs`"
+    async with broken(TOPOLOGIES["demo"], Fault("break", "switch-a")) as here:
+        async with here.connected(Role.ADMIN) as admin:
+            body = {"components": ["switch:A/1"], "seconds": 600, "reason": reason, "force": True}
+            (await admin.post("/cluster/multipath/maintenance", json=body)).raise_for_status()
+        await signed_in(page, here)
+        for at in ("#/cluster", "#/problems", "#/fabric", "#/fabric?part=switch:A/1"):
+            await page.goto(f"{here.url}/{at}")
+            await expect(page.get_by_text(f"Note: {reason}").first).to_be_visible()
+            for details in await page.get_by_title("Details").all():
+                await details.click()
+            await expect(page.locator("code", has_text="wipefs")).to_have_count(0)
 
 
 async def test_a_cell_names_its_cause(page: Page) -> None:
@@ -157,7 +175,7 @@ async def test_every_page_shows_a_node_without_paths(page: Page) -> None:
         await expect(page.get_by_role("heading", name="Maps of node7")).to_be_visible()
         await expect(page.get_by_role("link", name="node7")).to_contain_text("60 LUNs failed")
         await expect(page.get_by_role("link", name="node8")).to_contain_text("60 LUNs degraded")
-        await expect(page).to_have_title("2 errors · Nodes · pathfleet")
-        await page.get_by_role("button", name="2 errors").click()
-        await expect(page.get_by_role("dialog")).to_contain_text("60 LUNs on node7 have no path")
+        await expect(page).to_have_title("2 problems · Nodes · pathfleet")
+        await page.get_by_role("button", name="2 problems").click()
+        await expect(page.get_by_role("dialog")).to_contain_text("node7 has no path to 60 LUNs")
         await accessible(page)

@@ -135,9 +135,9 @@ async def test_filters_are_in_the_address_and_narrow_the_rows(cluster_page: Page
     await expect(cluster_page.locator("tbody .name")).to_have_count(3)
     assert "text=vm-prod" in cluster_page.url
     await cluster_page.get_by_role("searchbox").fill("")
-    await cluster_page.get_by_role("button", name="missing").click()
+    await cluster_page.get_by_role("group", name="LUNs by state").get_by_role("button", name="missing").click()
     await expect(cluster_page.locator("tbody .name")).to_have_text(["vm-prod-01"])
-    await cluster_page.get_by_role("button", name="missing").click()
+    await cluster_page.get_by_role("group", name="LUNs by state").get_by_role("button", name="missing").click()
     await cluster_page.get_by_role("combobox", name="Storage").select_option("vg-db")
     await expect(cluster_page.locator("tbody .name")).to_have_text(["db-data"])
     await cluster_page.reload()

@@ -35,7 +35,7 @@ async def test_a_switch_that_is_down_makes_the_other_one_indispensable(broken: S
     await panel.get_by_role("button", name="Switch 1 of fabric A").click()
     await expect(panel).to_contain_text("12 LUNs on 4 nodes run on half their paths")
     await page.keyboard.press("Escape")
-    await expect(panel.get_by_role("heading", name="1 cause")).to_be_visible()
+    await expect(panel.get_by_role("heading", name="What is broken")).to_be_visible()
 
 
 async def test_ports_of_a_silent_node_do_not_look_healthy(page: Page) -> None:

@@ -5,7 +5,7 @@ from playwright.async_api import expect
 from tests.capture.hosts import DOWN, UP, archive, listing
 from tests.capture.test_reports import sos
 from tests.cli.commands import run
-from tests.ui.conftest import accessible
+from tests.ui.conftest import accessible, picture
 
 MARKUP = "</script><!--<img/src=x>"
 
@@ -21,6 +21,10 @@ async def test_the_report_works_offline_and_on_paper(page, tmp_path):
     await expect(page.get_by_role("heading", level=1)).to_have_text("SAN audit: warning")
     await expect(page.get_by_role("row").filter(has_text=MARKUP)).to_contain_text("1/2")
     await expect(page.get_by_role("listitem").filter(has_text="has lost paths on db2")).to_contain_text(MARKUP)
+    await expect(page.get_by_role("group", name="Harm")).to_contain_text("db2")
+    await expect(page.get_by_role("list", name="Problems").get_by_text("Remedy").first).to_be_visible()
+    await expect(page.get_by_role("list", name="Problems").get_by_role("button")).to_have_count(0)
+    await picture(page, "report")
     await accessible(page)
     await page.emulate_media(media="print")
     await page.set_viewport_size({"width": 700, "height": 1000})

@@ -2,12 +2,14 @@
 <script lang="ts">
   import Header from "./components/Header.svelte";
   import Notice from "./components/Notice.svelte";
+  import Accept from "./components/problems/Accept.svelte";
   import SignIn from "./components/SignIn.svelte";
   import { clock } from "./lib/clock.svelte";
   import { feed } from "./lib/feed.svelte";
   import { time } from "./lib/format";
   import { lab } from "./lib/lab.svelte";
   import { pages } from "./lib/pages";
+  import { accepting } from "./lib/problems.svelte";
   import { route } from "./lib/route.svelte";
   import { session } from "./lib/session.svelte";
   import { status } from "./lib/status.svelte";
@@ -39,6 +41,7 @@
       {#if page}<page.component />{:else}<p>{texts.notFound}</p>{/if}
     </main>
   </div>
+  {#if accepting.problem}<Accept problem={accepting.problem} onclose={() => (accepting.problem = null)} />{/if}
 {:else if session.state !== "asking"}
   <SignIn />
 {/if}

@@ -5,7 +5,8 @@
   import { texts } from "../lib/texts";
   import { partOf } from "../pages/fabric/model";
 
-  let { cause }: { cause: Cause } = $props();
+  /** `term`: its term in a description list. */
+  let { cause, term }: { cause: Cause; term?: string } = $props();
   /** The causes of LUNs end with a part, `lun:WWID@node:NAME`. A LUN that fails everywhere has none. */
   const part = $derived(
     partOf(cause)
@@ -16,6 +17,13 @@
   );
 </script>
 
-{#if part}
-  <a href={link(["fabric"], { part })} aria-label={texts.cluster.causes.inFabricLong(cause.title)}>{texts.cluster.causes.inFabric}</a>
+{#snippet anchor()}
+  <a href={link(["fabric"], { part })} aria-label={texts.problems.verbOf(texts.problems.inFabric, cause.title)}>{texts.problems.inFabric}</a>
+{/snippet}
+
+{#if part && term}
+  <dt>{term}</dt>
+  <dd>{@render anchor()}</dd>
+{:else if part}
+  {@render anchor()}
 {/if}

@@ -2,14 +2,16 @@
 <script lang="ts">
   import type { State } from "../lib/status.svelte";
 
-  let { state }: { state: State | "unsteady" | "maintenance" } = $props();
-  const SHAPES: Record<State | "unsteady" | "maintenance", string> = {
+  type Sign = State | "unsteady" | "maintenance" | "info";
+  let { state }: { state: Sign } = $props();
+  const SHAPES: Record<Sign, string> = {
     optimal: "M3 8.4 6.4 11.8 13 4.8",
     degraded: "M8 2.5 14 13H2Z M8 6.5V9.4 M8 11.2V11.3",
     failed: "M3.5 3.5 12.5 12.5 M12.5 3.5 3.5 12.5",
     missing: "M8 2.2A5.8 5.8 0 1 1 7.99 2.2Z M4 12 12 4",
     unsteady: "M1.5 9 4.5 4 8 12 11.5 4 14.5 9",
     maintenance: "M5.5 3.5V12.5 M10.5 3.5V12.5",
+    info: "M8 7V13 M8 3.2V3.3",
     unknown: "M5.2 6C5.2 2.6 10.8 2.6 10.8 6 10.8 8.2 8 8 8 10.2 M8 13V13.1",
   };
 </script>
@@ -39,7 +41,7 @@
   .unknown {
     color: var(--unknown);
   }
-  .maintenance {
+  :is(.maintenance, .info) {
     color: var(--accent);
   }
 </style>

@@ -23,7 +23,9 @@
   <span class="product">{status.name ?? texts.product}</span>
   <nav aria-label={texts.nav.label}>
     {#each Object.entries(pages) as [name, page] (name)}
-      <a href={link([name])} aria-current={at === name && !inLab ? "page" : undefined}>{page.title}</a>
+      <a href={link([name])} aria-current={at === name && !inLab ? "page" : undefined}>
+        {page.title}{#if name === "problems" && status.counted.length}{" "}<span class="count number">{status.counted.length}</span>{/if}
+      </a>
     {/each}
     {#if lab.known}
       <a href={link(["cluster"], { lab: "open" })} aria-current={inLab ? "page" : undefined}>{texts.lab.title}</a>
@@ -81,6 +83,14 @@
   }
   nav a:focus-visible {
     outline-offset: -3px;
+  }
+  .count {
+    margin-left: 6px;
+    padding: 0 6px;
+    border-radius: 9px;
+    background: var(--unknown-soft);
+    color: var(--text);
+    font-size: var(--text-s);
   }
   .who {
     white-space: nowrap;

@@ -1,4 +1,4 @@
-<!-- The state of the cluster, on every page. A click lists all problems. -->
+<!-- The number of problems, on every page. A click lists them. -->
 <script lang="ts">
   import { link } from "../lib/route.svelte";
   import { signOf, status } from "../lib/status.svelte";
@@ -6,11 +6,15 @@
   import Button from "./Button.svelte";
   import Dialog from "./Dialog.svelte";
   import Glyph from "./Glyph.svelte";
-  import Problems from "./Problems.svelte";
+  import Harm from "./problems/Harm.svelte";
+  import LiveList from "./problems/LiveList.svelte";
 
+  const t = texts.problems;
   let open = $state(false);
-  const worst = $derived(status.troubles.find((each) => !each.mute) ?? status.troubles[0]);
+  const worst = $derived(status.counted[0]);
 </script>
+
+<svelte:window onhashchange={() => (open = false)} />
 
 {#if status.problems.some(({ code }) => code === "maintenance")}
   <a href={link(["fabric"])}>{texts.maintenance.title}</a>
@@ -19,8 +23,19 @@
   <Button kind="quiet" onclick={() => (open = true)}><Glyph state={signOf(worst)} /> {status.summary}</Button>
 {/if}
 {#if open}
-  <Dialog bind:open title={texts.problems.title}>
-    <Problems problems={status.problems} />
-    {#snippet actions()}<Button onclick={() => (open = false)}>{texts.problems.close}</Button>{/snippet}
+  <Dialog bind:open title={status.summary || t.title}>
+    <Harm />
+    <LiveList problems={status.counted} label={t.title} />
+    {#snippet actions()}
+      <a class="all" href={link(["problems"])} onclick={() => (open = false)}>{t.page}</a>
+      <Button onclick={() => (open = false)}>{texts.close}</Button>
+    {/snippet}
   </Dialog>
 {/if}
+
+<style>
+  .all {
+    align-self: center;
+    margin-right: auto;
+  }
+</style>

@@ -1,11 +1,10 @@
 /** The pages by the first part of their address. */
 import type { Component } from "svelte";
-import Alerts from "../pages/Alerts.svelte";
 import Cluster from "../pages/Cluster.svelte";
 import Configuration from "../pages/Configuration.svelte";
-import Doctor from "../pages/Doctor.svelte";
 import Fabric from "../pages/Fabric.svelte";
 import Nodes from "../pages/Nodes.svelte";
+import Problems from "../pages/Problems.svelte";
 import Storage from "../pages/Storage.svelte";
 import { texts } from "./texts";
 
@@ -16,10 +15,9 @@ export interface Page {
 
 export const pages: Record<string, Page> = {
   cluster: { title: texts.nav.cluster, component: Cluster },
+  problems: { title: texts.problems.title, component: Problems },
   fabric: { title: texts.nav.fabric, component: Fabric },
   configuration: { title: texts.nav.configuration, component: Configuration },
   nodes: { title: texts.nav.nodes, component: Nodes },
   storage: { title: texts.nav.storage, component: Storage },
-  doctor: { title: texts.nav.doctor, component: Doctor },
-  alerts: { title: texts.nav.alerts, component: Alerts },
 };

@@ -3,13 +3,13 @@
  * because browsers do not send the hash.
  */
 class Route {
-  #hash = $state(location.hash);
+  #hash = $state(current());
   /** The parts of the path, for example `["nodes", "pve1"]`. */
   parts = $derived(parse(this.#hash).parts);
   query = $derived(parse(this.#hash).query);
 
   constructor() {
-    addEventListener("hashchange", () => (this.#hash = location.hash));
+    addEventListener("hashchange", () => (this.#hash = current()));
   }
 
   /** Change the query without a new history entry. undefined and "" remove a name. */
@@ -33,6 +33,13 @@ class Route {
 export function link(parts: string[], query: Record<string, string> = {}): string {
   const text = new URLSearchParams(query).toString();
   return `#/${parts.map(encodeURIComponent).join("/")}${text ? `?${text}` : ""}`;
+}
+
+/** Return the hash. Bookmarks and sent alerts can name the former pages "Doctor" and "Alerts". */
+function current(): string {
+  const hash = location.hash.replace(/^#\/?(doctor|alerts)\/?(?=\?|$)/, "#/problems");
+  if (hash !== location.hash) history.replaceState(null, "", hash);
+  return hash;
 }
 
 function parse(hash: string): { parts: string[]; query: URLSearchParams } {

@@ -12,6 +12,8 @@ export type LunHead = Omit<Schema["Lun"], "nodes">;
 export type NodeHead = Omit<Schema["NodeRow"], "age">;
 export type Cause = Schema["CauseEntry"];
 export type Problem = Schema["ClusterProblem"];
+export type Mute = Schema["Mute"];
+type Gap = Schema["Unchecked"];
 export type Cells = Readonly<Record<string, Cell>>;
 
 /** The events in docs/reference/api.md. null: the object no longer exists. */
@@ -32,6 +34,18 @@ interface NodeChange {
 interface WarningsChange {
   warnings: string[];
 }
+type ProblemsChange = Pick<Schema["StatusDocument"], "problems" | "advice" | "unexamined" | "harm">;
+
+/** What the doctor found beyond the live status, at `time` (milliseconds) on this number of nodes. */
+interface Examination {
+  time: number;
+  nodes: number;
+  problems: Problem[];
+  gaps: Gap[];
+}
+/** After this time, agents have examined their nodes again. */
+const EXAMINATION_MS = 15 * 60_000;
+const SEVERITIES = ["error", "warning", "info"];
 
 /** A LUN has the worst state of its cells. */
 export const WORST_FIRST: State[] = ["failed", "missing", "degraded", "unknown", "optimal"];
@@ -42,9 +56,9 @@ export function isCalm(cell: Cell): boolean {
   return cell.state === "optimal" && !cell.flags.length;
 }
 
-/** The symbol of a problem. */
-export function signOf({ severity, plugin }: Problem): State {
-  return severity === "error" ? "failed" : severity === "info" || plugin === "UNKNOWN" ? "unknown" : "degraded";
+/** The symbol of a problem or of its harm. */
+export function signOf({ severity, plugin }: Pick<Problem, "severity"> & Partial<Problem>): State | "info" {
+  return severity === "error" ? "failed" : plugin === "UNKNOWN" ? "unknown" : severity === "info" ? "info" : "degraded";
 }
 
 /** A LUN and its cells by node. */
@@ -116,20 +130,47 @@ class Status {
   problems = $state.raw<Problem[]>([]);
   /** What an admin called the cluster. */
   name = $state<string | null>(null);
-  troubles = $derived(this.problems.filter(({ severity }) => severity !== "info"));
-  /** "1 error, 2 warnings", or nothing. */
-  summary = $derived(
-    ["error", "warning", "muted"]
-      .map((word) => [this.troubles.filter((each) => (each.mute ? "muted" : each.severity) === word).length, word] as const)
-      .flatMap(([count, word]) => (count ? texts.problems.count(count, word) : []))
-      .join(", "),
-  );
+  advice = $state.raw<Problem[]>([]);
+  harm = $state.raw<Schema["Harm"][]>([]);
+  unexamined = $state.raw<Gap[]>([]);
+  examination = $state.raw<Examination | null>(null);
+  /** Problems and advice with those of the last examination, the worst first. */
+  all = $derived.by(() => {
+    const found = this.examination?.problems ?? [];
+    const ids = new Set(found.map(({ id }) => id));
+    const live = [...this.problems, ...this.advice].filter(({ id }) => !ids.has(id));
+    return [...live, ...found].sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
+  });
+  /** The problems that every count in the web UI means. */
+  counted = $derived(this.all.filter(({ advice, mute, severity }) => !advice && !mute && severity !== "info"));
+  /** "3 problems", or nothing. */
+  summary = $derived(this.counted.length ? texts.problems.count(this.counted.length) : "");
+  /** What neither the agents nor the last examination have examined. */
+  gaps = $derived(joined([...this.unexamined, ...(this.examination?.gaps ?? [])]));
   /** Whether the matrix was read. An empty one would look healthy. */
   known = $state(false);
   /** Changes when rows need sorting or filtering again. */
   version = $state(0);
   /** Copies of cells that are not drawn yet. Events that arrive together share one for each row. */
   readonly #fresh = new Set<Cells>();
+  #expiry: ReturnType<typeof setTimeout> | undefined;
+
+  causeOf(problem: Problem): Cause | undefined {
+    return problem.cause === null ? undefined : this.causes.find(({ id }) => id === problem.cause);
+  }
+
+  /** Add what the doctor found and the live status lacks: further problems, and further LUNs or nodes of one. */
+  examined({ problems, unexamined, examined }: Schema["Diagnosis"]): void {
+    const live = this.#byId();
+    const further = problems.filter((each) => {
+      const known = live.get(each.id);
+      return !known || (!known.cause && reachesBeyond(each, known));
+    });
+    const gaps = unexamined.map(({ what, why, node }) => ({ what, why, nodes: node === null ? [] : [node] }));
+    this.examination = { time: Date.now(), nodes: examined.length, problems: further, gaps };
+    clearTimeout(this.#expiry);
+    this.#expiry = setTimeout(() => (this.examination = null), EXAMINATION_MS);
+  }
 
   /** Return the causes that list a LUN on a node among their cells. */
   causesAt(wwid: string, node: string): Cause[] {
@@ -152,7 +193,7 @@ class Status {
       columns.set(head.node, column ?? new Column(head.node, head, spoke(age)));
     }
     [this.rows, this.columns, this.warnings, this.causes] = [rows, columns, document.warnings, document.causes];
-    this.problems = document.problems;
+    this.#problems(document);
     this.name = document.name;
     this.known = true;
     this.version++;
@@ -164,7 +205,7 @@ class Status {
     else if (kind === "lun") this.#lun(data as LunChange);
     else if (kind === "node") this.#node(data as NodeChange);
     else if (kind === "warnings") this.warnings = (data as WarningsChange).warnings;
-    else if (kind === "problems") this.problems = (data as { problems: Problem[] }).problems;
+    else if (kind === "problems") this.#problems(data as ProblemsChange);
     this.version++;
   }
 
@@ -174,6 +215,20 @@ class Status {
       const column = this.columns.get(node);
       if (column) column.spoke = spoke(age);
     }
+  }
+
+  /** Take the live problems. One that changed is newer than the last examination. */
+  #problems({ problems, advice, unexamined, harm }: ProblemsChange): void {
+    const before = this.#byId();
+    [this.problems, this.advice, this.unexamined, this.harm] = [problems, advice, unexamined, harm];
+    if (!this.examination) return;
+    const after = this.#byId();
+    const kept = this.examination.problems.filter(({ id }) => JSON.stringify(before.get(id)) === JSON.stringify(after.get(id)));
+    this.examination = { ...this.examination, problems: kept };
+  }
+
+  #byId(): Map<string, Problem> {
+    return new Map([...this.problems, ...this.advice].map((each) => [each.id, each]));
   }
 
   #cell({ wwid, node, cell, "cluster-state": state }: CellChange): void {
@@ -222,6 +277,23 @@ export function compare(a: Row, b: Row): number {
   if (worse) return worse;
   if (a.name !== b.name) return a.name < b.name ? -1 : 1;
   return a.wwid < b.wwid ? -1 : 1;
+}
+
+/** Whether a problem has a node, or a LUN on a node, that another one lacks. */
+function reachesBeyond(problem: Problem, other: Problem): boolean {
+  const places = ({ nodes, cells }: Problem) => [...nodes, ...cells.flatMap((each) => each.nodes.flatMap((node) => each.luns.map((wwid) => `${node} ${wwid}`)))];
+  const known = new Set(places(other));
+  return places(problem).some((place) => !known.has(place));
+}
+
+/** Return one gap for all nodes with the same subject and reason. */
+function joined(gaps: Gap[]): Gap[] {
+  const found = new Map<string, Gap>();
+  for (const gap of gaps) {
+    const key = `${gap.what}\n${gap.why}`;
+    found.set(key, { ...gap, nodes: [...new Set([...(found.get(key)?.nodes ?? []), ...gap.nodes])] });
+  }
+  return [...found.values()];
 }
 
 function byName(columns: [string, Column][]): ReadonlyMap<string, Column> {

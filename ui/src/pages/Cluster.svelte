@@ -10,11 +10,11 @@
   import { texts } from "../lib/texts";
   import { filters, matching, ordered, titled } from "../lib/view";
   import { lines, nodeGroups } from "./cluster/alike";
-  import Causes from "./cluster/Causes.svelte";
   import Detail from "./cluster/Detail.svelte";
   import Filters from "./cluster/Filters.svelte";
   import Lab from "./cluster/Lab.svelte";
   import Matrix from "./cluster/Matrix.svelte";
+  import Summary from "./cluster/Summary.svelte";
   import Today from "./cluster/Today.svelte";
 
   /** Rows keep their order while the pointer is over the table, but not longer than this. */
@@ -69,7 +69,7 @@
 <div class="page">
   <section class="main" aria-label={texts.cluster.title}>
     <h1 class="hidden">{texts.cluster.title}</h1>
-    <Causes chosen={cause?.id ?? null} />
+    <Summary chosen={cause?.id ?? null} />
     <Filters {chosen} {cause} luns={found.rows.length} nodes={found.columns.length} />
     <Today />
     {#if !status.known}

@@ -9,7 +9,7 @@
 
   const columns = $derived([...status.columns.values()]);
   /** The node with the worst problem when the page opens. */
-  const first = $derived(columns.length ? untrack(() => worstOf(status.troubles[0]) ?? columns[0]!.node) : "");
+  const first = $derived(columns.length ? untrack(() => worstOf(status.counted[0]) ?? columns[0]!.node) : "");
   const node = $derived(route.parts[1] ?? first);
 
   function worstOf(problem: Problem | undefined): string | undefined {

@@ -1,7 +1,8 @@
 <!-- The report of an audit. Its width is fixed, because the lines of the picture are measured before it is printed. -->
 <script lang="ts">
   import Glyph from "../components/Glyph.svelte";
-  import Problems from "../components/Problems.svelte";
+  import Harm from "../components/problems/Harm.svelte";
+  import List from "../components/problems/List.svelte";
   import type { Schema } from "../lib/api";
   import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
@@ -42,7 +43,12 @@
   <h1><Glyph state={SIGNS[audit.result]} /> {t.title(audit.result)}</h1>
   <p class="dim">{t.size(counted(status.rows.size, "LUN"), counted(status.columns.size, "node"))}</p>
   <h2>{t.problems}</h2>
-  {#if status.problems.length}<Problems problems={status.problems} />{:else}<p>{t.noProblems}</p>{/if}
+  <Harm />
+  {#if status.problems.length}<List problems={status.problems} label={t.problems} printed />{:else}<p>{t.noProblems}</p>{/if}
+  {#if status.advice.length}
+    <h2>{texts.problems.advice}</h2>
+    <List problems={status.advice} label={texts.problems.advice} printed />
+  {/if}
   {#if audit.impact}
     <h2>{t.impact(audit.impact.components.join(", "))}</h2>
     <p><strong>{audit.impact.answer.replace("without-spare", "yes, without a spare").replace("-", " ")}:</strong> {audit.impact.reason}</p>

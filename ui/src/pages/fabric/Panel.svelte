@@ -4,6 +4,7 @@
   import CauseText from "../../components/CauseText.svelte";
   import History from "../../components/History.svelte";
   import PartSign from "../../components/PartSign.svelte";
+  import Harm from "../../components/problems/Harm.svelte";
   import { range } from "../../lib/format";
   import { route } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
@@ -48,6 +49,7 @@
     {/if}
   {:else}
     <h2>{t.causes(status.causes.length, !silent.length)}</h2>
+    {#if status.causes.length}<Harm />{/if}
     <ul>
       {#each status.causes as each (each.id)}
         <li>

@@ -3,7 +3,7 @@
   import Button from "../../components/Button.svelte";
   import History from "../../components/History.svelte";
   import Notice from "../../components/Notice.svelte";
-  import Problems from "../../components/Problems.svelte";
+  import LiveList from "../../components/problems/LiveList.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import { get, type Schema } from "../../lib/api";
   import { time } from "../../lib/format";
@@ -24,7 +24,7 @@
   /** The node's column in the matrix. When it changes, the maps are read again. */
   const latest = $derived([...status.rows.values()].map((row) => row.cells[node]));
   const missing = $derived([...status.rows.values()].filter((row) => row.cells[node]?.state === "missing"));
-  const problems = $derived(status.troubles.filter(({ nodes }) => !nodes.length || nodes.includes(node)));
+  const problems = $derived(status.all.filter(({ advice, severity, nodes }) => !advice && severity !== "info" && (!nodes.length || nodes.includes(node))));
   const wanted = $derived(route.query.get("map"));
   /** Without pathfleet on the node, Proxmox VE reports its LUNs. */
   const byProxmox = $derived(column?.head["by-proxmox"] ?? false);
@@ -53,14 +53,14 @@
 <header>
   <h1>{texts.maps.title(node)}</h1>
   {#if asOf}<span class="dim number">{texts.maps.count(maps?.length ?? 0)}, {texts.maps.asOf(time(asOf))}</span>{/if}
-  <a href={link(["doctor"], { node })}>{texts.doctor.link}</a>
+  <a href={link(["problems"], { node })}>{texts.problems.title}</a>
   <span class="actions">
     <Button kind="quiet" onclick={() => (opened = true)}>{texts.maps.all}</Button>
     <Button kind="quiet" onclick={() => (opened = false)}>{texts.maps.nothing}</Button>
     <Button onclick={read}>{texts.maps.refresh}</Button>
   </span>
 </header>
-{#if problems.length}<Problems {problems} />{/if}
+<LiveList {problems} label={texts.problems.title} />
 {#if column?.head.reason && column.head.state === "optimal"}<Notice kind="warning">{column.head.reason}</Notice>{/if}
 {#if column?.head.apply?.["left-out"]}<Notice kind="warning" title={texts.node.leftOut}>{column.head.apply["left-out"]}</Notice>{/if}
 {#each column?.head.apply?.kept ?? [] as { wwid, name, wanted } (wwid)}<Notice kind="warning">{texts.node.kept(wwid, name, wanted)}</Notice>{/each}

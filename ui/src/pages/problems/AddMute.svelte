@@ -1,15 +1,17 @@
-<!-- The dialog that mutes a finding for some days. -->
+<!-- The dialog that mutes a problem for some days, or all of its code on a node or everywhere. -->
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Dialog from "../../components/Dialog.svelte";
   import Field from "../../components/Field.svelte";
   import Notice from "../../components/Notice.svelte";
   import { ApiError, post, type Schema } from "../../lib/api";
+  import { moment } from "../../lib/format";
+  import type { Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
-  import { date, DAY_SECONDS, type Mutable } from "./diagnosis";
 
-  let { finding, onclose }: { finding: Mutable; onclose: (done: boolean) => void } = $props();
-  const t = texts.doctor.mute;
+  let { problems, onclose }: { problems: Problem[]; onclose: (done: boolean) => void } = $props();
+  const t = texts.problems.mutes;
+  const DAY_SECONDS = 86_400;
   const ANY = "";
   const MOST_DAYS = 3650;
   const id = $props.id();
@@ -18,15 +20,23 @@
   let why = $state("");
   let errors = $state.raw<Record<string, string>>({});
   // svelte-ignore state_referenced_locally
-  let subject = $state(finding.subject);
+  const choices = problems;
+  let problem = $state.raw(choices[0]!);
   let days = $state<number | null>(7);
   let reason = $state("");
   let done = false;
 
   const known = $derived(days !== null && Number.isInteger(days) && days > 0 && days <= MOST_DAYS ? days : null);
   const until = $derived(known === null ? null : Math.floor(Date.now() / 1000) + known * DAY_SECONDS);
-  /** The node of the finding, unless the finding is about the node itself. */
-  const node = $derived(finding.nodes.length === 1 && finding.nodes[0] !== finding.subject ? finding.nodes[0] : undefined);
+  /** What the mute can cover, the narrowest first. Each cause is muted alone. */
+  const scopes = $derived.by(() => {
+    const { kind, subject, alias, nodes, cells } = problem;
+    if (kind === "cause" || (kind === "cluster" && !cells.length)) return [{ subject, label: t.only(alias ?? subject) }];
+    const own = kind === "cluster" ? [] : [{ subject, label: t.only(alias ?? subject) }];
+    const ofNode = nodes.length === 1 && nodes[0] !== subject ? [{ subject: nodes[0]!, label: t.onNode(nodes[0]!) }] : [];
+    return [...own, ...ofNode, { subject: ANY, label: t.any }];
+  });
+  let subject = $derived(scopes[0]!.subject);
 
   $effect(() => {
     if (!open) onclose(done);
@@ -37,7 +47,7 @@
     if (until === null) return;
     [busy, why, errors] = [true, "", {}];
     try {
-      const body = { code: finding.code, subject: subject === ANY ? null : subject, until, reason: reason.trim() };
+      const body = { code: problem.code, subject: subject === ANY ? null : subject, until, reason: reason.trim() };
       await post("/cluster/multipath/doctor/mutes", { body: body as Schema["NewMute"] });
       done = true;
       if (open) open = false;
@@ -51,27 +61,32 @@
   }
 </script>
 
-<Dialog bind:open title={t.title(finding.code)}>
+<Dialog bind:open title={t.add}>
   <form id="{id}-form" onsubmit={submit}>
     <p>{t.about}</p>
-    {#if finding.kind !== "cluster" && finding.kind !== "cause"}
+    <Field label={t.problem}>
+      {#snippet children(control)}
+        <select {...control} bind:value={problem}>
+          {#each choices as each, place (place)}<option value={each}>{each.title}</option>{/each}
+        </select>
+      {/snippet}
+    </Field>
+    {#if scopes.length > 1}
       <Field label={t.subject} error={errors["subject"]}>
         {#snippet children(control)}
           <select {...control} bind:value={subject}>
-            <option value={finding.subject}>{t.only(finding.alias ?? finding.subject)}</option>
-            {#if node !== undefined}<option value={node}>{t.onNode(node)}</option>{/if}
-            <option value={ANY}>{t.any}</option>
+            {#each scopes as scope (scope.subject)}<option value={scope.subject}>{scope.label}</option>{/each}
           </select>
         {/snippet}
       </Field>
     {/if}
-    <Field label={t.days} hint={until === null ? undefined : t.until(date(until))} error={errors["until"]}>
+    <Field label={t.days} hint={until === null ? undefined : t.until(moment(until))} error={errors["until"]}>
       {#snippet children(control)}<input {...control} type="number" min="1" max={MOST_DAYS} step="1" bind:value={days} required />{/snippet}
     </Field>
     <Field label={t.reason} hint={t.reasonHint} error={errors["reason"]}>
       {#snippet children(control)}<input {...control} bind:value={reason} maxlength="400" autocomplete="off" required />{/snippet}
     </Field>
-    {#if why}<Notice kind="error" title={t.refused}>{why}</Notice>{/if}
+    {#if why}<Notice kind="error" title={texts.problems.refused}>{why}</Notice>{/if}
   </form>
   {#snippet actions()}
     <Button onclick={() => (open = false)}>{texts.cancel}</Button>

@@ -3,12 +3,11 @@
   import Button from "../../components/Button.svelte";
   import Glyph from "../../components/Glyph.svelte";
   import Notice from "../../components/Notice.svelte";
-  import { del, post, type Schema } from "../../lib/api";
-  import { moment } from "../../lib/format";
+  import { resultOf, type Route } from "../../lib/alerts.svelte";
+  import { del, post } from "../../lib/api";
   import { texts } from "../../lib/texts";
   import Act from "../storage/Act.svelte";
 
-  type Route = Schema["RouteEntry"];
   let { routes, may, onchange }: { routes: Route[]; may: boolean; onchange: () => Promise<void> } = $props();
   const t = texts.alerts;
   /** Longer than a delivery can take. */
@@ -30,12 +29,6 @@
   }
 
   const remove = (name: string) => del("/cluster/multipath/alerts/routes/{name}", { path: { name } }).then(onchange);
-
-  function result(route: Route): string {
-    const lost = route.lost ? t.lost(route.lost) : "";
-    if (route.failing !== null) return t.failing(moment(route.failing), route.error ?? "", route.waiting) + lost;
-    return (route.accepted === null ? t.unused : t.accepted(moment(route.accepted))) + lost;
-  }
 </script>
 
 {#if tested?.why}
@@ -52,7 +45,7 @@
           <th scope="row">{route.name}</th>
           <td class="mono">{route.target}</td>
           <td>{route["only-errors"] ? t.onlyErrors : t.all}{route["remind-hours"] ? t.every(route["remind-hours"]) : ""}</td>
-          <td><Glyph state={route.failing !== null ? "failed" : route.accepted === null ? "unknown" : "optimal"} /> {result(route)}</td>
+          <td><Glyph state={route.failing !== null ? "failed" : route.accepted === null ? "unknown" : "optimal"} /> {resultOf(route)}</td>
           {#if may}
             <td class="act">
               <Button disabled={testing !== ""} aria-label={t.testOf(route.name)} onclick={() => test(route.name)}>

@@ -1,0 +1,296 @@
+"""The page Problems: one list from the live status and from the doctor, and ways to accept or mute its lines."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import AsyncIterator
+from datetime import datetime, timedelta
+
+import pytest
+from playwright.async_api import Locator, Page, expect
+
+from pathfleet.cluster import doctor
+from pathfleet.cluster.access import Role
+from pathfleet.core.doctor.mutes import FOREVER, Mute
+from pathfleet.core.facts import NodeFacts, Unexamined
+from pathfleet.core.paths.maps import Daemon
+from tests.api.site import Site, site
+from tests.core.examined import map_
+from tests.ui import scene
+from tests.ui.conftest import accessible, accessible_in_both_themes, picture, signed_in
+
+EVIL = '<img src=x onerror="document.title=1">'
+REASON = f"First run `rm -r /` {EVIL}"
+DAY = 86400
+HEALTHY = scene.Speech(digest=None)
+#: Titles of an error and a warning of the scene, and of what only the doctor finds.
+FAILED, MARGINAL, SINGLE = "backup-01 has no working path", "marginal paths", "only one path"
+
+
+@pytest.fixture
+async def here() -> AsyncIterator[Site]:
+    """A cluster with one problem of each kind, and one node that the doctor can examine."""
+    facts = NodeFacts(
+        "pve1",
+        int(time.time()),
+        Daemon.RUNNING,
+        version="0.9.4",
+        maps=(map_(scene.wwid(1), "db-logs", paths_total=1), map_(EVIL, EVIL, paths_total=1)),
+        unexamined=(Unexamined("LVM", f"vgs said {EVIL}"),),
+    )
+
+    async def examine() -> NodeFacts:
+        return facts
+
+    async with site(name="pve1", memory=await scene.cluster(scene.troubled()), found=scene.found()) as served:
+        object.__setattr__(served.service, "examine", examine)
+        yield served
+
+
+def lines(page: Page, name: str = "Problems") -> Locator:
+    return page.get_by_role("list", name=name, exact=True).get_by_role("listitem")
+
+
+def line(page: Page, title: str) -> Locator:
+    return page.get_by_role("main").get_by_role("listitem").filter(has_text=title)
+
+
+def muted(page: Page) -> Locator:
+    return lines(page, "Accepted and muted")
+
+
+async def mute(here: Site, code: str, subject: str | None, reason: str, *, days: int = 3) -> None:
+    now = int(time.time())
+    await doctor.mute(here.store, Mute(code, now + days * DAY, reason, subject), now)
+
+
+async def examine(page: Page) -> None:
+    await page.get_by_role("button", name="Examine now").click()
+    await expect(page.get_by_text("1 node examined at")).to_be_visible()
+
+
+async def counts(page: Page, count: int) -> None:
+    """Wait until the list, the header, the navigation and the tab have this number of problems."""
+    await expect(lines(page)).to_have_count(count)
+    await expect(page.get_by_role("heading", name=f"{count} problems", exact=True)).to_be_visible()
+    await expect(page.get_by_role("banner").get_by_role("button", name=f"{count} problems")).to_be_visible()
+    await expect(page.get_by_role("banner").get_by_role("link", name=f"Problems {count}")).to_be_visible()
+    await expect(page).to_have_title(f"{count} problems · Problems · pathfleet")
+
+
+async def test_each_problem_is_one_line_with_details_on_request(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/problems")
+    async with here.connected(Role.AUDITOR) as client:
+        status = (await client.get("/cluster/multipath/status")).json()["data"]
+    problems = [each for each in status["problems"] if each["severity"] != "info"]
+    await counts(page, len(problems))
+    for place, problem in enumerate(problems):
+        for told in (problem["short-id"], problem["title"], problem["action"].replace("`", "")):
+            await expect(lines(page).nth(place)).to_contain_text(told)
+    assert status["harm"]
+    for harm in status["harm"]:
+        await expect(page.get_by_text(harm["text"])).to_have_count(1)
+    await expect(lines(page, "Not examined").first).to_contain_text(status["unexamined"][0]["why"])
+    await expect(page.get_by_role("term")).to_have_count(0)
+    await expect(page.get_by_role("button", name="Accept…")).to_have_count(0)
+    await line(page, FAILED).get_by_role("button").press("Enter")
+    await expect(page.get_by_role("term")).to_contain_text(["Meaning", "Evidence", "LUNs", "Remedy", "Alert"])
+    await expect(line(page, FAILED)).to_contain_text("Not sent, because no route takes it.")
+    await accessible_in_both_themes(page)
+    await line(page, FAILED).get_by_role("link", name="backup-01").click()
+    await expect(page.locator("tbody .name")).to_have_count(1)
+
+
+@pytest.mark.parametrize(("old", "new"), [("alerts", "problems"), ("doctor?node=pve3", "problems?node=pve3")])
+async def test_links_to_the_former_pages_lead_to_the_problems(page: Page, here: Site, old: str, new: str) -> None:
+    await signed_in(page, here, f"#/{old}")
+    await expect(page).to_have_url(f"{here.url}/#/{new}")
+    await expect(lines(page).first).to_be_visible()
+    await page.get_by_role("link", name="Fabric").click()
+    await page.goto(f"{here.url}/#/{old}")
+    await expect(page.get_by_role("heading", level=1)).to_have_text("Problems")
+
+
+async def test_an_examination_adds_to_the_same_list_and_repeats_nothing(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/problems")
+    await expect(line(page, FAILED)).to_have_count(1)
+    await examine(page)
+    await expect(line(page, SINGLE)).to_contain_text("as of")
+    await expect(line(page, FAILED)).to_have_count(1)
+    await counts(page, await lines(page).count())
+    await expect(page.get_by_text(f"vgs said {EVIL}")).to_be_visible()
+    await line(page, SINGLE).get_by_role("button").click()
+    await expect(line(page, SINGLE)).to_contain_text(EVIL)
+    assert await page.locator("img").count() == 0
+    await picture(page, "problems-examined")
+    await scene.say(here.memory, "pve1", scene.Speech())
+    await expect(line(page, FAILED)).to_have_count(0)
+    await expect(line(page, SINGLE)).to_have_count(1)
+
+
+async def test_a_failed_examination_is_an_error_and_keeps_the_list(page: Page, here: Site) -> None:
+    await page.route("**/multipath/doctor", lambda route: route.fulfill(status=503, body='{"message": "no quorum"}'))
+    await signed_in(page, here, "#/problems")
+    await page.get_by_role("button", name="Examine now").click()
+    await expect(page.get_by_role("alert")).to_contain_text("no quorum")
+    await expect(line(page, FAILED)).to_be_visible()
+
+
+async def test_no_problems_is_not_claimed_without_a_connection(page: Page) -> None:
+    async with site(name="pve1", memory=await scene.cluster({"pve1": HEALTHY})) as here:
+        await signed_in(page, here, "#/problems")
+        await expect(page.get_by_role("heading", name="No problems in what was examined")).to_be_visible()
+    await expect(page.get_by_role("heading", name="unknown without a connection")).to_be_visible()
+    await expect(page.get_by_text("No problems")).to_have_count(0)
+
+
+async def test_no_problems_is_not_claimed_while_a_muted_node_is_unknown(page: Page) -> None:
+    memory = await scene.cluster({"pve1": HEALTHY, "pve2": scene.Speech(ago=3600)})
+    async with site(name="pve1", memory=memory) as here:
+        await mute(here, "report-stale", None, "it is being moved")
+        await signed_in(page, here, "#/problems")
+        await expect(page.get_by_role("heading", name="The state of pve2 is unknown")).to_be_visible()
+        await expect(page.get_by_text("No problems")).to_have_count(0)
+
+
+async def test_problems_are_filtered_by_severity_node_and_text_in_the_address(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/problems?severity=error")
+    await expect(line(page, FAILED)).to_be_visible()
+    await expect(line(page, MARGINAL)).to_have_count(0)
+    await page.get_by_role("combobox", name="Severity").select_option("")
+    await page.get_by_role("searchbox").fill("luns_failed")
+    await expect(lines(page)).to_contain_text([FAILED])
+    await expect(page.get_by_role("heading", name=re.compile(r"^1 of \d+ problems"))).to_be_visible()
+    await page.get_by_role("combobox", name="Node").select_option("pve3")
+    await expect(lines(page)).to_have_count(0)
+    assert "node=pve3" in page.url
+
+
+async def test_the_page_of_a_node_links_to_its_problems_and_back(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/nodes/pve1")
+    await page.get_by_role("main").get_by_role("link", name="Problems").click()
+    await expect(page.get_by_role("combobox", name="Node")).to_have_value("pve1")
+    await expect(line(page, FAILED)).to_be_visible()
+    await page.get_by_role("link", name="Maps of pve1").click()
+    await expect(page.get_by_role("heading", name="Maps of pve1")).to_be_visible()
+
+
+async def test_an_operator_accepts_an_error_until_a_date_and_undoes_that(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
+    begin, dialog = line(page, FAILED).get_by_role("button", name="Accept…"), page.get_by_role("dialog")
+    await begin.press("Enter")
+    before = await page.locator("header .count").inner_text()
+    await expect(dialog.get_by_role("listitem").first).to_be_visible()
+    await page.keyboard.press("Escape")
+    await expect(begin).to_be_focused()
+    await expect(page.locator("dialog")).to_have_count(0)  # the focus returns before the dialog is removed
+    await page.keyboard.press("Enter")
+    await dialog.get_by_label("Reason").fill(REASON)
+    await dialog.get_by_role("button", name="Accept problem").click()
+    await expect(dialog.get_by_label("Last day")).to_be_focused()
+    assert await doctor.muted(here.store) == ()
+    day = (datetime.now().astimezone() + timedelta(days=3)).date()
+    await dialog.get_by_label("Last day").fill(day.isoformat())
+    await picture(page, "problems-accept")
+    await accessible(page)
+    await dialog.get_by_role("button", name="Accept problem").click()
+    await expect(muted(page)).to_contain_text([re.compile(f"{FAILED}.*Accepted until", re.DOTALL)])
+    await expect(muted(page)).to_contain_text(REASON)
+    await expect(page.get_by_role("main")).to_be_focused()
+    assert await muted(page).locator("code, img").count() == 0
+    await counts(page, int(before) - 1)
+    (kept,) = await doctor.muted(here.store)
+    assert (kept.accepted, datetime.fromtimestamp(kept.until).astimezone().date()) == ("error", day)
+    await muted(page).get_by_role("button", name="Undo").click()
+    await counts(page, int(before))
+    assert await doctor.muted(here.store) == ()
+
+
+async def test_a_warning_is_accepted_without_a_date_from_the_header(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/storage", token=here.tokens[Role.OPERATOR])
+    await page.get_by_role("button", name=re.compile(r"\d problems")).click()
+    warning = lines(page).filter(has_text=MARGINAL)
+    await warning.get_by_role("button", name="Accept…").click()
+    await page.get_by_label("Reason").fill("a new cable is ordered")
+    await page.get_by_role("button", name="Accept problem").click()
+    await expect(warning).to_have_count(0)
+    await page.get_by_role("link", name="Open the page Problems").click()
+    await expect(page.get_by_role("dialog")).to_have_count(0)
+    await expect(muted(page)).to_contain_text(re.compile(r"Accepted by \S+: a new cable is ordered"))
+    assert [each.until for each in await doctor.muted(here.store)] == [FOREVER]
+
+
+async def test_a_problem_that_ended_meanwhile_is_not_accepted(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
+    await line(page, MARGINAL).get_by_role("button", name="Accept…").click()
+    await page.get_by_label("Reason").fill("later")
+    await scene.say(here.memory, "pve1", scene.Speech())
+    await expect(page.locator("main li").filter(has_text=MARGINAL)).to_have_count(0)
+    await page.get_by_role("button", name="Accept problem").click()
+    await expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("no problem has the id")
+    await expect(page.get_by_label("Reason")).to_have_value("later")
+    assert await doctor.muted(here.store) == ()
+
+
+async def test_a_muted_problem_has_its_end_scope_and_reason(page: Page, here: Site) -> None:
+    await mute(here, "luns-failed", None, REASON)
+    await signed_in(page, here, "#/problems")
+    when = await page.evaluate(
+        "seconds => new Date(seconds * 1000).toLocaleDateString(undefined, {dateStyle: 'medium'})",
+        time.time() + 3 * DAY,
+    )
+    for told in (FAILED, f"Muted everywhere until {when}", REASON):
+        await expect(muted(page)).to_contain_text(told)
+    await expect(page.get_by_role("button", name="Undo")).to_have_count(0)
+    await page.get_by_role("link", name="Alerts and mutes").click()
+    await expect(lines(page, "Mutes")).to_contain_text(REASON)
+    await expect(page.get_by_role("button", name=re.compile("Undo|Add mute"))).to_have_count(0)
+    assert await page.locator("main :is(code, img)").count() == 0
+
+
+async def test_an_operator_mutes_a_code_on_a_node_and_undoes_that(page: Page, here: Site) -> None:
+    await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
+    await examine(page)
+    title = await line(page, SINGLE).locator("strong").inner_text()
+    await page.get_by_role("link", name="Alerts and mutes").click()
+    await page.get_by_role("button", name="Add mute…").click()
+    dialog = page.get_by_role("dialog")
+    await dialog.get_by_label("Problem").select_option(label=title)
+    await dialog.get_by_label("Days").fill("3")
+    await dialog.get_by_label("Reason").fill("   ")
+    await dialog.get_by_role("button", name="Mute").click()
+    await expect(dialog.get_by_role("alert")).to_contain_text("enter a reason")
+    await dialog.get_by_label("Reason").fill("a small array")
+    await accessible(page)
+    await dialog.get_by_role("button", name="Mute").click()
+    await expect(lines(page, "Mutes")).to_contain_text("a small array")
+    (kept,) = await doctor.muted(here.store)
+    assert (kept.code, kept.subject, kept.accepted) == ("single-path", "pve1", None)
+    assert abs(kept.until - time.time() - 3 * DAY) < 60
+    await page.get_by_role("link", name="Current").click()
+    await expect(muted(page)).to_contain_text(SINGLE)
+    await page.get_by_role("link", name="Alerts and mutes").click()
+    await lines(page, "Mutes").get_by_role("button", name="Undo").click()
+    await expect(page.get_by_text("Nothing is accepted or muted.")).to_be_visible()
+
+
+async def test_a_mute_that_ended_meanwhile_is_an_error(page: Page, here: Site) -> None:
+    await mute(here, "single-path", None, "one cable")
+    await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
+    await examine(page)
+    await doctor.unmute(here.store, "single-path", None)
+    await page.get_by_role("button", name="Undo").click()
+    await expect(page.get_by_role("alert")).to_contain_text("is not muted")
+
+
+async def test_it_fits_a_phone(page: Page, here: Site) -> None:
+    await page.set_viewport_size({"width": 390, "height": 800})
+    await mute(here, "single-path", None, "a small array")
+    await signed_in(page, here, "#/problems", token=here.tokens[Role.OPERATOR])
+    await examine(page)
+    for title in (FAILED, SINGLE):
+        await line(page, title).get_by_role("button").first.click()
+    assert await page.evaluate("(each => each.scrollWidth - each.clientWidth)(document.querySelector('main'))") <= 0
+    await accessible_in_both_themes(page)
+    await picture(page, "phone-problems-dark")

@@ -1,0 +1,37 @@
+<!-- Whether the alert of a problem was sent, and the state of the routes that take it. -->
+<script lang="ts">
+  import { alerts, alertsOf, resultOf } from "../../lib/alerts.svelte";
+  import { link } from "../../lib/route.svelte";
+  import { status, type Problem } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+
+  let { problem }: { problem: Problem } = $props();
+  const t = texts.problems.alert;
+
+  const { found, why } = $derived(alerts.overview);
+  const states = $derived(new Set(alertsOf(problem, found?.alerts ?? []).map(({ state }) => state)));
+  const routes = $derived((found?.routes ?? []).filter((each) => problem.severity === "error" || !each["only-errors"]));
+  const isSilent = $derived(problem.advice || problem.severity === "info");
+  const state = $derived.by(() => {
+    if (problem.mute) return t.muted;
+    if (why || !found) return why ? t.unknown(why) : texts.loading;
+    if (found.trouble) return `${texts.alerts.trouble} ${found.trouble}`;
+    if (!routes.length) return t.noRoute;
+    if (!states.has("reported")) return states.size ? t.waiting : status.examination?.problems.includes(problem) ? t.unseen : t.none;
+    if (states.has("waiting")) return t.partly;
+    return routes.some(({ waiting }) => waiting) ? t.undelivered : t.sent;
+  });
+
+  $effect(() => (isSilent ? undefined : alerts.follow()));
+</script>
+
+{#if isSilent}
+  {t.never}
+{:else}
+  {state}
+  {#if !problem.mute && !why}
+    {#each routes as route (route.name)}
+      <p>{t.route} <a href={link(["problems", "alerts"])}>{route.name}</a>: {resultOf(route)}</p>
+    {/each}
+  {/if}
+{/if}

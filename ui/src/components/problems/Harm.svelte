@@ -1,0 +1,44 @@
+<!-- What all problems together mean for LUNs and their users. -->
+<script lang="ts">
+  import { signOf, status } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import Glyph from "../Glyph.svelte";
+</script>
+
+{#if status.harm.length}
+  <div role="group" aria-label={texts.problems.harm}>
+    {#each status.harm as line, place (place)}
+      <p class={line.severity}><span class="severity"><Glyph state={signOf(line)} />{line.severity}</span> <span>{line.text}</span></p>
+    {/each}
+  </div>
+{/if}
+
+<style>
+  div {
+    display: grid;
+    gap: 2px;
+    margin-bottom: var(--space-2);
+  }
+  p {
+    display: grid;
+    grid-template-columns: 5.25rem minmax(0, 1fr);
+    align-items: start;
+    padding: var(--space-1) var(--space-2);
+    border-radius: var(--radius);
+    background: var(--unknown-soft);
+    font-weight: 600;
+    overflow-wrap: anywhere;
+  }
+  .error {
+    background: var(--failed-soft);
+  }
+  .warning {
+    background: var(--degraded-soft);
+  }
+  .severity {
+    display: flex;
+    align-items: center;
+    gap: var(--space-2);
+    font-weight: 400;
+  }
+</style>

@@ -1,0 +1,146 @@
+<!-- One problem: its id, title, age and action, and details on request. Text of users is never formatted. -->
+<script lang="ts">
+  import type { Snippet } from "svelte";
+  import { clock } from "../../lib/clock.svelte";
+  import { age, moment, time } from "../../lib/format";
+  import { signOf, status, type Problem } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import Commands from "../Commands.svelte";
+  import Glyph from "../Glyph.svelte";
+  import Details from "./Details.svelte";
+  import MuteText from "./MuteText.svelte";
+
+  interface Props {
+    problem: Problem;
+    printed: boolean;
+    actions: Snippet<[Problem]> | undefined;
+    more: Snippet<[Problem]> | undefined;
+  }
+  let { problem, printed, actions, more }: Props = $props();
+  const t = texts.problems;
+  let open = $state(false);
+  const cause = $derived(status.causeOf(problem));
+  const planned = $derived(problem.code === "maintenance" || Boolean(cause?.maintenance));
+  const note = $derived(problem.note || cause?.note);
+  const found = $derived(status.examination?.problems.includes(problem) ? status.examination.time : null);
+</script>
+
+<li>
+  <div class="line" class:folds={!printed}>
+    <span class="sign" role="img" aria-label={problem.severity} title={problem.severity}>
+      <Glyph state={planned ? "maintenance" : signOf(problem)} />
+    </span>
+    <span class="id mono dim">{problem["short-id"]}</span>
+    <span class="title">
+      {#if printed}
+        <strong>{problem.title}</strong>
+      {:else}
+        <button type="button" aria-expanded={open} title={t.details} onclick={() => (open = !open)}>
+          <strong>{problem.title}</strong>
+          {#if problem.since !== null}
+            <span class="dim number age" title={moment(problem.since)}>{age(Math.max(0, clock.now / 1000 - problem.since))}</span>
+          {/if}
+          {#if found !== null}<span class="dim age">{texts.maps.asOf(time(found))}</span>{/if}
+        </button>
+      {/if}
+    </span>
+    <span class="action">
+      {#if problem.mute}<MuteText mute={problem.mute} subject={problem.subject} />{:else}<Commands text={problem.action} />{/if}
+    </span>
+    <span class="actions">{@render actions?.(problem)}</span>
+    {#if note}<span class="note dim">{t.note} <bdi>{note}</bdi></span>{/if}
+  </div>
+  {#if open || printed}<Details {problem} {printed}>{@render more?.(problem)}</Details>{/if}
+</li>
+
+<style>
+  li {
+    padding: 2px 0 2px var(--space-2);
+    border-top: 1px solid var(--line);
+    overflow-wrap: anywhere;
+  }
+  .line {
+    display: grid;
+    grid-template-columns: 12px minmax(1.75rem, auto) minmax(0, 1fr) auto;
+    align-items: start;
+    gap: 0 var(--space-2);
+  }
+  .id,
+  .title > * {
+    padding: 3px 0;
+  }
+  .sign {
+    padding-top: 6px;
+    line-height: 0;
+  }
+  .id {
+    line-height: 1.5;
+  }
+  .title {
+    display: grid;
+    grid-column: 3 / 5;
+    justify-items: start;
+  }
+  .action {
+    grid-column: 3;
+    padding: 3px 0;
+  }
+  .note {
+    grid-column: 3 / -1;
+  }
+  .actions {
+    display: flex;
+    justify-content: end;
+    gap: var(--space-1);
+    white-space: nowrap;
+  }
+  .actions :global(button) {
+    min-height: 24px;
+    padding-block: 2px;
+    color: var(--accent);
+  }
+  .age {
+    margin-left: var(--space-1);
+    white-space: nowrap;
+  }
+  strong {
+    font-weight: 600;
+  }
+  .title > button {
+    position: relative;
+    padding-left: var(--space-3);
+    border: 0;
+    background: none;
+    text-align: left;
+    cursor: pointer;
+  }
+  button:hover strong {
+    text-decoration: underline;
+  }
+  button::before {
+    content: "";
+    position: absolute;
+    top: 8px;
+    left: 1px;
+    border: 4px solid transparent;
+    border-right: 0;
+    border-left: 5px solid var(--text-dim);
+  }
+  button[aria-expanded="true"]::before {
+    rotate: 90deg;
+  }
+  .folds > :is(.action, .note) {
+    padding-left: var(--space-3);
+  }
+  @container (min-width: 820px) {
+    .line {
+      grid-template-columns: 12px minmax(1.75rem, auto) minmax(0, 4fr) minmax(0, 3fr) var(--actions, auto);
+    }
+    .title {
+      grid-column: 3;
+    }
+    .action {
+      grid-column: 4;
+    }
+  }
+</style>

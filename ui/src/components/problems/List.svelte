@@ -1,0 +1,31 @@
+<!-- Problems, one line each. It needs no agent, so that the report of an audit can show it. -->
+<script lang="ts">
+  import type { Snippet } from "svelte";
+  import type { Problem } from "../../lib/status.svelte";
+  import Line from "./Line.svelte";
+
+  interface Props {
+    problems: Problem[];
+    label: string;
+    /** For paper: all details are open, and nothing can be clicked. */
+    printed?: boolean;
+    /** Buttons at the end of a line. */
+    actions?: Snippet<[Problem]>;
+    /** Further terms of the details. */
+    more?: Snippet<[Problem]>;
+  }
+  let { problems, label, printed = false, actions, more }: Props = $props();
+</script>
+
+{#if problems.length}
+  <ul aria-label={label}>
+    {#each problems as problem (`${problem.advice} ${problem.id} ${problem.mute?.subject}`)}<Line {problem} {printed} {actions} {more} />{/each}
+  </ul>
+{/if}
+
+<style>
+  ul {
+    container-type: inline-size;
+    list-style: none;
+  }
+</style>

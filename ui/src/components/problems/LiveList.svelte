@@ -1,0 +1,43 @@
+<!-- Problems with what an agent adds: their alerts, links, and the buttons that accept them or undo that. -->
+<script lang="ts">
+  import type { Snippet } from "svelte";
+  import { accepting, unmute } from "../../lib/problems.svelte";
+  import { session } from "../../lib/session.svelte";
+  import { status, type Mute, type Problem } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import Button from "../Button.svelte";
+  import FabricLink from "../FabricLink.svelte";
+  import Notice from "../Notice.svelte";
+  import AlertState from "./AlertState.svelte";
+  import List from "./List.svelte";
+
+  /** `extra`: a further button for a line. */
+  let { problems, label, extra }: { problems: Problem[]; label: string; extra?: Snippet<[Problem]> } = $props();
+  const t = texts.problems;
+  let why = $state("");
+
+  const undo = async (mute: Mute) => (why = await unmute(mute));
+</script>
+
+{#if why}<Notice kind="error" title={t.refused}>{why}</Notice>{/if}
+<div style:--actions={extra ? "12rem" : "5.5rem"}>
+  <List {problems} {label}>
+    {#snippet actions(problem)}
+      {@render extra?.(problem)}
+      {#if session.may("operator")}
+        {@const mute = problem.mute}
+        {#if mute}
+          <Button kind="quiet" aria-label={t.verbOf(t.undo, problem.title)} onclick={() => undo(mute)}>{t.undo}</Button>
+        {:else}
+          <Button kind="quiet" aria-label={t.verbOf(t.accept.open, problem.title)} onclick={() => (accepting.problem = problem)}>{t.accept.open}</Button>
+        {/if}
+      {/if}
+    {/snippet}
+    {#snippet more(problem)}
+      {@const cause = status.causeOf(problem)}
+      <dt>{t.terms.alert}</dt>
+      <dd><AlertState {problem} /></dd>
+      {#if cause}<FabricLink {cause} term={t.terms.part} />{/if}
+    {/snippet}
+  </List>
+</div>

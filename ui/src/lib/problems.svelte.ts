@@ -1,0 +1,32 @@
+/** What users do with problems: examine the nodes now, accept a problem, and end a mute. */
+import { del, get } from "./api";
+import { Question } from "./question.svelte";
+import { status, type Mute, type Problem } from "./status.svelte";
+
+/** The request waits for all nodes, and LVM can be slow. */
+const SECONDS = 180;
+
+export const doctor = new Question(async () => status.examined(await get("/cluster/multipath/doctor", { seconds: SECONDS })));
+
+/** The problem in the dialog "Accept", which outlasts the problem's line. */
+class Accepting {
+  problem = $state.raw<Problem | null>(null);
+}
+export const accepting = new Accepting();
+
+/** Follow a change of mutes. The pressed button disappears, and no event updates what only the doctor found. */
+export function changed(): void {
+  document.getElementById("content")?.focus();
+  if (status.examination?.problems.length) void doctor.ask();
+}
+
+/** End a mute. Return the reason if that failed, or else "". */
+export async function unmute({ code, subject }: Mute): Promise<string> {
+  try {
+    await del("/cluster/multipath/doctor/mutes/{code}", { path: { code }, query: { subject: subject ?? undefined } });
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+  changed();
+  return "";
+}
