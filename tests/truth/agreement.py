@@ -69,6 +69,7 @@ def audit_disagreements(status, audit):
         {(node, lun.wwid): cell for lun in each.luns for node, cell in lun.nodes.items()} for each in (status, audit)
     )
     fewer = cells_of(status, "luns-below-peers", "single-point-of-failure")
+    pathless = {place for place, cell in live.items() if not cell.paths_active}
     for place in live.keys() | captured.keys():
         own, other = (cells[place].state.value if place in cells else "absent" for cells in (live, captured))
         # an audit has the paths of the peers as its baseline
@@ -78,10 +79,9 @@ def audit_disagreements(status, audit):
     if unnamed := whole - cells_of(audit, "luns-below-peers", "single-point-of-failure"):
         yield f"only status has fewer paths for {unnamed}"
     for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
-        # in the audit, a LUN with fewer paths than its peers has that problem instead
-        own, other = (
-            cells_of(each, code) - (fewer if code == "no-optimized-path" else set()) for each in (status, audit)
-        )
+        # in the audit, a LUN with fewer paths than its peers has that problem, and one without paths gives no answer
+        hidden = {"no-optimized-path": fewer, "path-of-another-lun": pathless}.get(code, set())
+        own, other = (cells_of(each, code) - hidden for each in (status, audit))
         if own != other:
             yield f"{code}: status has {own}, the audit {other}"
     # one capture shows that a part comes and goes only by marginal paths

@@ -139,7 +139,11 @@ class Watcher:
         if unnamed := elsewhere - named:
             yield "looks healthy", f"{unnamed} lead to another LUN"
         reused = {live.lun.wwid for live in self._san.fabric.luns.values() if live.successor}
-        if wrong := {cell for cell in named if cell[1] not in reused and hardware.reports(self._san.nodes[cell[0]])}:
+        # without a path that responds, nothing can show that the LUN is right again
+        asked = {(host, lun.wwid) for (host, lun), paths in hardware.paths(self._san).items() if paths}
+        if wrong := {
+            cell for cell in named & asked if cell[1] not in reused and hardware.reports(self._san.nodes[cell[0]])
+        }:
             yield "false alarm", f"{wrong} lead to their own LUN"
 
     def _audit(self, status):

@@ -75,7 +75,9 @@ def with_quirks(content: dict, random: Random) -> dict:
         content = content | {"defaults": content["defaults"] | {"user_friendly_names": "yes"}}
         boot = {"size": "10G", "array": first["name"], "in-use": True}
         luns = [lun if lun.get("mount") or _is_native(lun, arrays) else lun | {"alias": lun["name"]} for lun in luns]
-        luns = [*(boot | {"name": f"boot-{host}", "hosts": [host]} for host in hosts), *luns]
+        # as in docs/fabric.md: only a shared LUN shows that the SAS ports of two hosts belong to one array
+        booting = luns[0]["hosts"] if first.get("transport") == "sas" else hosts
+        luns = [*(boot | {"name": f"boot-{host}", "hosts": [host]} for host in booting), *luns]
     if content["switches"] and random.random() < 0.25:
         wrong, names = random.choice(hosts), [array["name"] for array in arrays]
         mistakes = (
@@ -83,7 +85,10 @@ def with_quirks(content: dict, random: Random) -> dict:
             [[f"{wrong}-hba0", *names]],
             [[f"{wrong}-hba{side}", *(f"{name}-ct{side}" for name in names)] for side in (0, 1)],
         )
-        zones = [[host, *names] for host in hosts if host != wrong] + random.choice(mistakes[: 1 + first["ports"]])
+        # each mistake leaves a path to every array; another transport has adapters of its own
+        is_alike = len({array.get("transport") for array in arrays}) == 1
+        possible = mistakes[: 1 + min(array["ports"] for array in arrays)] if is_alike else mistakes[:1]
+        zones = [[host, *names] for host in hosts if host != wrong] + random.choice(possible)
         content = content | {"zones": [{"name": f"zone{n}", "members": each} for n, each in enumerate(zones)]}
     return content | {"luns": luns}
 

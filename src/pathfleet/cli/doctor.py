@@ -135,8 +135,7 @@ async def _problem(current: Settings, name: str) -> Problem:
     """Return a problem of `status`, or else of the doctor, which takes longer. Raises NotFound, BadRequest."""
     with suppress(NotFound, StoreError):
         status = await local.seen(current, "status", Status, Live.document)
-        found = named(name, (*status.problems, *status.advice))
-        return replace(found, note=next((each.note for each in status.causes if each.id == found.id), found.note))
+        return named(name, (*status.problems, *status.advice))
     return named(name, (await _diagnosis(current, here=False)).problems)
 
 

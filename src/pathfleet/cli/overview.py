@@ -26,14 +26,13 @@ _HINTS = (
 class Choice(Struct, frozen=True):
     """What to show: `everything`, only `problems`, or one page. `limit` is the maximum number of rows with LUNs.
 
-    `details`: the evidence and remedy of each problem. `is_audit`: all problems, and no hint that needs a cluster.
+    `details`: the evidence and remedy of each problem.
     """
 
     everything: bool = False
     problems: bool = False
     limit: int | None = None
     details: bool = False
-    is_audit: bool = False
 
 
 def overview(document: Document, choice: Choice, width: int | None) -> Iterator[Line]:
@@ -77,14 +76,11 @@ def _headline(document: Status) -> Line:
 
 
 def _problems(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
-    notes = {cause.id: cause.note for cause in document.causes}
-    found = [
-        replace(each, note=each.note or notes.get(each.id, "")) for each in (*document.problems, *document.advice)
-    ]
-    rest = None if choice.everything or choice.problems or choice.is_audit else "pathfleet status --problems"
+    found = (*document.problems, *document.advice)
+    rest = None if choice.everything or choice.problems else "pathfleet status --problems"
     yield from problem_lines(found, document.harm, width, details=choice.details, rest=rest)
     yield from unexamined_lines(document.unexamined, width, details=choice.details)
-    if found and not (choice.details or choice.is_audit):
+    if found and not choice.details:
         hint = "; ".join(_HINTS)
         for text in _HINTS if width and len(hint) > width else [hint]:
             yield from (_plain(line, "dim") for line in render.wrapped(text, width, 0))

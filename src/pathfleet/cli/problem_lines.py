@@ -43,7 +43,7 @@ def problem_lines(
         yield from labeled(each.severity, STYLES[each.severity], each.text, width, style="bold")
     stated = {each.severity for each in harm}
     sections: dict[str, list[Problem]] = {name: [] for name in ("", *SEVERITIES, "advice")}
-    for problem in found:
+    for problem in sorted(found, key=lambda each: each.mute is not None):
         severity = "info" if problem.mute else problem.severity
         sections["advice" if problem.advice else "" if harms(problem) and severity in stated else severity] += [
             problem

@@ -44,6 +44,7 @@ _OF: Final = {
     "no-path": "no-path",
     "luns-failed": "no-path",
     "luns-missing": "no-map",
+    "luns-without-map": "no-map",
     "path-of-another-lun": "other-lun",
     "duplicate-wwid": "other-lun",
     "disk-in-two-maps": "other-lun",

@@ -18,6 +18,8 @@ from pathfleet.core.report.examination import TEXT_LIMIT, Examination, LocalMatc
 _UNEXAMINED_LIMIT: Final = 10
 #: More LUNs with one match are named by their marks.
 _LUNS_ALONE: Final = 3
+_BYPASSING: Final = ("lvm-on-component-device", "component-device-in-use")
+_BYPASSED_LIMIT: Final = 50
 
 
 def examination(facts: NodeFacts, context: Examined | None = None, before: Examination | None = None) -> Examination:
@@ -44,14 +46,18 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
         for rule, match in found
         if match.nodes == (facts.node,) and match.kind != "cause"
     ]
-    matches = [*_grouped(matches, {map_.wwid for map_ in facts.maps or ()})]
+    mapped = {map_.wwid for map_ in facts.maps or ()}
+    matches = [*_grouped(matches, mapped)]
     new = {(each.code, each.subject) for each in matches}
     earlier = (each for each in (before.matches if before else ()) if not lacks.isdisjoint(each.used))
     matches += [each for each in earlier if (each.code, each.subject) not in new]
     unexamined = [(each.what, each.why) for each in facts.unexamined[:_UNEXAMINED_LIMIT]]
     unexamined += [(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
+    bypassed = [each.subject for each in matches if each.code in _BYPASSING and each.subject]
+    bypassed += examined.earlier.bypassed if examined.earlier else ()
     return replace(
         traits_of(facts),
+        bypassed=tuple(sorted([wwid for wwid in dict.fromkeys(bypassed) if wwid not in mapped][:_BYPASSED_LIMIT])),
         matches=tuple(sorted(matches, key=lambda each: (each.advice, SEVERITIES.index(each.severity)))),
         unexamined=tuple((shortened(what), shortened(why, 300)) for what, why in unexamined),
     )

@@ -292,7 +292,7 @@ def _problem(
     cells = tuple(Concerned(each.nodes, each.luns, each.effect) for each in cause.cells)
     found = replace(found, id=cause.id, cause=cause.id, title=cause.title, since=cause.since, settled=cause.settled)
     action = action_of(cause) if match.kind == "cause" else found.action
-    return replace(found, cells=cells, detail=cause.effect, remedy=cause.remedy, action=action)
+    return replace(found, cells=cells, detail=cause.effect, remedy=cause.remedy, action=action, note=cause.note)
 
 
 def _judged(rule: Rule, match: Match, *, is_audit: bool) -> tuple[Severity, Plugin]:

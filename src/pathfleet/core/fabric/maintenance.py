@@ -318,6 +318,10 @@ class Maintenance:
                     works, shared = group.usable & ~graph.down & ~group.marginal, luns.intersection(group.luns)
                     yield from ((place, shared, bool(placed.bits[place] & works)) for place in own if shared)
 
+    def _far_end(self, portal: str, names: Names) -> str:
+        """Return a target port in words. Its id has only one of the targets at a portal, maybe not that of the LUN."""
+        return names.own.get(f"array-port:{self._graph.notes.ports.get(portal, portal)}", portal)
+
     def _is_given_up(self, bit: int) -> bool:
         if not bit or (found := self._graph.first_of(bit)).session != GONE:
             return False
@@ -332,9 +336,7 @@ class Maintenance:
         for place, luns in lost.items():
             node, near, far = window.connections[place]
             if node not in silent:
-                ends = (
-                    f"from {names.host_port(node, near)} to {names.array_port(self._graph.notes.ports.get(far, far))}"
-                )
+                ends = f"from {names.host_port(node, near)} to {self._far_end(far, names)}"
                 some = names.luns(luns) if len(luns) <= _MISSING_NAMED else count(len(luns), "LUN")
                 text = f"{node} lacks the path {ends} for {some}"
                 found.append(MissingPaths(node, text, near, far, len(luns), self._is_given_up(placed.bits[place])))

@@ -5,6 +5,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from pathfleet.core.fabric import slow
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.effects import Affected, Left, affected
@@ -179,7 +181,8 @@ def _sentence(by_node: Mapping[str, Iterable[str]], ends: tuple[str, str]) -> st
 def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, names: Names | None = None) -> str:
     """Return the steps to repair one of these causes. Without a graph, they are those for Fibre Channel."""
     part, medium = cause.part, _medium(cause, graph) if graph else "fc"
-    has_agents = names is None or names.has_agents
+    has_agents, causes = names is None or names.has_agents, [*causes]
+    names = names and replace(names, own={})  # outputs format a remedy, so it has no text that a user typed
     if cause.kind in ("lun", "path"):
         return _for_luns(cause, has_agents=has_agents)
     if cause.slowness and part and graph and names:
@@ -198,7 +201,8 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     if graph and _has_gone_controller(cause, graph):
         text += " The kernel has given up, so run `nvme connect` after the repair."
     of_fabrics = [each for each in causes if each.kind in ("switch", "fabric") and each.state != "unsteady"]
-    return f"{text} Leave the other fabric alone." if of_fabrics == [cause] and cause.state == "down" else text
+    is_alone = of_fabrics == [cause] == [each for each in causes if each.state != "unsteady"]
+    return f"{text} Leave the other fabric alone." if is_alone and cause.state == "down" else text
 
 
 def _has_gone_controller(cause: Cause, graph: Graph) -> bool:

@@ -50,7 +50,8 @@ class LocalMatch(Struct, frozen=True, omit_defaults=True):
 class Examination(Struct, frozen=True, omit_defaults=True):
     """The result of a node. `unexamined` has subjects with reasons. `cut`: the matches without room in the value.
 
-    `iopolicies` is by NVMe subsystem. `initiators`: its iSCSI initiator names.
+    `iopolicies` is by NVMe subsystem. `initiators`: its iSCSI initiator names. `bypassed`: the LUNs that were used
+    through one of several disks, and have had no map since.
     """
 
     version: int
@@ -60,6 +61,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     iopolicies: dict[_Text, _Text] = {}
     initiators: tuple[_Text, ...] = ()
     cut: Count = 0
+    bypassed: tuple[_Text, ...] = ()
 
     @property
     def misled(self) -> frozenset[str]:

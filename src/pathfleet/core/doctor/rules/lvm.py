@@ -22,8 +22,7 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     # a LUN that was used through one of its disks does not get better when the others disappear
     column = examined.columns.get(facts.node)
     last = examined.earlier or (column.published.examination if column else None)
-    earlier = last.matches if last else ()
-    luns |= {each.subject for each in earlier if each.code in ("lvm-on-component-device", "component-device-in-use")}
+    luns.update(last.bypassed if last else ())
     luns -= {wwid for each in facts.subsystems for wwid in each.namespaces}  # their disk has all paths
     found: dict[str, tuple[str, Disk]] = {}
     for disk in disks:
