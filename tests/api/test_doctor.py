@@ -135,7 +135,9 @@ async def test_an_operator_mutes_and_unmutes_a_finding() -> None:
         said = await a.data("/nodes/a/doctor")
         assert isinstance(said, dict)
         assert said["findings"] == []
-        assert [each["mute"] for each in said["muted"]] == [{**given, "affected": [], "author": "operator-a"}]
+        assert [each["mute"] for each in said["muted"]] == [
+            {**given, "affected": [], "author": "operator-a", "accepted": None}
+        ]
         answer = await operator.delete(f"{MUTES}/single-path", params={"subject": EVIL})
         assert answer.status_code == 200, answer.text
         assert await a.data(MUTES) == []

@@ -73,7 +73,8 @@ def connected(san):
 def _shows_in_paths(node, nexus):
     """SAS has no sessions, so only a working path shows that a cable works."""
     kernel = node.kernel
-    return reports(node) and any(path.nexus is nexus and kernel.carries(path) for path in kernel.paths.values())
+    watched = (path for path in kernel.paths.values() if not path.lun.lun.mount or path in kernel.mounts)
+    return reports(node) and any(path.nexus is nexus and kernel.carries(path) for path in watched)
 
 
 def connection_of(nexus):

@@ -62,7 +62,7 @@ def doctor(ctx: click.Context, output: str, *, here: bool) -> None:
 @click.argument("code", metavar="[ID|CODE]", required=False)
 @render.output_option()
 def explain_(code: str | None, output: str) -> None:
-    """Explain the current problem with this ID, or the finding with this CODE. Without one, list all findings."""
+    """Explain a problem by its ID, or a finding by its CODE. Without either, list all findings."""
     if code and _ID.fullmatch(code):
         found = asyncio.run(_problem(local.settings(click.get_current_context()), code))
         width = render.terminal_width()

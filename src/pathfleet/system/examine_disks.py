@@ -29,7 +29,8 @@ def disks(
     sysfs: Path, maps: Mapping[str, MapDevice], targets: Mapping[str, str]
 ) -> tuple[tuple[Disk, ...] | None, tuple[str, ...]]:
     """Return each disk that has a WWID or is a path of one of `maps`, and the reasons for missing facts."""
-    return in_sysfs(Sysfs(sysfs), maps, targets, mounts_below(sysfs.parent))
+    found, trouble = in_sysfs(Sysfs(sysfs), maps, targets, mounts_below(sysfs.parent))
+    return found, (f"cannot read {sysfs}/block",) if found is None else trouble
 
 
 def in_sysfs(

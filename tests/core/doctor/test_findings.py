@@ -379,7 +379,7 @@ def test_a_disk_in_use_names_the_blacklist_that_keeps_it_without_a_map() -> None
     files = (ConfFile("/etc/multipath.conf", f"blacklist {{\n\twwid {WWID}\n}}\n"),)
     examined = on_a(disks=(disk("sda", mounts=("/srv",)), disk("sdb")), maps=(), files=files)
     (finding,) = found(examined, "component-device-in-use")
-    assert finding.seen.endswith(f"mounted at /srv; the LUN has no map because of blacklist wwid '{WWID}'")
+    assert finding.seen.endswith(f"mounted at /srv; the LUN has 2 disks and no map because of blacklist wwid '{WWID}'")
 
 
 def test_reservation_keys_are_hidden() -> None:
