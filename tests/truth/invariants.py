@@ -90,8 +90,10 @@ class Watcher:
                 continue
             cell, wired = rows.get(lun.wwid, {}).get(host), self._wired[host, lun]
             shown = cell.state.value if cell else "absent"
-            if not hardware.reports(self._san.nodes[host], lun):
-                right = ("unknown",)
+            node = self._san.nodes[host]
+            if not hardware.reports(node, lun):
+                is_bare = node.powered and node.agent_runs and not node.kernel.maps and node.kernel.paths
+                right = ("missing",) if is_bare and shown == "missing" else ("unknown",)  # the kernel shows it
             elif not paths:
                 right = ("failed", "missing")
             elif not serving[host, lun]:
