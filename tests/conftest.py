@@ -50,6 +50,8 @@ gc.disable()
 _SLOW = (
     "etcd",
     "test_demo.py",
+    "truth/test_accept.py",
+    "truth/test_remedies.py",
     "cli/test_cluster.py",
     "cli/test_config_effect.py",
     "cluster/test_holders.py",

@@ -20,6 +20,7 @@ from pathfleet.cli.peers import Peers
 from pathfleet.cluster import config_record
 from pathfleet.cluster.accept import cover_following
 from pathfleet.core import typed
+from pathfleet.core.doctor.accepting import FOLLOWS
 from pathfleet.core.doctor.findings import listed
 from pathfleet.core.matrix.column import UNREAD_STATE
 from pathfleet.core.matrix.matrix import NodeRow
@@ -109,7 +110,7 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
         if accepts:
             render.print_line(f"accepted: {len(chosen)} LUN{'' if len(chosen) == 1 else 's'}")
             if any(lun.is_thinned for lun in chosen):
-                click.echo("also accepted: fewer paths than on other nodes, or a single point of failure", err=True)
+                click.echo(f"also accepted: {FOLLOWS}", err=True)
         elif not chosen:
             click.echo("nothing to accept: every expected LUN has all its paths", err=True)
         else:

@@ -6,6 +6,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
@@ -133,9 +134,14 @@ class Acceptor:
         former = problem.mute
         is_renewed = former and former.accepted and former.code == new.code and former.subject != mutes.LOWERED
         replaced = {new.key, former.key if former and is_renewed else None}
-        await doctor.change_mutes(
-            self._store, int(time.time()), lambda known: (*(each for each in known if each.key not in replaced), new)
-        )
+
+        def edit(known: tuple[Mute, ...]) -> tuple[Mute, ...]:
+            # other nodes can have the same problem, and have been accepted before
+            earlier = (each for each in known if each.key == new.key and each.accepted and not problem.cause)
+            affected = dict.fromkeys((*new.affected, *(part for each in earlier for part in each.affected)))
+            return (*(each for each in known if each.key not in replaced), replace(new, affected=tuple(affected)))
+
+        await doctor.change_mutes(self._store, int(time.time()), edit)
 
     async def _find(self, name: str, *, is_accepted: bool = False) -> tuple[Problem, Live]:
         """Return a problem of `status`, or else one that only the doctor finds."""
@@ -161,12 +167,11 @@ def _named(name: str, problems: Collection[Problem], *, is_accepted: bool) -> Pr
     accepted = [each for each in problems if each.mute and each.mute.accepted]
     former = [replace(each, id=each.id.replace(f":muted:{each.mute.subject}", "")) for each in accepted if each.mute]
     others = [each for each in problems if each not in accepted]
-    for choice in (accepted, former, others) if is_accepted else (problems, former):
-        try:
-            found = named(name, choice)
-        except NotFound:
-            continue
-        return next(each for each in problems if each.short_id == found.short_id)
+    choices = [(accepted, accepted), (former, accepted)]
+    choices.insert(len(choices) if is_accepted else 0, (others, others))
+    for shown, real in choices:
+        with suppress(NotFound):
+            return real[shown.index(named(name, shown))]
     return named(name, problems)
 
 

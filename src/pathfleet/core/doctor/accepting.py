@@ -24,15 +24,18 @@ from pathfleet.core.typed import in_order
 
 How = Literal["baseline", "replaced", "mute"]
 
-_OF_BASELINE: Final = ("luns-below-expected", "luns-missing", "nvme-controller-gone")
+_OF_BASELINE: Final = ("luns-below-expected", "luns-missing", "luns-without-map", "nvme-controller-gone")
 #: The problems that follow from fewer expected paths. Mutes of the first also cover `single-path` and `single-domain`.
-_FOLLOWING: Final = ("single-point-of-failure", "luns-below-peers")
+_FOLLOWING: Final = ("single-point-of-failure", "luns-below-peers", "no-optimized-path")
+FOLLOWS: Final = "fewer paths than on other nodes, no optimized path, or a single point of failure"
 #: The problems that any further loss of a path can hide. All others are hidden only if the LUN has no path left.
 _OF_PATHS: Final = (
     *_FOLLOWING,
-    *("single-path", "single-domain", "no-optimized-path", "luns-degraded", "luns-below-expected", "luns-marginal"),
+    *("single-path", "single-domain", "luns-degraded", "luns-below-expected", "luns-marginal"),
     *("luns-standby-only", "luns-non-optimal", "luns-mixed-priorities"),
 )
+#: Only the doctor sees a clock that is a little behind, so agents cannot tell that it is right again.
+_UNWATCHED: Final = ("clock-skew",)
 #: Stands for the node or the LUN of a problem that has none.
 _NONE: Final = ""
 
@@ -68,7 +71,8 @@ def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, r
     end = f"until {date} at the latest" if until else "until a date, which an error needs" if needs_date else None
     steps.append(f"Mute this {'advice' if problem.advice else problem.severity} {end or 'while it lasts'}.")
     quiet = "does not count in `doctor`" if problem.advice else "sends no alert and is OK in `status --one-line`"
-    steps.append(f"It {quiet}, unless it gets worse. The mute ends with the problem.")
+    ends = "" if problem.code in _UNWATCHED else " The mute ends with the problem."
+    steps.append(f"It {quiet}, unless it gets worse.{ends}")
     mute = acceptance(problem, examined, until or FOREVER, reason)
     return Plan(problem, "mute", tuple(steps), mute=mute, needs_date=needs_date)
 
@@ -156,9 +160,10 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
 def _kept(column: Column, wwid: str, examined: Examined) -> str | None:
     map_, expected = column.maps.get(wwid), examined.expectations.get(wwid)
     if map_ is None and expected and expected.on(column.node):
-        return ("a storage" if expected.storages else "the configuration") + " expects {lun} on {node}"
+        where = "storage.cfg" if expected.storages else "multipath.cfg"
+        return f"{where} expects {{lun}} on {{node}}; if the LUN is gone for good, change that file"
     if map_ and expected and map_.paths_total < (expected.paths or 0):
-        return "the configuration sets `paths-expected` for {lun}"
+        return "multipath.cfg sets `paths-expected` for {lun}; if the paths are gone for good, lower it"
     if map_ and not map_.paths_active:
         return "{lun} still has a map on {node}, but no working path"
     return None if _lacks_paths(column, wwid) else "{node} does not expect more of {lun} than it has"
@@ -180,7 +185,7 @@ def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
         steps.append(f"Expect {count(now, 'path')} instead of {before} for {which}." if now else f"Forget {which}.")
     thinned = {node: left for node, of in luns.items() if (left := of.intersection(examined.columns[node].maps))}
     if thinned:
-        steps.append("Accept that these LUNs have fewer paths than on other nodes, or a single point of failure.")
+        steps.append(f"Accept for these LUNs {FOLLOWS}.")
     steps.append("What returns is expected again. If you wait for a repair, accept it with a date instead.")
     return Plan(problem, "baseline", tuple(steps), luns, thinned)
 
@@ -235,7 +240,7 @@ def absent(mute: Mute, examined: Examined, san: Fabric) -> Places:
     """Return the places of an acceptance that are known not to have its problem now."""
     rules = [rule for rule in RULES if mute.code in (rule.code, *rule.muted_with)]
     matches, failed = run(replace(examined, mutes=()), rules)
-    if failed or mute.code not in BY_CODE or examined.store_trouble or not examined.quorate:
+    if failed or mute.code not in BY_CODE.keys() - _UNWATCHED or examined.store_trouble or not examined.quorate:
         return {}
     present = _places(cell for _, match in matches for cell in _meant(mute, match, examined))
     places = {node: left for node, luns in _whole(mute).items() if (left := luns.difference(present.get(node, ())))}
@@ -282,7 +287,7 @@ def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:
 
 def _hidden(code: str, examined: Examined) -> Places:
     """Return the LUNs by node on which a wider problem or a window can hide the problems with this code."""
-    effects, codes = ["no-path", "unknown"], ["luns-failed", "luns-missing", "luns-unknown"]
+    effects, codes = ["no-path", "unknown"], ["luns-failed", "luns-missing", "luns-without-map", "luns-unknown"]
     if code in _OF_PATHS:
         effects, codes = [*effects, "fewer-paths", "marginal"], [*codes, "luns-degraded", "luns-below-expected"]
     explained = (*examined.planned.cells, *(each for cause in examined.causes for each in cause.cells))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
@@ -284,6 +285,7 @@ def _problem(
         action=filled(rule.action, match),
         note=match.note,
     )
+    found = _runnable(found, match)
     ids = {"store": ["store"], "node": [f"daemon:{match.subject}", f"report:{match.subject}"], None: []}
     same = [match.subject] if match.kind == "cause" else ids[rule.cause]
     cause = next((causes.pop(name) for name in same if name in causes), None)
@@ -293,6 +295,19 @@ def _problem(
     found = replace(found, id=cause.id, cause=cause.id, title=cause.title, since=cause.since, settled=cause.settled)
     action = action_of(cause) if match.kind == "cause" else found.action
     return replace(found, cells=cells, detail=cause.effect, remedy=cause.remedy, action=action, note=cause.note)
+
+
+def _runnable(problem: Problem, match: Match) -> Problem:
+    """Return a problem of several LUNs or nodes with commands for the first of them."""
+    if not match.broken:
+        return problem
+    first = Match("lun", match.broken[0].wwid, "", (match.broken[0].node,))
+    remedy, action = (
+        re.sub(r"`pathfleet [^`]*`", lambda command: filled(command[0], first), text)
+        for text in (problem.remedy, problem.action)
+    )
+    is_partial = remedy.count("WWID") < problem.remedy.count("WWID")
+    return replace(problem, remedy=remedy + " Do the same for the other LUNs." * is_partial, action=action)
 
 
 def _judged(rule: Rule, match: Match, *, is_audit: bool) -> tuple[Severity, Plugin]:

@@ -23,6 +23,10 @@ from pathfleet.core.report import examination
 _FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
 #: Nodes follow a resize or a rename one after the other.
 _FOLLOW_SECONDS = 600
+_NAME_IT = (
+    "Run `pathfleet config lun add WWID --alias NAME`, or `pathfleet config alias WWID NAME` if the LUN is on the "
+    "allowlist."
+)
 _ALIASES = "Give each LUN the same `alias` on all nodes, or open LUNs only by WWID."
 _RESIZE = "If the LUN grew on the array, rescan its paths, and run `multipathd resize map NAME`."
 
@@ -266,7 +270,7 @@ def unmanaged_map(examined: Examined) -> Iterator[Match]:
     "friendly-names",
     "warning",
     "Each node names this map on its own (mpatha, …). On another node, the name may belong to a different LUN.",
-    "Run `pathfleet config lun add WWID`. To give the LUN a name, run `pathfleet config alias WWID NAME`.",
+    _NAME_IT,
     title="{luns} {have} a name such as mpatha on {nodes}",
     action="give shared LUNs an alias",
     is_advice=True,
@@ -288,7 +292,7 @@ def friendly_names(examined: Examined) -> Iterator[Match]:
     "alias-conflict",
     "error",
     "Several LUNs have the same name. Programs that open a LUN by this name may write to the wrong one.",
-    "Run `pathfleet config alias WWID NAME` for each LUN, and remove aliases from the local files of nodes.",
+    f"{_NAME_IT} Give each LUN its own name, and remove aliases from the local files of nodes.",
     title="{luns} {have} the name of another LUN on {nodes}",
     action="give each LUN its own alias",
     plugin="WARNING",
@@ -314,7 +318,7 @@ def alias_conflict(examined: Examined) -> Iterator[Match]:
     "alias-differs",
     "warning",
     "Nodes have different names for the LUN. A reference by name works only on some nodes.",
-    "Run `pathfleet config alias WWID NAME`. To use no alias, run `pathfleet config unset --wwid WWID alias`.",
+    f"{_NAME_IT} To use no alias, remove it from the local files and the cluster configuration.",
     title="{luns} {have} different names on {nodes}",
     action="give the LUN one alias",
     delay=_FOLLOW_SECONDS,

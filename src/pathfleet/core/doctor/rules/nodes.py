@@ -302,7 +302,8 @@ def name_kept(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items() if not examined.by_proxmox else ():
         kept = column.published.applied.kept if _reports_config(column) and column.published.applied else ()
         if kept:
-            yield on_node(node, listed(f"{each.name} instead of {each.wanted} (LUN {each.wwid})" for each in kept))
+            seen = listed(f"{each.name} instead of {each.wanted} (LUN {each.wwid})" for each in kept)
+            yield replace(on_node(node, seen), names={"WWID": kept[0].wwid, "NAME": kept[0].wanted})
 
 
 @rule(

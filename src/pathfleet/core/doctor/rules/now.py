@@ -145,7 +145,7 @@ def no_quorum(examined: Examined) -> Iterator[Match]:
     "store-file-damaged",
     "error",
     "A file of the store cannot be decoded, so its tokens, alert routes, mutes or records do not work.",
-    "Restore a backup with `pathfleet store restore`, or move the file aside with `pathfleet store repair`.",
+    "Restore a backup with `pathfleet store restore FILE`, or move the file aside with `pathfleet store repair`.",
     title="A file of the cluster store is damaged",
     action="restore a backup",
     plugin="WARNING",
@@ -236,12 +236,12 @@ luns_missing = _luns(
     "error",
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
     "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`. "
-    "If you removed the LUN on purpose, run `pathfleet baseline accept WWID`.",
+    "If you removed the LUN on purpose, run `pathfleet accept luns-missing`.",
     title="{luns} {are} missing on {nodes}",
     action="check the mapping on the array",
     groups=(PATHS, TOGETHER),
     for_nvme="Check that the array maps the namespace to the host NQN of NODE, and that `nvme list-subsys` there has "
-    "its subsystem. If you removed the namespace on purpose, run `pathfleet baseline accept WWID`.",
+    "its subsystem. If you removed the namespace on purpose, run `pathfleet accept luns-missing`.",
     without_agent="Check that the array maps the LUN to NODE. Then run `rescan-scsi-bus.sh`.",
 )
 
@@ -250,7 +250,7 @@ luns_without_map = _luns(
     "error",
     "The node has the disks of a LUN, but no longer its map. Services cannot open the LUN, or use a single path.",
     "On NODE, run `systemctl enable --now multipathd`. If it runs, stop what uses the disks, and run `multipath -a "
-    "WWID` and `multipathd reconfigure`. If the LUN needs no map, run `pathfleet baseline accept WWID`.",
+    "WWID` and `multipathd reconfigure`. If the LUN needs no map, run `pathfleet accept luns-without-map`.",
     title="{luns} {have} disks but no map on {nodes}",
     action="check multipathd and its wwids file",
     groups=(PATHS, TOGETHER),
@@ -414,7 +414,7 @@ luns_below_expected = _luns(
     "luns-below-expected",
     "warning",
     "The LUN has fewer paths than expected. The others have disappeared from the node.",
-    "Repair sessions, cables or zones. To accept fewer paths, run `pathfleet baseline accept WWID`.",
+    "Repair sessions, cables or zones. To accept fewer paths, run `pathfleet accept luns-below-expected`.",
     title="{luns} {have} fewer paths than expected on {nodes}",
     action="check sessions, cables and zones",
     groups=(PATHS,),

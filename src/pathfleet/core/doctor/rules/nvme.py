@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, filled, listed, on_node, rule
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.nvme import NvmeInfo
@@ -15,6 +15,7 @@ from pathfleet.core.typed import in_order
 
 #: Two NQNs have up to 446 characters.
 _COMMAND_LIMIT = 1000
+_ON_PURPOSE = "If the controller is gone on purpose, run `pathfleet accept nvme-controller-gone:NODE`."
 
 
 def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
@@ -28,8 +29,7 @@ def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
     "nvme-controller-gone",
     "warning",
     "An NVMe controller was disconnected, or its `ctrl_loss_tmo` has ended. The kernel never connects it again.",
-    "Repair the connection, then run `nvme connect` on NODE. If the controller is gone on purpose, run `pathfleet "
-    "baseline accept` for its namespaces.",
+    f"Repair the connection, then run `nvme connect` on NODE. {_ON_PURPOSE}",
     title="{nodes} needs a new NVMe connect",
     action="repair the connection, then connect",
     without_agent="Repair the connection, then run `nvme connect` on NODE.",
@@ -44,7 +44,8 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
         if all(each.isprintable() and "`" not in each and len(each) < _COMMAND_LIMIT for each in commands):
             steps = " and ".join(f"`{each}`" for each in commands) + (f" and {told.more} more" if told.more else "")
             remedy = f"Repair the connection, then run on {node} {steps}. Add the keys if the array needs any."
-            found = replace(found, remedy=remedy)
+            on_purpose = f" {filled(_ON_PURPOSE, found)}" if examined.captures is None else ""
+            found = replace(found, remedy=remedy + on_purpose)
         yield found
 
 

@@ -1,0 +1,189 @@
+"""`pathfleet accept` in the lab, with real agents."""
+
+import asyncio
+import time
+
+import httpx2
+import pytest
+
+from tests.truth.admin import FC, ISCSI, NVME, rehearse, site
+
+#: An acceptance ends within this time after its problem.
+ENDED = 155
+
+
+def in_lab(*arrays):
+    def decorate(test):
+        @pytest.mark.parametrize("array", arrays or [FC], ids=lambda array: array.split('"')[1])
+        def timed(array):
+            rehearse(site(array, hosts=2), test)
+
+        return timed
+
+    return decorate
+
+
+async def accepts(admin, code, options=""):
+    found = await admin.reads(f"accept {(await admin.problem(code))['short-id']} {options}", code=0)
+    assert found["done"], found
+    return found
+
+
+async def muted(admin):
+    return {each["code"] for each in await admin.reads("doctor mutes")}
+
+
+async def post(admin, path, **body):
+    headers = {"Authorization": f"Bearer {admin.demo.link.token}"}
+    async with httpx2.AsyncClient(headers=headers, trust_env=False, timeout=None) as client:
+        return await client.post(f"{admin.demo.address('pve1')}/api2/json{path}", json=body)
+
+
+@in_lab(FC, ISCSI, NVME)
+async def test_paths_that_are_gone_lower_the_baseline_and_nothing_follows(admin):
+    await admin.breaks("pve2-hba0", "logout", wait=12)
+    name = (await admin.problem("part-down"))["short-id"]
+    shown = await admin.types(f"accept {name} --dry-run")
+    assert "Expect 2 paths instead of 4 for 3 LUNs on pve2" in shown.out
+    assert (await admin.types(f"accept {name}", answers="n", code=69)).err.endswith("nothing was changed\n")
+    assert await admin.verdict() == "WARNING"
+    assert (await accepts(admin, "part-down"))["how"] == "baseline"
+    assert await admin.verdict() == "OK"
+    assert "accepted the paths of" in (await admin.types("config history")).out
+    await admin.types("doctor")
+    await admin.types("accept single-point-of-failure:pve2 --undo")
+    await admin.until(lambda found: found[0]["plugin"] == "WARNING")
+
+
+@in_lab()
+async def test_the_released_baseline_accept_still_leads_to_ok(admin):
+    await admin.breaks("pve2-hba0>array1-ct0-p0", "logout", wait=3)
+    await admin.types("baseline accept --all --node pve2")
+    await admin.until(lambda found: (found[0]["code"], found[0]["plugin"]) == ("luns-below-peers", "OK"))
+    await admin.breaks("pve2-hba0", "logout", wait=3)
+    await admin.breaks("pve2-hba1>array1-ct0-p1", "logout", wait=3)
+    await admin.breaks("pve2", "agent", wait=1)
+    await admin.types("baseline accept --all", on="pve2")
+    await admin.repairs("pve2", "agent", wait=3)
+    await admin.until(lambda found: {each["plugin"] for each in found} == {"OK"})
+    await admin.types("doctor")
+    for part in ("pve2-hba0", "pve2-hba1"):
+        await admin.repairs(part, "logout", wait=0)
+    await admin.repairs("pve2-hba1>array1-ct0-p1", "logout", wait=ENDED + 15)
+    assert await muted(admin) == set()
+
+
+@in_lab()
+async def test_a_date_mutes_and_keeps_the_baseline(admin):
+    await admin.breaks("pve2-hba0", "logout", wait=12)
+    assert (await accepts(admin, "part-down", "--days 3 --reason 'spare is ordered'"))["how"] == "mute"
+    (mute,) = await admin.reads("doctor mutes")
+    assert (mute["reason"], bool(mute["author"])) == ("spare is ordered", True)
+    assert set((await admin.reads("baseline show --node pve2"))["paths"].values()) == {4}
+    assert await admin.verdict() == "OK"
+
+
+@in_lab()
+async def test_the_baseline_stays_where_lowering_it_is_wrong_or_does_not_help(admin):
+    async def reason(code):
+        found = await admin.reads(f"accept {(await admin.problem(code))['short-id']} --dry-run")
+        assert found["how"] == "mute"
+        return found["steps"][0]
+
+    await admin.types("maintenance start fabric:A --for 1h --reason update --yes")
+    await admin.breaks("switch-a", "logout", wait=12)
+    assert "a maintenance window waits" in await reason("part-down")
+    await admin.types("maintenance end --force")
+    await admin.breaks("pve2-hba1>array1-ct0-p1", "logout", wait=12)
+    assert "for another cause" in await reason("part-down")
+    for part in ("switch-a", "pve2-hba1>array1-ct0-p1"):
+        await admin.repairs(part, "logout", wait=3)
+    await admin.breaks("vm1", "unused", wait=0)
+    await admin.loses("vm1", "pve2")
+    assert "storage.cfg expects" in await reason("luns-missing")
+
+
+@in_lab()
+async def test_a_muted_error_needs_a_date_and_another_lun_alerts(admin):
+    for lun in ("vm1", "vm2"):
+        await admin.breaks(lun, "unused", wait=0)
+    await admin.loses("vm1", "pve2")
+    name = (await admin.problem("luns-missing"))["short-id"]
+    assert "add --days or --until" in (await admin.types(f"accept {name}", code=64)).err
+    path = "/cluster/multipath/problems/accept"
+    assert (await post(admin, path, id=name, **{"dry-run": True})).json()["data"]["needs-date"]
+    assert [*(await post(admin, path, id=name)).json()["errors"]] == ["until"]
+    assert (await post(admin, path, id=name, until=1)).status_code == 409
+    assert (await post(admin, path, id="none")).status_code == 404
+    assert await muted(admin) == set()
+    assert (await post(admin, path, id=name, until=int(time.time()) + 3600)).json()["data"]["done"]
+    assert await admin.verdict() == "OK"
+    await admin.types(f"accept {name} --days 2")
+    assert len(await admin.reads("doctor mutes")) == 1
+    await admin.loses("vm2", "pve2")
+    assert await admin.verdict() == "CRITICAL"
+    await admin.types(f"accept {name} --undo")
+    assert await muted(admin) == set()
+
+
+@in_lab()
+async def test_a_part_that_came_and_went_counts_as_replaced(admin):
+    await admin.flaps("pve2-hba0")
+    assert (await accepts(admin, "part-unsteady"))["how"] == "replaced"
+    assert (await admin.verdict(), await muted(admin)) == ("OK", set())
+
+
+@in_lab()
+async def test_an_acceptance_outlasts_reboots_and_wider_failures_but_not_its_problem(admin):
+    await admin.breaks("pve2-hba0", wait=12)
+    await accepts(admin, "part-down")
+    await admin.breaks("pve2", wait=ENDED)
+    await admin.repairs("pve2", wait=20)
+    await admin.restarts("pve1")
+    assert (await admin.verdict(), await muted(admin)) == ("OK", {"part-down"})
+    await admin.breaks("switch-a", wait=ENDED)
+    assert (await admin.verdict(), await muted(admin)) == ("WARNING", {"part-down"})
+    await admin.repairs("switch-a", wait=30)
+    assert await admin.verdict() == "OK"
+    await admin.repairs("pve2-hba0", wait=ENDED + 15)
+    assert await muted(admin) == set()
+    await admin.breaks("pve2-hba0", wait=12)
+    assert await admin.verdict() == "WARNING"
+
+
+@in_lab()
+async def test_an_accepted_warning_alerts_when_it_becomes_an_error(admin):
+    await admin.breaks("switch-a", wait=12)
+    name = (await accepts(admin, "part-down"))["id"]
+    await admin.breaks("pve2-hba1", wait=12)
+    assert [each["plugin"] for each in await admin.problems() if each["id"] == name] == ["CRITICAL"]
+
+
+@in_lab()
+async def test_luns_that_recover_leave_an_acceptance(admin):
+    for lun in ("vm1", "vm2"):
+        await admin.breaks(lun, "suspend", "pve2", wait=0)
+    await admin.until(lambda found: found[0]["title"].startswith("2 LUNs"))
+    await accepts(admin, "luns-suspended")
+    await admin.repairs("vm1", "suspend", wait=ENDED + 15)
+    assert await admin.verdict() == "OK"
+    await admin.breaks("vm1", "suspend", "pve2", wait=15)
+    assert await admin.verdict() == "WARNING"
+
+
+@in_lab()
+async def test_a_node_in_repair_and_its_advice_stay_accepted(admin):
+    await admin.until(lambda found: found and len(found[0]["nodes"]) == 2)
+    await accepts(admin, "recheck-wwid-off")
+    await admin.breaks("pve2")
+    await admin.types("doctor mute node-not-reporting --days 1 --reason repair")
+    assert await admin.verdict() == "UNKNOWN"
+    assert "is not accepted" in (await admin.types("accept report:pve2 --undo", code=69)).err
+    await admin.types("accept report:pve2")
+    await admin.types("doctor unmute node-not-reporting")
+    await asyncio.sleep(ENDED)
+    assert (await admin.verdict(), await muted(admin)) == ("OK", {"node-not-reporting", "recheck-wwid-off"})
+    await admin.repairs("pve2", wait=5)
+    await admin.types("config set recheck-wwid=yes --no-canary --yes")
+    await asyncio.sleep(ENDED + 30)
+    assert await muted(admin) == set()

@@ -1,0 +1,420 @@
+"""Each remedy that is a pathfleet command runs as it is printed, and ends its problem."""
+
+from __future__ import annotations
+
+import ast
+import asyncio
+import re
+from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+import pytest
+
+from pathfleet import cli, core
+from pathfleet.core.doctor.rules import RULES
+from pathfleet.lab.faults import inflict, relieve
+from pathfleet.store import open_store, sqlite
+from tests.proxmox import demo as proxmox
+from tests.truth.admin import NVME, Admin, rehearse, site
+
+#: The commands that change nothing.
+SHOWING = {
+    *("node", "top", "impact", "history", "doctor"),
+    *("store check", "config show", "config status", "cluster members"),
+}
+#: The commands that no case runs, and why.
+UNTESTED = {
+    ("version-defects", "doctor mute"): "a mute is no remedy",
+    ("luns-failed", "storage retire"): "it refuses a LUN without paths",
+    ("path-of-another-lun", "storage rescan"): "no disk of the lab answers an INQUIRY",
+    ("too-many-voters", "cluster demote"): "it needs eight members of etcd, each on a machine with systemd",
+    ("too-many-voters", "cluster settings"): "it needs eight members of etcd, each on a machine with systemd",
+    ("no-quorum", "cluster members"): "the store of the lab is no etcd",
+}
+#: The values that an admin chooses.
+CHOICES = {"NAME": "chosen", "NAMES": "pve1,pve2", "PART": "fabric:A"}
+SAN, LUNS = site(hosts=2), ("vm1", "vm2", "spare")
+
+
+@dataclass
+class Case:
+    """`arrange` creates the problem. It can return the steps that the remedy has before the command."""
+
+    code: str
+    command: str
+    arrange: Callable[[Admin], Awaitable[Callable[[], Awaitable[None]] | None]]
+    san: str = SAN
+    on: str = "pve1"
+    on_proxmox: bool = False
+
+
+CASES: list[Case] = []
+
+
+def case(code, *commands, **more):
+    def add(arrange):
+        CASES.extend(Case(code, command, arrange, **more) for command in commands)
+        return arrange
+
+    return add
+
+
+def commands_in(*texts):
+    return [*dict.fromkeys(each for text in texts for each in re.findall(r"`(pathfleet [^`]*)`", text))]
+
+
+def name_of(line):
+    """Return the words of a command line that name the command."""
+    command, names = cli.pathfleet, []
+    for word in line.split()[1:]:
+        if not (isinstance(command, click.Group) and (command := command.get_command(click.Context(command), word))):
+            break
+        names.append(word)
+    return " ".join(names)
+
+
+async def write(admin, name, content):
+    """Write a file of the store as another program would."""
+    async with open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store:
+        before = await store.read(name)
+        await store.swap(name, content.encode(), before.revision if before else None)
+
+
+async def configures(admin, *lines):
+    for line in lines:
+        await admin.types(f"config {line} --no-canary --yes")
+    await admin.until(lambda found: all(each["code"] != "rollout" for each in found))
+
+
+async def local_file(admin, text, *hosts):
+    """Give hosts a local file that multipathd has read."""
+    for host in hosts or admin.demo.san.nodes:
+        directory = admin.directory / "etc" / host / "multipath" / "conf.d"
+        directory.mkdir(exist_ok=True)
+        (directory / "local.conf").write_text(text)
+        inflict(admin.demo.san, "dead", host)
+        relieve(admin.demo.san, "dead", host)
+
+
+@case("store-file-damaged", "store repair", "store restore")
+async def _damaged_file(admin):
+    admin.choices["FILE"] = str(admin.directory / "backup")
+    await admin.types(f"store backup {admin.choices['FILE']}")
+    await write(admin, "doctor-mutes.json", "{")
+
+
+@case("maintenance", "maintenance end")
+async def _window(admin):
+    await admin.types("maintenance start fabric:A --for 1h --reason update --yes")
+    await asyncio.sleep(30)
+
+
+@case("part-down", "maintenance end")
+async def _planned_loss(admin):
+    await admin.types("maintenance start fabric:A --for 1h --reason update --yes")
+    await admin.breaks("switch-a", wait=5)
+    return lambda: admin.repairs("switch-a")
+
+
+@case("maintenance-overdue", "maintenance extend")
+async def _overdue_window(admin):
+    await admin.types("maintenance start fabric:A --for 10s --reason update --yes")
+    await admin.breaks("switch-a", wait=15)
+
+
+@case("part-unsteady", "fabric replaced")
+async def _flapping_port(admin):
+    await admin.flaps("pve2-hba0")
+
+
+@case("luns-missing", "accept", "storage rescan")
+async def _removed_lun(admin):
+    await admin.loses("spare", "pve2")
+
+
+@case("luns-missing", "accept", san=site(NVME, hosts=2))
+async def _removed_namespace(admin):
+    await admin.breaks("spare", "unmap", wait=2)
+    await admin.loses("spare", "pve2")
+
+
+@case("luns-without-map", "accept")
+async def _blacklisted_lun(admin):
+    await local_file(admin, f"blacklist {{\n wwid {admin.wwid('spare')}\n}}\n", "pve2")
+    await admin.breaks("pve2", wait=1)
+    await admin.repairs("pve2", wait=3)
+
+
+@case("luns-below-expected", "accept")
+async def _paths_lost_before_the_start(admin):
+    await admin.expects_more_paths("pve2")
+
+
+@case("nvme-controller-gone", "accept", san=site(NVME, hosts=2))
+async def _disconnected_controller(admin):
+    await admin.breaks("array1-ct0-p0", "logout", wait=15)
+
+
+@case("node-not-reporting", "store forget")
+async def _node_that_is_gone(admin):
+    await admin.breaks("pve2")
+
+
+@case("last-report-failed", "store forget")
+async def _node_that_failed_and_is_gone(admin):
+    await admin.breaks("vm1", "unmap", "pve2", wait=10)
+    await admin.breaks("pve2")
+
+
+@case("single-point-of-failure", "storage rescan")
+async def _node_on_one_port(admin):
+    await _never_scanned(admin, "pve2-hba0>")
+
+
+@case("luns-below-peers", "storage rescan")
+async def _node_with_fewer_paths(admin):
+    await _never_scanned(admin, "pve2-hba0>array1-ct0-p0")
+
+
+async def _never_scanned(admin, part):
+    admin.deletes("pve2", lambda path: path.nexus.name.startswith(part))
+    await asyncio.sleep(3)
+    await admin.types("baseline accept --all", on="pve2")
+    await write(admin, "doctor-mutes.json", "{}")
+
+
+@case("map-size-differs", "storage grow")
+async def _grown_luns(admin):
+    for lun in ("vm1", "vm2"):
+        await admin.breaks(lun, "resize", "20G", wait=0)
+    await admin.restarts("pve2")
+
+
+@case("size-differs", "storage grow")
+async def _lun_grown_on_one_node(admin):
+    await admin.breaks("vm1", "resize", "20G", wait=0)
+    await admin.multipathd("pve1").ask(f"resize map {admin.wwid('vm1')}")
+
+
+@case("lun-not-configured", "config lun add", "config import")
+async def _unlisted_lun(admin):
+    await configures(admin, f"lun add {admin.wwid('vm1')}", f"lun add {admin.wwid('vm2')}")
+
+
+@case("map-not-allowed", "config lun add")
+@case("storage-lun-not-configured", "config lun add", "config import")
+async def _luns_in_no_wwids_file(admin):
+    await configures(admin, f"lun add {admin.wwid('spare')}")
+    file = admin.directory / "etc/pve2/multipath/wwids"
+    file.write_text("".join(each for each in file.read_text().splitlines(True) if admin.wwid("spare") in each))
+    await admin.restarts("pve2")
+
+
+@case("lun-names-unknown-node", "config lun set")
+async def _misspelled_node(admin):
+    await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tnodes pve1,pve9\n")
+
+
+def case_of_names(code):
+    """Add a case for LUNs that are on the allowlist, and one for others."""
+
+    def add(arrange):
+        async def listed(admin):
+            await write(admin, "multipath.cfg", "".join(f"wwid: {admin.wwid(each)}\n\n" for each in LUNS))
+            await arrange(admin)
+
+        case(code, "config alias")(listed)
+        return case(code, "config lun add")(arrange)
+
+    return add
+
+
+@case_of_names("friendly-names")
+async def _friendly_names(admin):
+    await local_file(admin, "defaults {\n user_friendly_names yes\n}\n")
+
+
+def _alias(wwid, name):
+    return f"multipaths {{\n multipath {{\n wwid {wwid}\n alias {name}\n }}\n}}\n"
+
+
+@case_of_names("alias-differs")
+async def _two_names(admin):
+    await local_file(admin, _alias(admin.wwid("vm1"), "disk"), "pve1")
+    await local_file(admin, _alias(admin.wwid("vm1"), "data"), "pve2")
+
+
+@case_of_names("alias-conflict")
+async def _one_name(admin):
+    await local_file(admin, _alias(admin.wwid("vm1"), "data"), "pve1")
+    await local_file(admin, _alias(admin.wwid("vm2"), "data"), "pve2")
+
+
+@case("name-kept", "config alias")
+async def _unconfirmed_name(admin):
+    await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\talias data\n")
+
+
+@case("queues-for-ever", "config set")
+async def _queueing_nodes(admin):
+    await local_file(admin, "defaults {\n no_path_retry queue\n}\n")
+    await admin.restarts("pve2")
+
+
+@case("queues-for-ever", "config lun set")
+async def _queueing_lun(admin):
+    await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tno-path-retry queue\n")
+
+
+@case("config-not-applied", "config apply")
+async def _failed_rollout(admin):
+    for host in admin.demo.san.nodes:
+        await local_file(admin, "defaults {\n polling_interval 5\n}\n", host)
+        (admin.directory / "etc" / host / "multipath/conf.d/zz-pathfleet-10-baseline.conf").mkdir()
+    await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n")
+
+    async def repair():
+        for each in admin.directory.glob("etc/*/multipath/conf.d/zz-pathfleet-10-baseline.conf"):
+            each.rmdir()
+
+    return repair
+
+
+@case("recheck-wwid-off", "config set")
+async def _defaults(_):
+    pass
+
+
+@case("state-unreadable", "baseline accept", on="pve2")
+async def _damaged_state(admin):
+    (admin.directory / "pve2/maps.json").write_text("{")
+    await admin.restarts("pve2")
+
+
+@case("local-config-conflict", "config import", on="pve2")
+async def _local_override(admin):
+    await configures(admin, "set no-path-retry=12")
+    await local_file(admin, "overrides {\n no_path_retry 24\n}\n", "pve2")
+    await admin.restarts("pve2")
+
+
+@case("drop-ins-outrank-proxmox", "config migrate", on_proxmox=True)
+@case("settings-ignored-by-proxmox", "config migrate", on_proxmox=True)
+async def _upgraded_proxmox(admin):
+    await configures(admin, f"lun add {admin.wwid('vm1')}", "set no-path-retry=24")
+    await asyncio.sleep(15)
+    for host in admin.demo.san.nodes:
+        proxmox.reporter(host).touch()
+
+
+class _Proxmox(proxmox.Cluster):
+    cycle_seconds = 0.5
+
+    async def _fill_store(self):
+        await super(proxmox.Cluster, self)._fill_store()
+
+
+def typed(admin, line):
+    """Return a printed command with the admin's choices. It has no other placeholder."""
+    chosen = re.sub(r"\b[A-Z]{3,}\b", lambda word: {**CHOICES, **admin.choices}.get(word[0], word[0]), line)
+    assert not re.search(r"\b[A-Z]{3,}\b", chosen), line
+    return chosen
+
+
+async def show(admin, line, on="pve1"):
+    ran = await admin.types(typed(admin, line), on=on, code=None)
+    assert ran.code in range(4), (line, ran)
+    assert ran.out, (line, ran)
+
+
+def is_open(line, problems):
+    """Return whether a command has yet to take effect, because no problem has moved on to another LUN or node."""
+    printed = commands_in(*(each["remedy"] for each in problems))
+    return bool(problems) and (line in printed or name_of(line) not in map(name_of, printed))
+
+
+async def follow(admin, one):
+    """Follow the remedy of each problem with the code, until none is left."""
+    before = await one.arrange(admin)
+    ran = []
+
+    def left(problems):
+        return [each for each in problems if each["code"] == one.code]
+
+    problems = left(await admin.until(left))
+    if before:
+        await before()
+    while problems:
+        printed = commands_in(problems[0]["remedy"], problems[0]["action"])
+        if one.command not in map(name_of, printed):  # `status` has the shorter remedy of a node's cause
+            printed = commands_in(*(each["remedy"] for each in left((await admin.reads("doctor"))["findings"])))
+        assert one.command in map(name_of, printed), problems
+        line = next(each for each in printed if name_of(each) == one.command)
+        assert line not in ran, problems
+        for other in printed if not ran else ():
+            if name_of(other) in SHOWING:
+                await show(admin, other, one.on)
+        admin.choices["NAME"] = f"lun{len(ran)}"
+        with admin.hurrying() if one.on_proxmox else nullcontext():
+            await admin.types(typed(admin, line), on=one.on, answers="y")
+        ran.append(line)
+        found = await admin.until(lambda found: not is_open(line, left(found)))  # noqa: B023
+        problems = left(found)
+
+
+@pytest.mark.parametrize("one", CASES, ids=lambda each: f"{each.code}, {each.command}")
+def test_a_printed_command_ends_its_problem(one, monkeypatch):
+    if not one.on_proxmox:
+        return rehearse(one.san, lambda admin: follow(admin, one))
+
+    def prepared(topology, directory):
+        monkeypatch.setattr(proxmox, "DIRECTORY", directory)
+        return _Proxmox.prepared(topology, directory)
+
+    monkeypatch.setattr(proxmox, "UPGRADED", ())
+    monkeypatch.setattr(sqlite, "SQLiteStore", proxmox.Shared)
+    return rehearse(one.san, lambda admin: follow(admin, one), prepared)
+
+
+def of_rules():
+    return {(rule.code, each) for rule in RULES for each in commands_in(rule.remedy, rule.action, rule.for_nvme)}
+
+
+def in_source():
+    """Yield the commands in the texts of rules and causes, including those that are only built for a match."""
+    directory = Path(core.__file__).parent
+    causes = (directory / f"fabric/{name}.py" for name in ("texts", "actions", "slow", "document", "maintenance"))
+    for file in (*directory.glob("doctor/rules/*.py"), *causes):
+        tree = ast.parse(file.read_text())
+        for node in ast.walk(tree):
+            if isinstance(node, ast.JoinedStr):
+                yield from commands_in(
+                    "".join(
+                        str(getattr(each, "value", "")) if isinstance(each, ast.Constant) else "VALUE"
+                        for each in node.values
+                    )
+                )
+            elif isinstance(node, ast.Constant) and isinstance(node.value, str):
+                yield from commands_in(node.value)
+
+
+def test_each_command_that_changes_something_has_a_case():
+    covered = {(each.code, each.command) for each in CASES} | UNTESTED.keys()
+    printed = {(code, name_of(line)) for code, line in of_rules()}
+    assert {each for each in printed - covered if each[1] not in SHOWING} == set()
+    assert UNTESTED.keys() <= printed
+    # an audit has no agents, so its only command is another audit
+    assert {name_of(line) for line in in_source()} - {name for _, name in covered} - SHOWING == {"audit"}
+
+
+def test_each_command_that_only_shows_something_runs():
+    async def work(admin):
+        admin.choices |= {"NODE": "pve2", "VALUE": "pve2"}
+        untested = {name for _, name in UNTESTED}
+        for line in sorted({line for line in in_source() if name_of(line) in SHOWING - untested}):
+            await show(admin, line)
+
+    rehearse(SAN, work)
