@@ -160,6 +160,8 @@ def test_lvm_on_a_disk_that_should_be_a_path_is_found() -> None:
     (finding,) = found(on_a(disks=(disk("sda"), stolen)), "lvm-on-component-device")
     assert finding.subject == WWID
     assert "the path sdb on a" in finding.seen
+    assert "`vgchange -ay vg`" in finding.remedy
+    assert "`dmsetup remove vg-x`" in finding.remedy
 
 
 def test_lvm_on_a_partition_of_a_path_is_found() -> None:

@@ -12,6 +12,7 @@ from pathfleet.core.fabric.naming import count
 from pathfleet.core.facts import Disk, LvmDevice, NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.volumes import volume_of_dm
 
 
 def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Disk]]:
@@ -37,7 +38,8 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     "error",
     "LVM uses a single path of a LUN instead of its map. If this path fails, all I/O fails. If the map is also in "
     "use, data can be destroyed.",
-    "On NODE, stop everything that uses the volume group, and run `vgchange -an GROUP`. Reject path devices in "
+    "On NODE, stop everything that uses the volume group, and run `vgchange -an GROUP`. If LVM does not find the "
+    "group, remove each active volume, as with `dmsetup remove VOLUME`. Reject path devices in "
     "lvm.conf (finding `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`.",
     title="LVM uses a single path of {luns} on {nodes}",
     action="move the volume group to the map",
@@ -55,11 +57,13 @@ def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
                 if (holder.uuid or "").startswith("LVM-")
             ]
             if volumes or (found and not found.duplicate):
-                group = (found.group if found else None) or ""
+                # LVM ignores a path whose WWID multipath knows, even if volumes are active on it
+                volume = volumes[0] if volumes else ""
+                group = (found.group if found else None) or volume_of_dm(volume).rpartition("/")[0]
                 seen = f"LVM uses the path {shortened(device, 40)} on {shortened(node, 100)}"
                 seen += f" for group {shortened(group, 128)!r}" if group else ""
                 seen += f"; active volumes: {listed(volumes)}" if volumes else ""
-                yield Match("lun", wwid, seen, (node,), {"GROUP": group, "DEV": device})
+                yield Match("lun", wwid, seen, (node,), {"GROUP": group, "DEV": device, "VOLUME": volume})
 
 
 @rule(
