@@ -56,6 +56,12 @@ def test_only_names_of_the_same_type_are_compared(wwid: str, now: bytes, earlier
     assert answer(wwid, now, earlier) == found
 
 
+def test_the_page_of_a_real_target_names_the_lun_and_not_its_ports() -> None:
+    recorded = bytes.fromhex((Path(__file__).parents[1] / "data/vpd/lio-iscsi-83.hex").read_text())
+    served = "360014055a00000000000000000000001"
+    assert answer(served, recorded, b"") == answer(WWID, recorded, b"") == served
+
+
 @given(st.binary(max_size=80))
 def test_any_page_gives_printable_names(content: bytes) -> None:
     assert all(name.isprintable() for name in designators(page(content)))
