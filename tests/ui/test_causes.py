@@ -9,6 +9,8 @@ from contextlib import asynccontextmanager
 from playwright.async_api import Locator, Page, expect
 
 from pathfleet.cluster.access import Role
+from pathfleet.core.alerts import routes
+from pathfleet.core.alerts.routes import Route
 from pathfleet.lab import san_file
 from tests.api.site import Site, site
 from tests.core.fabric.san import TOPOLOGIES, Fault, San
@@ -106,6 +108,22 @@ async def test_the_reason_of_a_window_is_never_formatted_as_a_command(page: Page
             for details in await page.get_by_title("Details").all():
                 await details.click()
             await expect(page.locator("code", has_text="wipefs")).to_have_count(0)
+
+
+async def test_the_details_name_each_lun_once_and_tell_that_the_alert_was_sent(page: Page) -> None:
+    async with broken(TOPOLOGIES["demo"], Fault("break", "switch-a"), Fault("break", "pve3-hba1")) as here:
+        await here.store.swap(routes.FILE, routes.encode({"ops": Route("json://ops.example.com")}), None)
+
+        async def is_sent() -> bool:
+            await here.service.alerts.step()
+            return any(each.accepted for each in here.service.alerts.record.routes.values())
+
+        await until(is_sent)
+        await signed_in(page, here, "#/problems")
+        switch = page.get_by_role("listitem").filter(has_text="Switch 1 of fabric A is down")
+        await switch.get_by_role("button").click()
+        await expect(switch.locator('a[href^="#/cluster?text="]')).to_have_count(12)
+        await expect(switch).to_contain_text("Sent. Route ops: accepted a message at")
 
 
 async def test_a_cell_names_its_cause(page: Page) -> None:

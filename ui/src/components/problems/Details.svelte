@@ -1,18 +1,30 @@
 <!-- All that is known of a problem. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
-  import { range } from "../../lib/format";
+  import { range, sharing } from "../../lib/format";
   import { link } from "../../lib/route.svelte";
   import { status, type Problem } from "../../lib/status.svelte";
   import { NAMED, texts } from "../../lib/texts";
+  import { natural } from "../../lib/typed";
   import Commands from "../Commands.svelte";
 
   let { problem, printed, children }: { problem: Problem; printed: boolean; children: Snippet } = $props();
   const t = texts.problems.terms;
-  const users = $derived(status.causeOf(problem)?.users ?? []);
   const nameOf = (wwid: string) => status.rows.get(wwid)?.name ?? wwid;
   const nodeLink = (node: string) => link(["nodes", node]);
   const lunLink = (wwid: string) => link(["cluster"], { text: wwid });
+
+  const users = $derived([...sharing((status.causeOf(problem)?.users ?? []).map(({ node, name }) => [node, name]))]);
+  /** LUNs with the same nodes, so that each is named once. Those with an alias come first. */
+  const groups = $derived.by(() => {
+    const places = new Map<string, string>();
+    problem.cells.forEach(({ luns }, place) => luns.forEach((wwid) => places.set(wwid, `${places.get(wwid) ?? ""} ${place}`)));
+    return [...sharing([...places])].map(([of, luns]) => ({
+      luns: luns.sort((a, b) => Number(nameOf(a) === a) - Number(nameOf(b) === b)),
+      nodes: of.trim().split(" ").flatMap((place) => problem.cells[Number(place)]!.nodes),
+    }));
+  });
+  const on = (nodes: string[]) => texts.fabric.on(range([...new Set(nodes)].sort(natural)));
 </script>
 
 {#snippet named(all: readonly string[], href: (id: string) => string, name = (id: string) => id)}
@@ -27,15 +39,15 @@
   {#if problem.cells.length}
     <dt>{t.luns}</dt>
     <dd>
-      {#each problem.cells.slice(0, NAMED) as { luns, nodes }, at (at)}
-        <p>{@render named(luns, lunLink, nameOf)} {texts.fabric.on(range(nodes))}</p>
+      {#each groups.slice(0, NAMED) as { luns, nodes }, at (at)}
+        <p>{@render named(luns, lunLink, nameOf)} {on(nodes)}</p>
       {/each}
-      {texts.andMore(problem.cells.length)}
+      {texts.andMore(groups.length)}
     </dd>
   {/if}
   {#if users.length}
     <dt>{t.users}</dt>
-    <dd>{texts.some(users.map(({ name, node }) => texts.fabric.user(name, node)))}</dd>
+    <dd>{texts.some(users.map(([name, nodes]) => `${name} ${on(nodes)}`))}</dd>
   {/if}
   {#if problem.nodes.length && !(printed && problem.cells.length)}
     <dt>{t.nodes}</dt>

@@ -49,7 +49,7 @@
     {/if}
   {:else}
     <h2>{t.causes(status.causes.length, !silent.length)}</h2>
-    {#if status.causes.length}<Harm />{/if}
+    {#if status.causes.length}<div class="harm"><Harm /></div>{/if}
     <ul>
       {#each status.causes as each (each.id)}
         <li>
@@ -74,6 +74,9 @@
     border-left: 1px solid var(--line);
     background: var(--surface);
     overflow-wrap: anywhere;
+  }
+  .harm {
+    margin-top: var(--space-2);
   }
   header {
     display: flex;
