@@ -187,3 +187,12 @@ async def test_a_node_in_repair_and_its_advice_stay_accepted(admin):
     await admin.types("config set recheck-wwid=yes --no-canary --yes")
     await asyncio.sleep(ENDED + 30)
     assert await muted(admin) == set()
+
+
+@in_lab()
+async def test_a_finding_that_status_lacks_is_accepted_by_the_doctors_id(admin):
+    await admin.breaks("vm1", "resize", "20G", wait=0)
+    assert await admin.problems("map-size-differs") == []
+    await admin.types("accept map-size-differs:advice")
+    await asyncio.sleep(ENDED)
+    assert [each["mute"]["accepted"] for each in await admin.problems("map-size-differs", of="doctor")] == ["warning"]

@@ -37,7 +37,7 @@ def accept(
     yes: bool,
     output: str,
 ) -> None:
-    """Accept a problem or advice that you know, by the ID that `status` or `doctor` prints.
+    """Accept a problem that you know, until it gets worse. `status` and `doctor` print its ID.
 
     Paths and LUNs that are gone from a node are no longer expected. A part that came and went counts as replaced. Any
     other problem is muted until it ends or gets worse, and is OK in `status --one-line`. With a date, the problem is

@@ -21,6 +21,7 @@ from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import How, Plan
 from pathfleet.core.doctor.mutes import FOREVER, Mute, Places
 from pathfleet.core.doctor.problems import Problem, named
+from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric import edits
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
@@ -37,6 +38,8 @@ _LOOK_SECONDS: Final = 0.5
 _REVIEW_SECONDS: Final = 15.0
 #: An acceptance ends after its problem has been absent for this time. Some need I/O or a new loss to show again.
 _ABSENT_SECONDS: Final = 120
+#: The doctor can find a problem this long before the node examines itself.
+_EXAMINED_SECONDS: Final = 1200
 _INTERMITTENT: Final = {"part-slow": 900, "part-unsteady": 900, "luns-marginal": 900}
 
 
@@ -221,7 +224,8 @@ async def _review(
         places = accepting.absent(mute, examined, live.fabric)
         since, earlier = before.get(mute, (now, {}))
         still = {node: both for node, luns in places.items() if (both := luns.intersection(earlier.get(node, ())))}
-        absent[mute] = (since, still) if still else (now, places)
+        is_unseen = mute not in before and mute.code in BY_CODE and BY_CODE[mute.code].is_local
+        absent[mute] = (since, still) if still else (now + (_EXAMINED_SECONDS if is_unseen else 0), places)
         if still and now - since >= _INTERMITTENT.get(mute.code, _ABSENT_SECONDS):
             over[mute] = still
 
