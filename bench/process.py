@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import os
 import time
+from contextlib import suppress
 from pathlib import Path
+
+_PF_FORKNOEXEC = 0x40  # linux/sched.h
 
 
 def cpu_seconds(pid: int) -> float:
@@ -15,3 +19,31 @@ def mib(pid: int, field: str, file: str = "status") -> float:
     """Return a size from a file in /proc, for example `VmRSS`."""
     lines = Path(f"/proc/{pid}/{file}").read_text("utf-8").splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith(f"{field}:")) / 1024
+
+
+def children_cpu_seconds(pid: int) -> float:
+    """Return the CPU time of its children that have ended."""
+    fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
+    return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+
+
+def resident_mib(pid: int) -> float:
+    """Return its resident memory, 0 if it has ended."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return int(Path(f"/proc/{pid}/statm").read_bytes().split()[1]) * os.sysconf("SC_PAGESIZE") / (1 << 20)
+    return 0
+
+
+def descendants(pid: int) -> list[int]:
+    """Return its children and theirs, without those that still share its memory before exec."""
+    children: list[int] = []
+    with suppress(FileNotFoundError, ProcessLookupError):
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            children += map(int, (thread / "children").read_bytes().split())
+    return [each for child in children if not _is_fork(child) for each in (child, *descendants(child))]
+
+
+def _is_fork(pid: int) -> bool:
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return bool(int(Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[6]) & _PF_FORKNOEXEC)
+    return True

@@ -1,0 +1,184 @@
+"""An idle agent and executor with 1,000 maps of four paths, against those of release 0.3 in the same run."""
+
+from __future__ import annotations
+
+import asyncio
+import compileall
+import io
+import os
+import sqlite3
+import subprocess
+import sys
+import tarfile
+import tempfile
+import time
+from collections.abc import AsyncIterator, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
+from pathlib import Path
+from statistics import fmean
+
+from bench import process
+from bench.row import Row
+from pathfleet.agent.examination import PERIOD_SECONDS
+from pathfleet.core.report import examination, report
+from pathfleet.lab import san_file
+from pathfleet.lab.node import Node
+from pathfleet.lab.san import San
+from pathfleet.lab.sysfs_tree import Tree
+
+_REPOSITORY = Path(__file__).parents[1]
+_RELEASE = "bad5276"
+_TOPOLOGY = """
+name = "one"
+switches = [{ name = "switch-a", fabric = "a" }, { name = "switch-b", fabric = "b" }]
+arrays = [{ name = "array1", ports = 2 }]
+hosts = [{ name = "node1" }]
+luns = [{ name = "lun", count = 1000, size = "100G" }]
+"""
+_START_SECONDS = 120
+_WARM_UP_SECONDS = 120  # past the examinations of the start
+_SAMPLE_SECONDS = 0.1
+#: Replaces the machine's devices and files by those in the directory $0.
+_ISOLATED = """
+set -e
+for name in null zero urandom; do touch "$0/dev/$name"; mount --bind "/dev/$name" "$0/dev/$name"; done
+for name in sys run; do mount --bind "$0/$name" "/$name"; done
+mount --rbind "$0/dev" /dev
+exec "$@"
+"""
+
+
+class _Services:
+    """The agent and the executor of one source tree, and what they used since `begin`."""
+
+    def __init__(self, source: Path, directory: Path, node: Node) -> None:
+        self._source, self._directory, self._node = source, directory, node
+        self._pids: dict[str, int] = {}
+        self._cpu: dict[str, float] = {}
+        self._revisions: dict[str, int] = {}
+        self.mib: list[float] = []
+        self.writes = self.written_bytes = 0
+        for name in ("dev", "run", "state", "sys/kernel"):
+            (directory / name).mkdir(parents=True)
+        Tree(node.kernel, directory / "sys").write()
+        (directory / "sys/kernel/uevent_seqnum").write_text("1\n")
+        for name in node.kernel.paths:
+            (directory / "dev" / name).touch()
+        compileall.compile_dir(source, quiet=2)
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        async with AsyncExitStack() as stack:
+            await self._start(stack, "executor", "--directory", str(self._node.directory))
+            while not (self._directory / "executor.sock").exists():  # noqa: ASYNC110 - another process makes it
+                await asyncio.sleep(_SAMPLE_SECONDS)
+            await self._start(stack, "agent")
+            yield
+
+    async def _start(self, stack: AsyncExitStack, service: str, *arguments: str) -> None:
+        environment = {
+            "PATH": os.environ["PATH"],
+            "PYTHONPATH": str(self._source),
+            "PATHFLEET_CONFIG": "",
+            "PATHFLEET_NODE": self._node.name,
+            "PATHFLEET_STORE": f"sqlite://{self._directory}/state/cluster.db",
+            "PATHFLEET_STATE_DIRECTORY": f"{self._directory}/state",
+            "PATHFLEET_MULTIPATHD_SOCKET": self._node.multipathd_socket,
+            "PATHFLEET_API_LISTEN": "127.0.0.1:0",
+            "PATHFLEET_API_SOCKET": f"{self._directory}/api.sock",
+            "PATHFLEET_EXECUTOR_SOCKET": f"{self._directory}/executor.sock",
+            "PATHFLEET_LOG_LEVEL": "warning",
+        }
+        command = ("unshare", "--mount", "sh", "-c", _ISOLATED, self._directory, sys.executable, "-m", "pathfleet")
+        started = await asyncio.create_subprocess_exec(*command, service, *arguments, env=environment)
+        stack.push_async_callback(started.wait)
+        stack.callback(started.terminate)
+        self._pids[service] = started.pid
+
+    def stored(self) -> dict[str, tuple[int, int]]:
+        """Return the revision and the size of each value and file in the store."""
+        query = "SELECT key, revision, value FROM node_value UNION ALL SELECT name, revision, content FROM file"
+        with closing(sqlite3.connect(f"file:{self._directory}/state/cluster.db?mode=ro", uri=True)) as database:
+            return {key: (revision, len(value or b"")) for key, revision, value in database.execute(query)}
+
+    async def published(self, key: str) -> None:
+        while True:
+            with suppress(sqlite3.OperationalError):  # the agent has not made it yet
+                if any(name.startswith(key) for name in self.stored()):
+                    return
+            await asyncio.sleep(_SAMPLE_SECONDS)
+
+    def begin(self) -> None:
+        self._cpu = self.cpu_seconds()
+        self._revisions = {key: revision for key, (revision, _) in self.stored().items()}
+
+    def sample(self) -> None:
+        children = [child for pid in self._pids.values() for child in process.descendants(pid)]
+        self.mib.append(sum(map(process.resident_mib, (*self._pids.values(), *children))))
+        for key, (revision, size) in self.stored().items():
+            if self._revisions.get(key) != revision:
+                self._revisions[key] = revision
+                self.writes += 1
+                self.written_bytes += size
+
+    def cpu_seconds(self) -> dict[str, float]:
+        used = {service: process.cpu_seconds(pid) for service, pid in self._pids.items()}
+        used["children"] = sum(map(process.children_cpu_seconds, self._pids.values()))
+        return {name: seconds - self._cpu.get(name, 0) for name, seconds in used.items()}
+
+    def used(self) -> dict[tuple[str, str, float | None], float]:
+        """Return each measurement by its name, its unit and the target for its ratio."""
+        cpu = self.cpu_seconds()
+        return {
+            **{(f"CPU of the {name}", "s", None): seconds for name, seconds in cpu.items()},
+            ("CPU", "s", 1.3): sum(cpu.values()),
+            ("mean RSS", "MiB", 1.1): fmean(self.mib),
+            ("peak RSS", "MiB", 1.1): max(self.mib),
+            ("writes to the store", "", 1): self.writes,
+            ("written to the store", "KiB", 1): self.written_bytes / 1024,
+        }
+
+
+def rows() -> Iterator[Row]:
+    if os.geteuid() != 0:
+        yield Row("now / 0.3", skipped="the executor needs root")
+        return
+    # not in /dev/shm, because /dev is replaced
+    with tempfile.TemporaryDirectory(prefix="pathfleet-bench-", dir="/var/tmp") as directory:
+        released, now = asyncio.run(_measured(Path(directory)))
+    for (what, unit, target), before in released.items():
+        after = now[what, unit, target]
+        yield Row(f"{what}, 0.3", before, unit=unit)
+        yield Row(f"{what}, now", after, unit=unit)
+        if target:
+            yield Row(f"{what}, now / 0.3", after / before, unit="times", at_most=target)
+
+
+async def _measured(directory: Path) -> list[dict[tuple[str, str, float | None], float]]:
+    sources = {"released": _released(directory), "now": _REPOSITORY / "src"}
+    san = San(san_file.load(_TOPOLOGY), sockets=lambda _: f"{directory}/multipathd.sock", files=directory)
+    both = [_Services(source, directory / name, san.node("node1")) for name, source in sources.items()]
+    async with AsyncExitStack() as stack:
+        await stack.enter_async_context(san.running())
+        async with asyncio.timeout(_START_SECONDS):
+            for services, key in zip(both, (report.KEY, examination.KEY), strict=True):
+                await stack.enter_async_context(services.running())
+                await services.published(key)
+        await asyncio.sleep(_WARM_UP_SECONDS)
+        for services in both:
+            services.begin()
+        end = time.monotonic() + PERIOD_SECONDS
+        while time.monotonic() < end:
+            await asyncio.sleep(_SAMPLE_SECONDS)
+            for services in both:
+                services.sample()
+        if not both[1].cpu_seconds()["children"]:
+            raise RuntimeError("no examination ran LVM during the interval; is lvm2 installed?")
+        return [services.used() for services in both]
+
+
+def _released(directory: Path) -> Path:
+    archive = subprocess.run(["git", "archive", _RELEASE, "src"], cwd=_REPOSITORY, stdout=subprocess.PIPE, check=True)
+    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
+        files.extractall(directory, filter="data")
+    return directory / "src"
