@@ -122,7 +122,9 @@ async def test_a_muted_error_needs_a_date_and_another_lun_alerts(admin):
     assert len(await admin.reads("doctor mutes")) == 1
     await admin.loses("vm2", "pve2")
     assert await admin.verdict() == "CRITICAL"
-    await admin.types(f"accept {name} --undo")
+    assert not (await post(admin, path, id=name, undo=True, **{"dry-run": True})).json()["data"]["done"]
+    assert await muted(admin)
+    assert (await post(admin, path, id=name, undo=True)).json()["data"]["done"]
     assert await muted(admin) == set()
 
 

@@ -10,7 +10,7 @@ from pathfleet.api.cluster import ready
 from pathfleet.api.expected import Accepted, accept_on, record
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster.accept import Acceptance, Acceptor, described
+from pathfleet.cluster.accept import Acceptance, Acceptor, described, undone
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.doctor import REASON_LIMIT
 from pathfleet.cluster.live import Live
@@ -18,12 +18,16 @@ from pathfleet.core.wire import Time
 
 
 class KnownProblem(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
-    """A problem or advice, by its id or short id. With `until` (epoch seconds), it is always muted."""
+    """A problem or advice, by its id or short id. With `until` (epoch seconds), it is always muted.
+
+    `undo` ends its acceptance instead.
+    """
 
     id: Annotated[str, Meta(min_length=1, max_length=1000)]
     dry_run: bool = False
     reason: Annotated[str, Meta(max_length=REASON_LIMIT)] | None = None
     until: Time | None = None
+    undo: bool = False
 
 
 @operation(
@@ -42,6 +46,11 @@ async def accept(call: Call, body: KnownProblem) -> Acceptance:
         await record(call, node, await accept_on(call, node, Accepted(wwids)))
 
     acceptor = Acceptor(call.service.store, look, Executors(call).facts, lower)
+    if body.undo:
+        problem = await acceptor.accepted(body.id)
+        if not body.dry_run:
+            await acceptor.undo(problem)
+        return undone(problem, done=not body.dry_run)
     plan = await acceptor.plan(body.id, body.until, body.reason)
     return described(plan) if body.dry_run else await acceptor.carry_out(plan, body.reason)
 

@@ -9,7 +9,7 @@ import click
 
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster.accept import Acceptance, Acceptor, described
+from pathfleet.cluster.accept import Acceptance, Acceptor, described, undone
 from pathfleet.core import quantities
 from pathfleet.errors import Busy
 from pathfleet.store import Store
@@ -59,8 +59,7 @@ def accept(
 
     if undo:
         problem = local.in_store(ctx, lambda store: on(store).accepted(name), writing=False)
-        steps = ("End its mute, so that it counts again.",)
-        shown = Acceptance(problem.id, problem.title, "mute", steps, needs_date=False, done=not dry_run)
+        shown = undone(problem, done=not dry_run)
         _show(shown, output)
         if not dry_run:
             confirm.ask("End the mute?", yes=yes, output=output)

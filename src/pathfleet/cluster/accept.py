@@ -63,6 +63,12 @@ def described(plan: Plan, remaining: Collection[str] | None = None) -> Acceptanc
     return Acceptance(plan.problem.id, plan.problem.title, plan.how, steps, plan.needs_date, is_done)
 
 
+def undone(problem: Problem, *, done: bool) -> Acceptance:
+    """Return the step that ends the acceptance of a problem."""
+    steps = ("End its mute, so that it counts again.",)
+    return Acceptance(problem.id, problem.title, "mute", steps, needs_date=False, done=done)
+
+
 class Acceptor:
     """Accepts one problem. All methods raise PathfleetError.
 

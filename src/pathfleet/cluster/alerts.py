@@ -195,10 +195,10 @@ class Alerts:
         )
 
     def _page(self) -> str | None:
-        """Return the address of the alerts in this node's web UI, None if other machines cannot reach it."""
+        """Return the address of the problems in this node's web UI, None if other machines cannot reach it."""
         column = self._live.columns.get(self._store.node or "")
         info = column.published.info if column else None
-        return f"{info.api}/#/alerts" if info and info.api else None
+        return f"{info.api}/#/problems" if info and info.api else None
 
     def _place(self) -> int:
         """Return the number of nodes that send before this one. After a failure, another node is first."""

@@ -210,6 +210,7 @@ class View:
         values = {node: each.published.values for node, each in columns.items()}
         by_proxmox = source.by_proxmox or bool(proxmox.active_on(values))
         told = {each.code: each.seen for each in self.followed.problems} if self.followed else {}
+        mutes = (each for each in files.mutes if now < each.until)
         return Examined(
             int(now),
             columns,
@@ -223,7 +224,7 @@ class View:
             storages=files.storages,
             expectations=self.matrix.expectations,
             store_trouble="; ".join(source.troubles) or told.get("store-unavailable"),
-            mutes=tuple(sorted((each for each in files.mutes if now < each.until), key=lambda each: -each.until)),
+            mutes=tuple(sorted(mutes, key=lambda each: (each.accepted is None, -each.until))),
             is_rolling=now < self._rolls_until or "rollout" in told,
             captured=self.captured,
             damaged=source.damaged,

@@ -1,5 +1,5 @@
 /** What users do with problems: examine the nodes now, accept a problem, and end a mute. */
-import { del, get } from "./api";
+import { del, get, post } from "./api";
 import { Question } from "./question.svelte";
 import { status, type Mute, type Problem } from "./status.svelte";
 
@@ -20,10 +20,11 @@ export function changed(): void {
   if (status.examination?.problems.length) void doctor.ask();
 }
 
-/** End a mute. Return the reason if that failed, or else "". */
-export async function unmute({ code, subject }: Mute): Promise<string> {
+/** End a mute, or only its acceptance of the problem with this `id`. Return the reason if that failed, or else "". */
+export async function unmute({ code, subject, accepted }: Mute, id?: string): Promise<string> {
   try {
-    await del("/cluster/multipath/doctor/mutes/{code}", { path: { code }, query: { subject: subject ?? undefined } });
+    if (accepted && id) await post("/cluster/multipath/problems/accept", { body: { id, undo: true, "dry-run": false, reason: null, until: null } });
+    else await del("/cluster/multipath/doctor/mutes/{code}", { path: { code }, query: { subject: subject ?? undefined } });
   } catch (error) {
     return error instanceof Error ? error.message : String(error);
   }

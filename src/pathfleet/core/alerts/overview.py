@@ -22,6 +22,7 @@ class AlertEntry(Struct, frozen=True, rename="kebab"):
     """An alert. `since`: epoch seconds, null if unknown.
 
     `waiting`: not reported yet, because it may end soon. `ending`: its end is not reported yet, or not confirmed.
+    `to`: the routes for which it was reported.
     """
 
     id: str
@@ -32,6 +33,7 @@ class AlertEntry(Struct, frozen=True, rename="kebab"):
     remedy: str = ""
     since: int | None = None
     nodes: tuple[str, ...] = ()
+    to: tuple[str, ...] = ()
 
 
 class RouteEntry(Struct, frozen=True, rename="kebab"):
@@ -84,10 +86,13 @@ def _alerts(conditions: Iterable[Condition], record: Record) -> Iterator[AlertEn
         known = left.pop(each.id, None)
         state: AlertState = "muted" if each.muted else "reported" if known and known.message else "waiting"
         since = known.since if known else each.since
-        yield AlertEntry(each.id, state, each.severity, each.title, each.effect, each.remedy, since, each.nodes)
+        told = each.severity, each.title, each.effect, each.remedy
+        yield AlertEntry(each.id, state, *told, since, each.nodes, known.to if known else ())
     for name, alert in left.items():
         if alert.message:
-            yield AlertEntry(name, "ending", alert.severity, alert.title, since=alert.since, nodes=alert.nodes)
+            yield AlertEntry(
+                name, "ending", alert.severity, alert.title, since=alert.since, nodes=alert.nodes, to=alert.to
+            )
 
 
 def _route(name: str, route: Route, record: Record) -> RouteEntry:

@@ -220,16 +220,11 @@ def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> li
         for each in problems
         if each.id == before.id or (each.code in codes and not each.cause and _overlap(places, _places(each.cells)))
     ]
-    found = [_left(each) for each in same if not (each.mute and each.mute.accepted)]
+    left = (each for each in same if not (each.mute and each.mute.accepted))
+    found = [f"Still reported as {each.short_id}: {each.title}." for each in left]
     if not same and (silent := [node for node in before.nodes if _is_silent(examined, node)]):
         found.append(f"The state of {listed(silent)} is unknown now.")
     return found
-
-
-def _left(problem: Problem) -> str:
-    if problem.mute:
-        return f"A mute by `doctor mute` lasts longer and still counts: {problem.title}. Unmute it."
-    return f"Still reported as {problem.short_id}: {problem.title}."
 
 
 def _is_silent(examined: Examined, node: str) -> bool:

@@ -148,7 +148,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     `columns`: what nodes published. `causes`: what broke in the SAN. `facts`: what nodes examined for the doctor,
     newer and with more detail. `digest`: of the configuration that nodes must apply, None without one, "" if unknown.
     `on_proxmox`: the store is that of Proxmox VE. `by_proxmox`: Proxmox VE configures multipath instead of pathfleet.
-    `store_trouble`: why the store does not work. `mutes`: active ones, those that end last come first.
+    `store_trouble`: why the store does not work. `mutes`: active ones, acceptances and those that end last first.
     `is_rolling`: the configuration is new. `captured`: nodes that are judged at a time of their own. `defects`: checks
     that failed. `warnings`: about the cluster, without a rule of their own. `damaged`: files of the store.
     """

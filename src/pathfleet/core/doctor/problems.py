@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import TYPE_CHECKING, Final
@@ -230,36 +230,47 @@ def title(code: str, names: Sequence[str], nodes: Iterable[str], subject: str = 
 
 def _joined(rule: Rule, matches: Iterable[Match], examined: Examined) -> Iterator[Match]:
     """Yield one match for each id. Those about single LUNs become one for each mute."""
-    alike: dict[object, list[Match]] = {}
+    by_id, of_luns = defaultdict[str, list[Match]](list), defaultdict[object, list[Match]](list)
     for match in matches:
-        is_alone = match.kind == "lun" and not match.broken
-        key = (
-            (rule.is_advice or match.is_advice,)
-            if is_alone
-            else id(match)
-            if match.broken
-            else match.key or match.subject
-        )
-        alike.setdefault((key, match.mute), []).append(match)
-    for first, *others in alike.values():
-        of = first, *others
-        worst = min((each.severity or rule.severity for each in of), key=SEVERITIES.index)
-        if first.kind != "lun" or first.broken:
-            seen, nodes = "; ".join(dict.fromkeys(each.seen for each in of)), {n for each in of for n in each.nodes}
-            whole = replace(first, seen=seen, nodes=tuple(in_order(nodes)), severity=worst)
-            if first.kind == "node" and len(nodes) > 1:
-                whole = rule.with_remedy(replace(whole, kind="cluster", subject="cluster", remedy=None), examined)
-            yield whole if others else first
-            continue
-        cells = [
-            Broken(rule.code, each.subject, node, each.detail or each.seen, each.seen)
-            for each in of
-            for node in each.nodes or examined.nodes
-        ]
-        whole = next(together(cells, examined, first.mute), first) if others else replace(first, broken=tuple(cells))
-        names = {key: name for key, name in first.names.items() if all(each.names.get(key) == name for each in of)}
-        whole = replace(whole, severity=worst, is_advice=first.is_advice, names=names)
-        yield rule.with_remedy(whole, examined) if others else whole
+        if match.broken:
+            yield match
+        elif match.kind == "lun":
+            of_luns[rule.is_advice or match.is_advice, match.mute].append(match)
+        else:
+            by_id[match.key or match.subject].append(match)
+    yield from (_as_one(rule, of, examined) if of[1:] else of[0] for of in by_id.values())
+    yield from (_as_cells(rule, of, examined) for of in of_luns.values())
+
+
+def _worst(rule: Rule, matches: Iterable[Match]) -> Severity:
+    return min((each.severity or rule.severity for each in matches), key=SEVERITIES.index)
+
+
+def _as_one(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
+    """Return one match with the evidence and nodes of all. It is muted only if all are."""
+    first, nodes = matches[0], tuple(in_order({node for each in matches for node in each.nodes}))
+    seen = "; ".join(dict.fromkeys(each.seen for each in matches))
+    mute = first.mute if all(each.mute for each in matches) else None
+    whole = replace(first, seen=seen, nodes=nodes, severity=_worst(rule, matches), mute=mute)
+    if first.kind == "node" and nodes[1:]:
+        return rule.with_remedy(replace(whole, kind="cluster", subject="cluster", remedy=None), examined)
+    return whole
+
+
+def _as_cells(rule: Rule, matches: Sequence[Match], examined: Examined) -> Match:
+    """Return one match that has the LUNs of all as its cells."""
+    first = matches[0]
+    cells = [
+        Broken(rule.code, each.subject, node, each.detail or each.seen, each.seen)
+        for each in matches
+        for node in each.nodes or examined.nodes
+    ]
+    if not matches[1:]:
+        return replace(first, broken=tuple(cells))
+    names = {key: name for key, name in first.names.items() if all(each.names.get(key) == name for each in matches)}
+    whole = next(together(cells, examined, first.mute), first)
+    whole = replace(whole, severity=_worst(rule, matches), is_advice=first.is_advice, names=names)
+    return rule.with_remedy(whole, examined)
 
 
 def _problem(

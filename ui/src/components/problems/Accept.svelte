@@ -27,7 +27,7 @@
   /** The end of the chosen day in local time. */
   const until = $derived(day ? new Date(`${day}T23:59:00`).getTime() / 1000 : null);
   const today = new Date(Date.now() - new Date().getTimezoneOffset() * 60_000).toISOString().slice(0, 10);
-  const send = (dry: boolean) => post(PATH, { body: { id: problem.id, "dry-run": dry, reason: reason.trim(), until } });
+  const send = (dry: boolean) => post(PATH, { body: { id: problem.id, "dry-run": dry, reason: reason.trim(), until, undo: false } });
   const preview = new Question(() => send(true));
   const plan = $derived(preview.found);
 

@@ -9,8 +9,14 @@
   const t = texts.problems.alert;
 
   const { found, why } = $derived(alerts.overview);
-  const states = $derived(new Set(alertsOf(problem, found?.alerts ?? []).map(({ state }) => state)));
-  const routes = $derived((found?.routes ?? []).filter((each) => problem.severity === "error" || !each["only-errors"]));
+  const own = $derived(alertsOf(problem, found?.alerts ?? []));
+  const states = $derived(new Set(own.map(({ state }) => state)));
+  /** The routes that got the alert, or else those that will get it. */
+  const routes = $derived(
+    (found?.routes ?? []).filter((each) =>
+      states.has("reported") ? own.some(({ to }) => to.includes(each.name)) : problem.severity === "error" || !each["only-errors"],
+    ),
+  );
   const isSilent = $derived(problem.advice || problem.severity === "info");
   const state = $derived.by(() => {
     if (problem.mute) return t.muted;

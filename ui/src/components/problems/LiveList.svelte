@@ -16,7 +16,7 @@
   const t = texts.problems;
   let why = $state("");
 
-  const undo = async (mute: Mute) => (why = await unmute(mute));
+  const undo = async (mute: Mute, id: string) => (why = await unmute(mute, id));
 </script>
 
 {#if why}<Notice kind="error" title={t.refused}>{why}</Notice>{/if}
@@ -27,7 +27,7 @@
       {#if session.may("operator")}
         {@const mute = problem.mute}
         {#if mute}
-          <Button kind="quiet" aria-label={t.verbOf(t.undo, problem.title)} onclick={() => undo(mute)}>{t.undo}</Button>
+          <Button kind="quiet" aria-label={t.verbOf(t.undo, problem.title)} onclick={() => undo(mute, problem.id)}>{t.undo}</Button>
         {:else}
           <Button kind="quiet" aria-label={t.verbOf(t.accept.open, problem.title)} onclick={() => (accepting.problem = problem)}>{t.accept.open}</Button>
         {/if}
