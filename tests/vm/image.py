@@ -80,7 +80,7 @@ rm -f boot/vmlinuz-* boot/initrd* boot/System.map-*
 """
 
 # Only the kernel for real hardware has the ALUA handler. It needs an initrd.
-FULL_PACKAGES = ("linux-image-amd64", "e2fsprogs", "zstd", *PACKAGES[1:])
+FULL_PACKAGES = ("linux-image-amd64", "e2fsprogs", "xfsprogs", "btrfs-progs", "zstd", *PACKAGES[1:])
 KEEP_INITRD = 'mv "$1"/boot/initrd.img-* "$1"/initrd'
 AUDITED_PACKAGES = ("openssh-server", "sudo", "sos", "nvme-cli", "sysfsutils", "xz-utils")
 

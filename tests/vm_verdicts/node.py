@@ -38,7 +38,7 @@ class Node:
         installation.install_commands(self.machine)
         self.run("modprobe scsi_dh_alua")
         self.make_networks()
-        self.run(f"{AT_ARRAY} /usr/local/sbin/san target {len(LUNS)} 64")
+        self.run(f"{AT_ARRAY} /usr/local/sbin/san target {len(LUNS)} 320")  # XFS needs 300 MiB
         # implicit ALUA, as on most arrays: the host cannot activate a standby port
         self.run(f"echo 1 | tee {target.BACKSTORES}/lun*/alua/portal*/alua_access_type")
         self.run(f"san login && san healthy {SECONDS}")

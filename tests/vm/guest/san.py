@@ -248,6 +248,7 @@ def _arguments() -> argparse.Namespace:
         command(of_device.__name__, of_device).add_argument("device")
     of_lun("map", target.map_lun)
     of_lun("unmap", target.unmap_lun)
+    of_lun("reuse", target.reuse_number)
     of_lun("devices", devices)
     of_lun("resize", resize).add_argument("size_mib", type=int)
     disk = command("debug-disk", debug_disk)

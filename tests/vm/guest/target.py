@@ -20,6 +20,8 @@ HEALTHY_ALUA = {1: "optimized", 2: "non-optimized"}
 TARGET = Path("/sys/kernel/config/target")
 BACKSTORES = TARGET / "core/fileio_0"
 BACKING_FILES = Path("/var/lib/san")
+#: A LUN of another host, and the number in its WWID.
+STRANGER, STRANGER_NUMBER = "stranger", 99
 
 
 def serial(lun: int) -> str:
@@ -49,7 +51,7 @@ def serve(count: int, size_mib: int) -> None:
             run("ip", "address", "add", f"{address}/24", "dev", "lo")
         _make_portal(portal, address)
     for lun in range(count):
-        _make_backstore(lun, size_mib)
+        _make_backstore(f"lun{lun}", lun, size_mib)
         map_lun(lun)
     for portal in PORTALS:
         portal_state(portal, "up")
@@ -72,12 +74,12 @@ def _make_portal(portal: int, address: str) -> None:
         write(group / "attrib" / attribute, value)
 
 
-def _make_backstore(lun: int, size_mib: int) -> None:
+def _make_backstore(name: str, lun: int, size_mib: int) -> None:
     BACKING_FILES.mkdir(exist_ok=True)
-    backing = BACKING_FILES / f"lun{lun}"
+    backing = BACKING_FILES / name
     with backing.open("wb") as file:
         file.truncate(size_mib << 20)
-    store = BACKSTORES / f"lun{lun}"
+    store = BACKSTORES / name
     store.mkdir(parents=True)
     write(store / "control", f"fd_dev_name={backing},fd_dev_size={size_mib << 20},fd_buffered_io=1")
     write(store / "wwn/vpd_unit_serial", serial(lun))
@@ -92,11 +94,9 @@ def _make_backstore(lun: int, size_mib: int) -> None:
 def map_lun(lun: int) -> None:
     """Map a LUN to both portals."""
     for portal in PORTALS:
-        port = _port(portal, lun)
-        if not port.exists():
-            port.mkdir(parents=True)
-            (port / "backstore").symlink_to(BACKSTORES / f"lun{lun}")
-            write(port / "alua_tg_pt_gp", f"portal{portal}")
+        if not _port(portal, lun).exists():
+            _serve_at(portal, lun, f"lun{lun}")
+            write(_port(portal, lun) / "alua_tg_pt_gp", f"portal{portal}")
 
 
 def unmap_lun(lun: int) -> None:
@@ -106,6 +106,23 @@ def unmap_lun(lun: int) -> None:
         if port.exists():
             (port / "backstore").unlink()
             port.rmdir()
+
+
+def reuse_number(lun: int) -> None:
+    """Serve a new LUN of the same size under the number of an unmapped one. `unmap` undoes this.
+
+    It stays in the default port group. A change of the group would make the initiator read its identity again.
+    """
+    if not (BACKSTORES / STRANGER).exists():
+        _make_backstore(STRANGER, STRANGER_NUMBER, (BACKING_FILES / f"lun{lun}").stat().st_size >> 20)
+    for portal in PORTALS:
+        _serve_at(portal, lun, STRANGER)
+
+
+def _serve_at(portal: int, lun: int, name: str) -> None:
+    port = _port(portal, lun)
+    port.mkdir(parents=True)
+    (port / "backstore").symlink_to(BACKSTORES / name)
 
 
 def portal_state(portal: int, state: str) -> None:
