@@ -23,7 +23,7 @@ from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, Malformed, PathfleetError
 from pathfleet.store import Store
-from pathfleet.system import waiting
+from pathfleet.system import memory, waiting
 from pathfleet.system.examine import LIMIT_SECONDS
 from pathfleet.system.uevents import Uevent
 
@@ -124,8 +124,10 @@ class Examiner:
                 due = min(overdue, now + _STEP_SECONDS / 2)
             if self._fresh or now >= max(due, rests_until):
                 unread, found = self._last and self._last.unexamined, await self.once()
-                is_unwell = any(not each.advice for each in found.matches) or found.unexamined != (unread or ())
+                is_new = dict(found.unexamined).keys() != dict(unread or ()).keys()  # the reasons can vary
+                is_unwell = any(not each.advice for each in found.matches) or is_new
                 checked = loop.time()
+                loop.call_later(_STEP_SECONDS / 2, memory.release)
                 due = overdue = checked + (_AGAIN_SECONDS if is_unwell else PERIOD_SECONDS)
                 rests_until = checked + min(_REST * (checked - now), _AGAIN_SECONDS)
             elif now - checked >= _AGAIN_SECONDS:  # the store may have rejected or lost the value

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
@@ -22,6 +23,11 @@ _REPLY_LIMIT: Final = 32 * 1024 * 1024
 _PATIENCE_SECONDS: Final = 5.0
 
 
+class _Unread(msgspec.Struct):
+    answer: msgspec.Raw
+    error: object = None
+
+
 class Executor:
     """The executor that listens at `file`."""
 
@@ -31,14 +37,22 @@ class Executor:
 
     async def do(self, task: Task[R]) -> R:
         """Return the result of a task. Raises Unreachable, Malformed, and the executor's PathfleetError."""
-        return messages.answer_in(await self.ask(task), task, None)
+        document = await self._document(task)
+        with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            # directly, because the facts of many disks take megabytes as dictionaries
+            if (reply := msgspec.json.decode(document, type=_Unread)).error is None:
+                return msgspec.json.decode(reply.answer, type=task.result(), strict=False)
+        return messages.answer_in(self._reply(document), task, None)
 
     async def ask(self, task: Task[Any]) -> Reply:
         """Return the reply to a task. Raises Unreachable, Malformed."""
+        return self._reply(await self._document(task))
+
+    async def _document(self, task: Task[Any]) -> bytes:
         seconds = self._deadline_seconds or task.deadline_seconds + _PATIENCE_SECONDS
         try:
             async with asyncio.timeout(seconds):
-                document = await self._exchange(msgspec.json.encode(task))
+                return await self._exchange(msgspec.json.encode(task))
         except TimeoutError:
             raise Unreachable(
                 f"the executor at {self._socket} did not finish the task within {seconds:g} s; see its log:"
@@ -49,6 +63,8 @@ class Executor:
                 f"no executor responds at {self._socket} ({error.strerror or error}); start it with `systemctl start"
                 " pathfleet-executor`"
             ) from error
+
+    def _reply(self, document: bytes) -> Reply:
         try:
             return msgspec.json.decode(document, type=Reply)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import gc
+import sys
 
 #: From glibc's malloc.h.
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
@@ -23,6 +24,7 @@ def return_when_freed() -> None:
 
 def release() -> None:
     """Return to the kernel what a large piece of work left behind."""
+    sys._clear_type_cache()  # noqa: SLF001 - it keeps the names that were looked up
     gc.collect()  # also empties Python's lists of free objects, each of which can keep a block of 1 MiB
     if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
         trim(0)
