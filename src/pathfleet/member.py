@@ -28,7 +28,7 @@ from pathfleet.cluster.fabric_notes import keep_ids
 from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import end_expired
-from pathfleet.cluster.scaled_live import ScaledLive
+from pathfleet.cluster.scaled_live import NoView, ScaledLive
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
@@ -122,6 +122,7 @@ class Member:
             self._examiner.run,
             lambda: self.agent.snapshot,
             partial(signs, Path(settings.sysfs), Path(settings.executor_socket)),
+            self._misled,
         )
         self.agent: Agent = Agent(
             store,
@@ -156,6 +157,13 @@ class Member:
 
     def _check(self, stored: Mapping[str, bytes]) -> None:
         self.agent.check(stored)
+
+    def _misled(self) -> frozenset[str]:
+        """Return the marks of the LUNs that have a path to another LUN on any node, if this one holds the view."""
+        try:
+            return frozenset[str]().union(*(column.misled for column in self._live.view.matrix.columns.values()))
+        except NoView:
+            return frozenset()
 
     async def _facts(self) -> NodeFacts:
         """Examine this node through the executor. Without one, this process does it and sees less."""

@@ -79,8 +79,7 @@ def audit_disagreements(status, audit):
     if unnamed := whole - cells_of(audit, "luns-below-peers", "single-point-of-failure"):
         yield f"only status has fewer paths for {unnamed}"
     for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
-        # in the audit, a LUN with fewer paths than its peers has that problem, and one without paths gives no answer
-        hidden = {"no-optimized-path": fewer, "path-of-another-lun": pathless}.get(code, set())
+        hidden = pathless if code == "path-of-another-lun" else set()  # without a path, no disk answers
         own, other = (cells_of(each, code) - hidden for each in (status, audit))
         if own != other:
             yield f"{code}: status has {own}, the audit {other}"

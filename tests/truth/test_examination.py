@@ -17,6 +17,7 @@ from pathfleet.lab.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.truth import timelapse
+from tests.truth.captured import audit_of
 
 SAN = """
     name = "site"
@@ -192,3 +193,38 @@ async def test_a_lun_that_loses_only_its_map_at_a_boot_blames_no_part_of_the_san
     assert [(each.title, each.detail) for each in status.problems] == [
         ("LUN db has disks but no map on pve2", "4 running disks, but no map")
     ]
+
+
+@in_demo(LUNS)
+async def test_status_has_within_seconds_what_the_doctor_of_one_node_found(cluster):
+    await cluster.after(120)
+    inflict(cluster.san, "reuse", "vm1")
+    assert (await cluster.command("doctor", "--node")).code == 2
+    assert (await cluster.after(3))[1] == "CRITICAL"
+    (problem,) = (await cluster.after(10))[0].problems
+    assert problem.nodes == ("pve1", "pve2", "pve3", "pve4")
+    assert problem.remedy.startswith("On each of these nodes, stop")
+
+    accepted = await cluster.command("accept", problem.short_id, "--days", "1")
+    status, word, _ = await cluster.after(3)
+    assert (accepted.code, word, status.problems[0].short_id) == (0, "OK", problem.short_id)
+
+
+@in_demo(LUNS)
+async def test_an_accepted_fault_in_a_file_does_not_hide_another_one(cluster):
+    file = cluster.san.nodes["pve2"].directory / "conf.d/own.conf"
+    file.write_text("defaults {\n no_path_retry often\n}\n")
+    status, word, _ = await cluster.after()
+    assert (word, [*codes(status.problems)]) == ("WARNING", ["config-lint"])
+    assert (await cluster.command("accept", "config-lint:pve2", "--days", "1")).code == 0
+    assert (await cluster.after(70))[1] == "OK"
+    file.write_text("defaults {\n no_path_retry often\n polling_interval 0\n}\n")
+    assert (await cluster.after())[1] == "WARNING"
+
+
+@in_demo(LUNS + ZONES)
+async def test_an_audit_of_all_nodes_names_the_controller_too(cluster):
+    await cluster.after()
+    found = codes(audit_of(cluster.san).problems)
+    assert "pve3 reaches 2 LUNs only through controller 1" in found["single-point-of-failure"].title
+    assert (found["no-optimized-path"].nodes, found["single-domain"].nodes) == (("pve3",), ("pve4",))

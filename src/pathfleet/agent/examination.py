@@ -104,8 +104,13 @@ class Examiner:
         await self._publish(stored)
         return found
 
-    async def run(self, snapshot: Callable[[], Snapshot | None], signs: Callable[[], object]) -> None:
-        """Examine the node periodically and after changes, until cancelled. `signs` changes with its files."""
+    async def run(
+        self, snapshot: Callable[[], Snapshot | None], signs: Callable[[], object], peers: Callable[[], object]
+    ) -> None:
+        """Examine the node periodically and after changes, until cancelled.
+
+        `signs` changes with its files, and `peers` when other nodes find something that it may also have.
+        """
         loop = asyncio.get_running_loop()
         seen: tuple[object, ...] = ()
         files: object = None
@@ -118,7 +123,10 @@ class Examiner:
                 continue
             if now - looked >= _SIGNS_SECONDS:
                 looked, files = now, await waiting.begun(signs)
-            before, seen = seen, (current.verdicts, current.nvme, current.daemon, cluster, files, self._uevents)
+            before, seen = (
+                seen,
+                (current.verdicts, current.nvme, current.daemon, cluster, files, peers(), self._uevents),
+            )
             if before and before != seen:
                 overdue = min(overdue, now + _SETTLE_SECONDS)
                 due = min(overdue, now + _STEP_SECONDS / 2)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 from collections.abc import Collection
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
@@ -28,6 +30,8 @@ R = TypeVar("R")
 
 #: The time for transfer through two agents, on top of a task's deadline.
 _WAY_SECONDS: Final = 30.0
+#: How long the doctor waits for an examination that is only for `status`.
+_NUDGE_SECONDS: Final = 5.0
 
 
 class Peers:
@@ -80,10 +84,22 @@ class Peers:
     async def facts(self, node: str) -> NodeFacts:
         """Examine a node for the doctor."""
         current = self._settings
-        if node == current.node:
-            if os.geteuid() != 0 or Path(current.sysfs) != SYSFS:  # only the executor can ask these disks
-                with suppress(PathfleetError):
-                    return await self.do(node, Examine())
-            return await examine(node, multipathd=Multipathd(current.multipathd_socket), sysfs=Path(current.sysfs))
-        client = Client(current.api_socket_file, deadline_seconds=LIMIT_SECONDS + 5.0)
+        if node != current.node:
+            return await self._of_agent(node, LIMIT_SECONDS + 5.0)
+        own = partial(examine, node, multipathd=Multipathd(current.multipathd_socket), sysfs=Path(current.sysfs))
+        # the agent publishes what it finds, so that `status` has it too; root does not rely on its reply
+        if os.geteuid() == 0 and Path(current.sysfs) == SYSFS:
+            return (await asyncio.gather(own(), self._nudge(node)))[0]
+        with suppress(PathfleetError):
+            return await self._of_agent(node, LIMIT_SECONDS + 5.0)
+        with suppress(PathfleetError):  # only the executor can ask these disks
+            return await self.do(node, Examine())
+        return await own()
+
+    async def _of_agent(self, node: str, seconds: float) -> NodeFacts:
+        client = Client(self._settings.api_socket_file, deadline_seconds=seconds)
         return await client.get(("nodes", node, "doctor", "facts"), NodeFacts)
+
+    async def _nudge(self, node: str) -> None:
+        with suppress(PathfleetError):
+            await self._of_agent(node, _NUDGE_SECONDS)

@@ -26,6 +26,9 @@ OVER_SECONDS: Final = 60
 _TOGETHER: Final = ("report", "daemon", *(rule.code for rule in RULES if TOGETHER in rule.groups))
 #: So do all alerts that are due within this time.
 _SOON_SECONDS: Final = 20
+#: Nodes find these one after the other. Further ones are announced at most this often.
+_LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
+_SPREAD_SECONDS: Final = 60
 _SHOWN: Final = 20
 _LUNS_SHOWN: Final = 50
 _PREFIXES: Final[Mapping[Event, str]] = {"begin": "", "end": "Resolved: ", "reminder": "Still open: "}
@@ -106,7 +109,7 @@ def _announced(
     alerts: Mapping[str, Alert], present: Mapping[str, Condition], now: Now
 ) -> tuple[dict[str, Alert], list[Message]]:
     """Announce the problems that have lasted long enough or became errors. They replace the alerts they include."""
-    new = {name: each for name, each in present.items() if each.settled and _is_news(each, alerts[name])}
+    new = {name: each for name, each in present.items() if each.settled and _is_news(each, alerts[name], now.time)}
     due = _due({name: alerts[name].since + each.delay for name, each in new.items()}, alerts, now.time)
     heirs = {name: now.heir(name) for name, each in alerts.items() if each.message and name not in present}
     after, messages = dict(alerts), list[Message]()
@@ -116,7 +119,12 @@ def _announced(
             before.key, name, each.kind, each.severity, each.title, each.nodes, each.luns[:_LUNS_SHOWN], each.cause
         )
         after[name] = replace(
-            alerts[name], title=each.title, severity=each.severity, nodes=each.nodes, items=(item, *included)
+            alerts[name],
+            title=each.title,
+            severity=each.severity,
+            nodes=each.nodes,
+            items=(item, *included),
+            spread=now.time if _has_spread(each, alerts[name]) else alerts[name].spread,
         )
     wanted = {name: _wanting(new[name], now.routes) for name in due}
     for told, to in _shared(wanted, after, now):
@@ -136,8 +144,16 @@ def _announced(
     return after, messages
 
 
-def _is_news(condition: Condition, alert: Alert) -> bool:
-    return not alert.message or bool(alert.muted) or (condition.severity == "error" and alert.severity != "error")
+def _is_news(condition: Condition, alert: Alert, now: int) -> bool:
+    if not alert.message or alert.muted or (condition.severity == "error" and alert.severity != "error"):
+        return True
+    return _has_spread(condition, alert) and now - (alert.spread or alert.since) >= _SPREAD_SECONDS
+
+
+def _has_spread(condition: Condition, alert: Alert) -> bool:
+    """Return whether further nodes have found an error of their own. Each needs its own repair."""
+    is_own = condition.severity == "error" and condition.kind in _LOCAL
+    return bool(alert.message) and is_own and not {*alert.nodes}.issuperset(condition.nodes)
 
 
 def _with(name: str, alert: Alert, former: str, replaced: Alert, now: Now) -> Alert:
@@ -238,6 +254,7 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
     about = [f"{name} {each.since}" for name, each in sorted(alerts.items())]
     about += [f"{now.time} {to}"] if event == "reminder" else []
     about += [f"unmuted {each.muted}" for each in alerts.values() if each.muted and event == "begin"]
+    about += [f"spread {each.spread}" for each in alerts.values() if each.spread and event == "begin"]
     about += ["worse"] if event == "begin" and any(each.message for each in alerts.values()) else []
     return Message(
         message_id(event, *about),

@@ -47,7 +47,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     """A problem. `since`: epoch seconds. `message`: the id of the message that announced it, to the routes `to`.
 
     `over`: when it was first absent. `items`: how it was announced, then the alerts that it replaced. `muted`: when
-    it was muted after that.
+    it was muted after that. `spread`: when further nodes were last announced.
     """
 
     title: str
@@ -60,6 +60,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     over: Time | None = None
     items: tuple[Item, ...] = ()
     muted: Time | None = None
+    spread: Time | None = None
 
 
 class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):

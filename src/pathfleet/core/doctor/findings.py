@@ -438,7 +438,8 @@ class Rule(Struct, frozen=True):
             return mute.covers(mute.code, match.subject, match.nodes) or match.luns == (mute.subject,)
         luns = (match.subject,) if match.kind == "lun" else match.luns
         is_meant = match.kind == "lun" or mute.is_about(match.key or match.subject)
-        return is_meant and mute.accepts(self.shown(match.severity), match.nodes, luns)
+        is_same = not mute.evidence or examination.mark(shortened(match.seen, _SEEN_LIMIT)) in mute.evidence
+        return is_meant and is_same and mute.accepts(self.shown(match.severity), match.nodes, luns)
 
     def shown(self, severity: Severity | None) -> Severity:
         """Return the severity of a match outside of the doctor."""

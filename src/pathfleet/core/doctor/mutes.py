@@ -64,7 +64,8 @@ class Mute(Struct, frozen=True, rename="kebab"):
     `author` is the token or user that muted it, None if unknown.
 
     `accepted`: the severity with which the problem was accepted. It is then OK in `status --one-line`, until it has a
-    higher severity, a further node or LUN, or fewer usable paths.
+    higher severity, a further node or LUN, or fewer usable paths. `evidence` has checksums of what a node found in its
+    files or LVM at that time, because other evidence is another fault.
     """
 
     code: str
@@ -74,6 +75,7 @@ class Mute(Struct, frozen=True, rename="kebab"):
     affected: tuple[Affected, ...] = ()
     author: str | None = None
     accepted: Literal["error", "warning", "info"] | None = None
+    evidence: tuple[str, ...] = ()
 
     @property
     def finding(self) -> str:

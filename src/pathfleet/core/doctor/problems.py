@@ -34,6 +34,7 @@ from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.users import used_by
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.examination import mark
 from pathfleet.core.typed import hint, in_order
 from pathfleet.errors import BadRequest, NotFound
 
@@ -41,6 +42,7 @@ _PLUGIN: Final[Mapping[Severity, Plugin]] = {"error": "CRITICAL", "warning": "WA
 #: Short ids alternate between these, which have no characters that look alike.
 _LETTERS, _DIGITS = "abcdefghjkmnpqrstuvwxyz", "23456789"
 _SHORT, _LONG = 3, 12
+_EACH: Final = "each of these nodes"
 _PLACES: Final = {rule.code: (rule.cause != "store", rule.delay != 0, place) for place, rule in enumerate(RULES)}
 
 
@@ -143,10 +145,17 @@ def in_turn(found: Iterable[Problem]) -> tuple[Problem, ...]:
     ordered = sorted(
         found, key=lambda each: (each.advice, SEVERITIES.index(each.severity), _PLACES.get(each.code, ()))
     )
-    digests = [_digest(each.id) for each in ordered]
+    digests = _digests(ordered)
     starts = Counter(each[:length] for each in {*digests} for length in range(_SHORT, _LONG))
     short = (next((each[:n] for n in range(_SHORT, _LONG) if starts[each[:n]] == 1), each) for each in digests)
     return tuple(replace(each, short_id=text) for each, text in zip(ordered, short, strict=True))
+
+
+def _digests(found: Collection[Problem]) -> list[str]:
+    """Return the long forms of the short ids. The only problem of its LUNs keeps its own when it is muted."""
+    plain = [each.id.replace(f":muted:{each.mute.subject or ''}", "") if each.mute else each.id for each in found]
+    counts = Counter(plain)
+    return [_digest(name if counts[name] == 1 else each.id) for each, name in zip(found, plain, strict=True)]
 
 
 def _digest(name: str) -> str:
@@ -159,7 +168,8 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     """Return the problem with this id or short id. Raises NotFound, BadRequest."""
     typed = text.strip().lower()
     fitting = [each for each in found if each.id.lower() == typed]
-    fitting = fitting or [each for each in found if len(typed) >= _SHORT and _digest(each.id).startswith(typed)]
+    digests = zip(found, _digests(found), strict=True)
+    fitting = fitting or [each for each, digest in digests if len(typed) >= _SHORT and digest.startswith(typed)]
     if not fitting:
         known = [each.short_id for each in found]
         raise NotFound(f"no problem has the id {text!r} now{hint(typed, known)}; `pathfleet status` lists all")
@@ -184,7 +194,9 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         # all LUNs of a rule; release 0.3 would take a mute without a subject for one of any LUN
         cells = sorted((node, wwid) for each in affected for node in each.nodes for wwid in each.luns)
         subject = f"luns-{_digest(repr(cells))[:5]}"
-    return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity)
+    found = (each for node, each in examined.published.get(problem.code, ()) if node in problem.nodes)
+    evidence = tuple(sorted({mark(each.seen) for each in found if each.kind == "node" and not each.advice}))
+    return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity, evidence=evidence)
 
 
 def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
@@ -292,7 +304,7 @@ def _problem(
         plugin=plugin,
         cells=(Concerned(match.nodes, match.luns, rule.code),) if match.luns else _cells(match.broken),
         since=min((each.since for each in match.broken if each.since), default=None),
-        mute=match.mute and replace(match.mute, affected=()),
+        mute=match.mute and replace(match.mute, affected=(), evidence=()),
         action=filled(rule.action, match),
         note=match.note,
     )
@@ -310,6 +322,8 @@ def _problem(
 
 def _runnable(problem: Problem, match: Match) -> Problem:
     """Return a problem of several LUNs or nodes with commands for the first of them."""
+    if problem.nodes[1:]:  # outside of commands
+        problem = replace(problem, remedy=re.sub(r"(`[^`]*`)|\bNODE\b", lambda it: it[1] or _EACH, problem.remedy))
     if not match.broken:
         return problem
     first = Match("lun", match.broken[0].wwid, "", (match.broken[0].node,))

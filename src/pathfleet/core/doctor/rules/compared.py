@@ -9,6 +9,7 @@ from pathfleet.core.doctor.findings import Examined, Match, listed, rule
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.redundancy import Weakness
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.paths.health import Flag
 from pathfleet.core.report import examination
 from pathfleet.core.typed import in_order
 
@@ -66,7 +67,10 @@ def _by_node(
         maps, details = (column.maps, column.details) if column else ({}, {})
         # the connections of failed or removed paths can be unknown
         lacking = {w for w in each.luns & maps.keys() if maps[w].paths_active < maps[w].paths_total > each.paths}
-        lacking |= {wwid for wwid in each.luns & details.keys() if details[wwid].expected > each.paths}
+        short = (wwid for wwid in each.luns & details.keys() if details[wwid].expected > each.paths)
+        # an audit expects the paths of the peers, which does not name the part
+        is_named = examined.captures is None or not each.part
+        lacking |= {wwid for wwid in short if is_named or Flag.SINGLE_DOMAIN in details[wwid].flags}
         if whole := each.luns.difference(but, lacking):
             luns[each.node] |= whole
             found[each.node].append(each)
@@ -97,7 +101,8 @@ def _counts(found: Weakness) -> str:
     needs=("maps",),
 )
 def no_optimized_path(examined: Examined) -> Iterator[Match]:
-    troubled = {(each.node, each.wwid) for each in examined.broken}
+    by_peers = "luns-below-expected" if examined.captures is not None else None  # no path has failed then
+    troubled = {(each.node, each.wwid) for each in examined.broken if each.code != by_peers}
     for wwid, values in examined.answers(examination.NON_OPTIMIZED).items():
         nodes = (node for of in values.values() for node in of if wwid not in examined.explained.get(node, ()))
         if whole := tuple(in_order(node for node in nodes if (node, wwid) not in troubled)):

@@ -1,0 +1,25 @@
+"""An error that further nodes find on their own is announced again."""
+
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.follow import Now, follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.routes import Route
+
+
+def sent(kind, steps):
+    record = Record()
+    for time, nodes in steps:
+        condition = Condition(f"{kind}:w", kind, "error", f"on {nodes}", "effect", "remedy", nodes=tuple(nodes))
+        record = follow(record, Now(1000 + time, (condition,), {"mail": Route("mailto://mail.example.com")}))
+    return record.messages
+
+
+def test_further_nodes_get_one_message_a_minute_under_the_same_key():
+    steps = [(0, "a"), (5, "ab"), (30, "abc"), (60, "abc"), (65, "abcd"), (120, "abcd"), (500, "ad")]
+    messages = sent("path-of-another-lun", steps)
+    assert [(each.time - 1000, each.title) for each in messages] == [(0, "on a"), (60, "on abc"), (120, "on abcd")]
+    assert (len({each.id for each in messages}), len({each.key for each in messages})) == (3, 1)
+
+
+def test_other_errors_are_announced_once():
+    assert len(sent("luns-failed", [(0, "a"), (100, "ab")])) == 1
