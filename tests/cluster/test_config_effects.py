@@ -76,6 +76,20 @@ async def test_renames_are_listed_with_node_and_users() -> None:
         )
 
 
+async def test_the_preview_names_a_local_line_that_stops_multipathd() -> None:
+    local = Seen({}, earlier=("defaults {\n polling_interval 0\n}\n",), paths=("/etc/multipath.conf",))
+    nodes = Nodes({"a": Setup(local, version="0.9.4"), "b": Setup(local, version="0.11.1")})
+    async with store_of("a", "b") as store:
+        plan, seen = await reviewed(nodes, configuration.set_defaults("", {"failback": "immediate"}), store)
+        assert [*seen.dangers] == ["b"]
+        assert (await config_effects.preview(store, nodes, plan)).warnings == (
+            (
+                "on b: /etc/multipath.conf, line 2: polling_interval '0' stops multipathd; "
+                "the node does not apply the change until you correct this"
+            ),
+        )
+
+
 async def test_common_effect_is_listed_once() -> None:
     nodes = Nodes({"a": maps(lun=LUN), "b": maps(lun=LUN)})
     async with store_of("a", "b") as store:

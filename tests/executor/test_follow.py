@@ -133,6 +133,22 @@ async def test_other_nodes_follow_when_the_canary_works(cluster: Cluster) -> Non
         assert host.reconfigurations() == 1
 
 
+@pytest.mark.parametrize("text", ["defaults {\n polling_interval 0\n}\n", 'blacklist {\n devnode "^(sd[a"\n}\n'])
+async def test_a_node_with_a_fatal_local_line_keeps_multipathd_and_stops_no_other(cluster: Cluster, text: str) -> None:
+    name, host = next(iter(cluster.hosts.items()))
+    (host.etc / "multipath.conf").write_text(text)
+    async with open_store(cluster.url, node="operator") as store:
+        await write(store, FILE, CFG)
+    as_canary = await cluster.follower(name).once()
+    assert "multipath.conf, line 2: " in (as_canary.error or "")
+    async with cluster.following():
+        await until(cluster.said, lambda said: sum(each.digest == DIGEST for each in said.values()) == 2)
+        assert await cluster.errors(1) == {name: as_canary.error}
+        assert (host.node.daemon.alive, host.reconfigurations()) == (True, 0)
+        (host.etc / "multipath.conf").unlink()
+        await cluster.all_say(DIGEST)
+
+
 async def test_nodes_apply_a_newer_configuration_and_report_what_they_skip(cluster: Cluster) -> None:
     newer = CFG + b"\tof-a-newer-release 1\n\nfuture: thing\n\tx y\n"
     async with cluster.following():

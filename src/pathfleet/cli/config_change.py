@@ -113,7 +113,7 @@ def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
     if review.renames:
         if not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
             raise Refused("nothing was changed, because the change renames maps; confirm that with --yes")
-    elif _removes(plan) or any(effect.about == "queueing" for effect in review.effects):
+    elif _removes(plan) or review.dangers or any(effect.about == "queueing" for effect in review.effects):
         confirm.ask("Write this for the whole cluster?", yes=how.yes or how.agreed, output=how.output)
     return review.renames
 

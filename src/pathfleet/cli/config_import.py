@@ -142,7 +142,7 @@ async def _planned(ctx: click.Context, store: Store, made: config_import.Import)
         NodeChange(node, None, found) if isinstance(found := compared[node], str) else NodeChange(node, found)
         for node in nodes
     ]
-    warnings = *plan.warnings, *_of_one_node(plan, seen), *map(str, seen.outranked)
+    warnings = *plan.warnings, *_of_one_node(plan, seen), *seen.warnings
     return plan, Imported(False, await asyncio.to_thread(plan.diff), warnings, made.left, seen, changes, seen.renames)
 
 

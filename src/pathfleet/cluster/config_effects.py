@@ -54,7 +54,7 @@ class Review(Struct, frozen=True, rename="kebab"):
 
     `unknown` has the nodes whose effects are unknown, with the reason. `outranked` has the changed settings that some
     maps do not use. `on-one-node` has the new LUNs of the allowlist that only one of several nodes has, with that
-    node.
+    node. `dangers` has by node the lines of local files that do harm when multipathd reads them again.
     """
 
     effects: tuple[OnNodes, ...] = ()
@@ -62,6 +62,16 @@ class Review(Struct, frozen=True, rename="kebab"):
     unknown: dict[str, str] = {}
     outranked: tuple[OutrankedOn, ...] = ()
     on_one_node: dict[str, str] = {}
+    dangers: dict[str, tuple[str, ...]] = {}
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """The sentences for `outranked` and `dangers`."""
+        on: dict[str, list[str]] = {}
+        for node, dangers in self.dangers.items():
+            for danger in dangers:
+                on.setdefault(danger, []).append(node)
+        return *map(str, self.outranked), *(f"on {some(nodes)}: {danger}" for danger, nodes in on.items())
 
 
 class Changed(Struct, frozen=True, rename="kebab"):
@@ -86,7 +96,7 @@ async def preview(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None 
     lines = await asyncio.to_thread(plan.diff)
     after, seen = plan.after, await review(store, nodes, plan, naming=naming)
     digests = after.digest, after.overrides_digest, after.combined_digest
-    warnings = *plan.warnings, *map(str, seen.outranked)
+    warnings = *plan.warnings, *seen.warnings
     return Changed(False, *digests, lines, warnings, seen, after.by_proxmox)
 
 
@@ -121,7 +131,8 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     unknown = {node: _why(error) for node, error in errors.items()} | dict.fromkeys(older, _WITHOUT_PROXMOX)
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     alone = {wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1}
-    return Review(_together(found), new, unknown, _outranked(found), alone)
+    dangers = {node: each.dangers for node, each in found.items() if each.dangers}
+    return Review(_together(found), new, unknown, _outranked(found), alone, dangers)
 
 
 def _nodes_of(answers: Mapping[str, Setup]) -> dict[str, set[str]]:

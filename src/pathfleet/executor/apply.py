@@ -173,6 +173,9 @@ class Applier:
             return Outcome(None, f"not applied: {error}")
         except CannotTell as error:
             return Outcome(await self.digest(), f"not applied, nothing was changed: {error}")
+        why = await asyncio.to_thread(naming.why_not_reconfigure, self._files, wanted.drop_ins, before.version)
+        if why and before.pid is not None:  # the configuration is not the cause, so other nodes go on
+            return Outcome(await self.digest(), f"not applied, nothing was changed: {why}")
         wanted, before = named.wanted, replace(before, names=named.maps)
         attempt = Attempt(wanted.digest, daemon_ran=before.pid is not None)
         try:

@@ -9,11 +9,12 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import names, proxmox
+from pathfleet.core.config import fatal, names, proxmox
 from pathfleet.core.config.effective import merged
 from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Seen
-from pathfleet.core.config.render import Wanted
+from pathfleet.core.config.render import DropIns, Wanted
 from pathfleet.core.facts import without_keys
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
@@ -93,7 +94,7 @@ def seen(files: Files, sysfs: Sysfs) -> Seen:
     maps = {wwid: device.name for wwid, device in (kernel or {}).items() if device.name}
     if kernel is None or len(maps) != len(kernel):
         raise CannotTell("cannot read the names of all maps from /sys/block")
-    earlier, later = ({path: text for path in paths if (text := _text(path))} for paths in files.others())
+    earlier, later = _local(files)
     # A setting of releases before 0.9.7. In files that users other than root write, it could name any file.
     own = merged(text for path, text in (earlier | later).items() if path.name not in (*proxmox.DROP_INS, TRIAL))
     moved = own.get(("defaults", "bindings_file"))
@@ -105,7 +106,25 @@ def seen(files: Files, sysfs: Sysfs) -> Seen:
         tuple(earlier.values()),
         tuple(later.values()),
         files.on_disk(),
+        _names(*earlier, *later),
     )
+
+
+def why_not_reconfigure(files: Files, ours: DropIns, version: str | None) -> str | None:
+    """Return the local lines that stop or hang multipathd with these drop-ins, None if none do. Raises DiskTrouble."""
+    earlier, later = _local(files)
+    local = Seen({}, earlier=(*earlier.values(),), later=(*later.values(),), paths=_names(*earlier, *later))
+    found = fatal.lines(local, ours, version)
+    return f"{some(found)}; correct this before multipathd restarts" if found else None
+
+
+def _local(files: Files) -> list[dict[Path, str]]:
+    """Return the texts of the files before pathfleet's, and of those after them."""
+    return [{path: text for path in paths if (text := _text(path))} for paths in files.others()]
+
+
+def _names(*paths: Path) -> tuple[str, ...]:
+    return tuple(str(path).encode(errors="replace").decode() for path in paths)
 
 
 def _text(path: Path) -> str | None:

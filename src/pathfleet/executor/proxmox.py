@@ -25,6 +25,7 @@ from pathfleet.core.paths.health import Verdict
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, Ended, HandOver, TrySettings, Unlist
 from pathfleet.core.storage.tasks import Done
 from pathfleet.errors import Busy, CannotTell, NotRunning, Refused, StoreError
+from pathfleet.executor.naming import why_not_reconfigure
 from pathfleet.executor.verify import Failed, Unit, Watch
 from pathfleet.store import PROXMOX_REPORTER
 from pathfleet.system import program
@@ -157,7 +158,7 @@ class ProxmoxWork:
         await self._refuse_errors(text)
         async with self._alone():
             with self._files.locked():
-                pid, before = await self._before()
+                pid, before = await self._before(DropIns(text))
                 aliases = names.given(DropIns(text))
                 required = {wwid: aliases.get(wwid, verdict.map.name) for wwid, verdict in before.items()}
                 if await asyncio.to_thread(self._files.trial) is not None:
@@ -173,7 +174,7 @@ class ProxmoxWork:
             with self._files.locked():
                 ours = await asyncio.to_thread(self._files.on_disk)
                 if ours != DropIns():
-                    pid, before = await self._before()
+                    pid, before = await self._before(DropIns())
                     required = {wwid: renames.get(wwid, verdict.map.name) for wwid, verdict in before.items()}
                     # if this process stops before the end, the next one restores the files
                     await asyncio.to_thread(self._files.note_attempt, Attempt(None, daemon_ran=True))
@@ -193,10 +194,16 @@ class ProxmoxWork:
             raise Busy(_BUSY)
         return self._verifying
 
-    async def _before(self) -> tuple[int, dict[str, Verdict]]:
-        """Return the process of multipathd and its maps by WWID. Raises Refused if it does not run."""
+    async def _before(self, then: DropIns) -> tuple[int, dict[str, Verdict]]:
+        """Return the process of multipathd and its maps by WWID.
+
+        Raises Refused if it does not run, or would not survive its local files with the settings in `then`.
+        """
         try:
             async with self._watch.looking():
+                version = await self._multipathd.version()
+                if why := await asyncio.to_thread(why_not_reconfigure, self._files, then, version):
+                    raise Refused(f"nothing was changed: {why}")
                 return await self._watch.pid(), map_changes.verdicts(await self._multipathd.maps())
         except NotRunning as error:
             raise Refused(f"cannot check the maps of this node, nothing was changed: {error}") from error

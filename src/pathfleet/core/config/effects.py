@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import names, outranking, proxmox, reservations
+from pathfleet.core.config import fatal, names, outranking, proxmox, reservations
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
@@ -62,13 +62,15 @@ class Effect(Struct, frozen=True):
 class Effects(Struct, frozen=True):
     """All effects on a node. `renames` need a confirmation. In `taken`, another device already has the name.
 
-    `outranked` has the changed settings that some maps do not use.
+    `outranked` has the changed settings that some maps do not use. `dangers` has the lines of local files that do
+    harm when multipathd reads them again.
     """
 
     effects: tuple[Effect, ...]
     renames: tuple[Kept, ...] = ()
     taken: tuple[Kept, ...] = ()
     outranked: tuple[Outranked, ...] = ()
+    dangers: tuple[str, ...] = ()
 
 
 def of(
@@ -87,7 +89,8 @@ def of(
     effects = (*_names(setup, then), *_queueing(setup, before, after), *_luns(setup, before, after))
     effects += tuple(_left_out(setup, before, after))
     free, taken = tuple(kept for kept in fresh if kept.taken is None), tuple(kept for kept in fresh if kept.taken)
-    return Effects(effects, free, taken, _outranked(setup, before, after))
+    dangers = _dangers(setup, after, "the node does not apply the change until you correct this")
+    return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,))
 
 
 def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
@@ -97,7 +100,14 @@ def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
     free = tuple(each for each in renames if each.taken is None)
     taken = tuple(each for each in renames if each.taken is not None)
     effects = *_queueing(setup, before, after), *_luns(setup, before, after)
-    return Effects(effects, free, taken, _outranked(setup, before, after))
+    dangers = _dangers(setup, after, "correct this first, because Proxmox VE reconfigures multipathd")
+    return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,))
+
+
+def _dangers(setup: Setup, after: Configured, if_fatal: str) -> Iterator[str]:
+    if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
+        # an older executor sends no paths, and reconfigures nevertheless
+        yield f"{some(stopping)}; {if_fatal if setup.names.paths else 'correct this first'}"
 
 
 def _outranked(setup: Setup, before: Configured, after: Configured) -> tuple[Outranked, ...]:

@@ -42,6 +42,10 @@ class BadPatternError(ValueError):
     """The pattern is invalid or unsafe. The message has the reason."""
 
 
+class _InvalidError(BadPatternError):
+    """A pattern that regcomp(3) rejects too."""
+
+
 class Characters(Struct, frozen=True):
     """One of `those` characters, or one of all `others`."""
 
@@ -105,6 +109,15 @@ def why_refused(pattern: str) -> str | None:
     return None
 
 
+def is_invalid(pattern: str) -> bool:
+    """Return whether regcomp(3) is sure to reject a pattern. It accepts many of those that are only unsafe."""
+    try:
+        parse(pattern)
+    except BadPatternError as error:
+        return isinstance(error, _InvalidError)
+    return False
+
+
 def _size(node: Node) -> int:
     match node:
         case Sequence(parts) | Choice(parts):
@@ -139,7 +152,7 @@ class _Parser:
             repeats = 0
             while self._next() in ("*", "+", "?", "{"):
                 if isinstance(part, Anchor):
-                    raise BadPatternError(f"there is nothing to repeat before the {self._next()}")
+                    raise _InvalidError(f"there is nothing to repeat before the {self._next()}")
                 part = self._repeat(part)
                 repeats += 1
                 if repeats > _REPEATS_LIMIT:
@@ -161,7 +174,7 @@ class _Parser:
         low = int(exactly or 0)
         high = int(only_up_to) if only_up_to else int(up_to) if up_to else None if comma else low
         if high is not None and high < low:
-            raise BadPatternError(f"the repetition {interval[0]} has its limits in the wrong order")
+            raise _InvalidError(f"the repetition {interval[0]} has its limits in the wrong order")
         return Repeat(part, low, high)
 
     def _atom(self, depth: int) -> Node:
@@ -179,14 +192,14 @@ class _Parser:
             case "^" | "$":
                 return Anchor("start" if character == "^" else "end")
             case "*" | "+" | "?" | "{":
-                raise BadPatternError(f"there is nothing to repeat before the {character} (.* matches any text)")
+                raise _InvalidError(f"there is nothing to repeat before the {character} (.* matches any text)")
             case _:
                 return Characters(frozenset(character))
 
     def _group(self, depth: int) -> Node:
         node = self.choice(depth + 1)
         if self._next() != ")":
-            raise BadPatternError("a ( without its )")
+            raise _InvalidError("a ( without its )")
         self.at += 1
         # `(^)*` is allowed where `^*` is not
         return Sequence((node,)) if isinstance(node, Anchor) else node
@@ -196,7 +209,7 @@ class _Parser:
         self.at += 1
         match character:
             case "":
-                raise BadPatternError("it ends with a backslash")
+                raise _InvalidError("it ends with a backslash")
             case "w" | "W":
                 return Characters(_WORD, others=character == "W")
             case "s" | "S":
@@ -220,7 +233,7 @@ class _Parser:
         first = True
         while first or self._next() != "]":
             if self._next() == "":
-                raise BadPatternError("a [ without its ]")
+                raise _InvalidError("a [ without its ]")
             those |= self._element(first=first)
             first = False
         self.at += 1
@@ -239,7 +252,7 @@ class _Parser:
         self.at += 1
         high = self._member()
         if high < low:
-            raise BadPatternError(f"the range {low}-{high} has its ends in the wrong order")
+            raise _InvalidError(f"the range {low}-{high} has its ends in the wrong order")
         return frozenset(map(chr, range(ord(low), ord(high) + 1)))
 
     def _member(self) -> str:
@@ -253,7 +266,7 @@ class _Parser:
         end = self._pattern.find(":]", self.at)
         name = self._pattern[self.at + 2 : end] if end >= 0 else self._pattern[self.at + 2 :]
         if end < 0 or name not in _CLASSES:
-            raise BadPatternError(f"there is no character class [:{name[:20]}:]")
+            raise _InvalidError(f"there is no character class [:{name[:20]}:]")
         self.at = end + 2
         if self._next() == "-" and self._pattern[self.at + 1 : self.at + 2] not in ("]", ""):
             raise BadPatternError(f"a range cannot start with the class [:{name}:]")

@@ -33,7 +33,7 @@ class Seen(Struct, frozen=True, rename="kebab"):
 
     `maps` and `bindings` have the names by WWID, from the kernel and from /etc/multipath/bindings. `others` are names
     of other device-mapper devices. `earlier` and `later` are the local files that multipathd reads before and after
-    `ours`.
+    `ours`. `paths` has the names of these files; older releases do not send them.
     """
 
     maps: dict[str, str]
@@ -42,6 +42,14 @@ class Seen(Struct, frozen=True, rename="kebab"):
     earlier: tuple[str, ...] = ()
     later: tuple[str, ...] = ()
     ours: DropIns = DropIns()
+    paths: tuple[str, ...] = ()
+
+    @property
+    def files(self) -> list[tuple[str, str]]:
+        """The name and the text of each local file, in the order in which multipathd reads them."""
+        texts = *self.earlier, *self.later
+        paths = self.paths if len(self.paths) == len(texts) else ("a local file",) * len(texts)
+        return [*zip(paths, texts, strict=True)]
 
 
 class Kept(Struct, frozen=True, rename="kebab"):

@@ -43,7 +43,11 @@ def _rendered(values: Mapping[str, str]) -> Iterator[Assignment]:
 
 def without_drop_ins(seen: Seen) -> Seen:
     """Return the files of a node without the drop-ins of Proxmox VE."""
-    return replace(seen, earlier=tuple(text for text in seen.earlier if not text.startswith(HEADER)))
+    dropped = {place for place, text in enumerate(seen.earlier) if text.startswith(HEADER)}
+    earlier, paths = (
+        tuple(each for place, each in enumerate(of) if place not in dropped) for of in (seen.earlier, seen.paths)
+    )
+    return replace(seen, earlier=earlier, paths=paths)
 
 
 def edited(text: str, overrides: str, edit: Callable[[str], str]) -> tuple[str, str]:
