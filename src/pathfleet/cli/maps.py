@@ -99,7 +99,9 @@ def exit_code(found: Answer) -> int:
 
 def _paths(row: MapRow) -> str:
     standby = f", {row.paths_standby} standby" if row.paths_standby else ""
-    return f"{row.paths_active}/{row.paths_expected or row.paths_total}{standby}"
+    # only root can ask the kernel which paths of an unmanaged map work
+    active = "?" if row.health is Health.UNKNOWN and Flag.UNMANAGED in row.flags else row.paths_active
+    return f"{active}/{row.paths_expected or row.paths_total}{standby}"
 
 
 def _flags(row: MapRow) -> str:

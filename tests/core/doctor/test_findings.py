@@ -377,6 +377,30 @@ def test_a_blacklist_that_hides_an_allowed_lun_is_found() -> None:
     assert found(with_file(excepted), "lun-blacklisted") == []
 
 
+@pytest.mark.parametrize(
+    ("slaves", "is_read", "group", "severity"),
+    [
+        (("sda", "sdb"), False, None, "info"),
+        (("sda",), False, "local", "info"),
+        (("sda", "sdb"), False, "vg", "error"),
+        (("sda", "sdb"), True, None, "error"),
+    ],
+)
+def test_a_hidden_map_off_the_allowlist_is_an_error_only_if_it_is_in_use(
+    slaves: tuple[str, ...], group: str | None, severity: str, *, is_read: bool
+) -> None:
+    text = f'blacklist {{\n\twwid "{WWID}"\n}}\n'
+    examined = on_a(
+        files=(ConfFile("/etc/multipath.conf", text),),
+        maps=(MapFacts(WWID, "prod", slaves=slaves),),
+        lvm=Lvm((LvmDevice("/dev/mapper/prod", group=group),)),
+        effective=text if is_read else "",
+    )
+    (finding,) = found(examined, "lun-blacklisted")
+    assert finding.severity == severity
+    assert "/etc/multipath.conf, line 2" in finding.seen
+
+
 def test_a_disk_in_use_names_the_blacklist_that_keeps_it_without_a_map() -> None:
     files = (ConfFile("/etc/multipath.conf", f"blacklist {{\n\twwid {WWID}\n}}\n"),)
     examined = on_a(disks=(disk("sda", mounts=("/srv",)), disk("sdb")), maps=(), files=files)

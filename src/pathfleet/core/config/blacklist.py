@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from string import ascii_lowercase
 from typing import Literal
 
 from msgspec import Struct
 
+from pathfleet.core.config import reading
 from pathfleet.core.config.ere import BadPatternError
 from pathfleet.core.config.search import Searcher
-from pathfleet.core.config.syntax import Assignment, Section, Tree
+from pathfleet.core.config.syntax import Assignment, Section, Tree, parse
 
 #: The limit for all searches of one call (`Searcher.work`), one or two seconds. Ordinary blacklists need much less.
 WORK_LIMIT = 3_000_000
@@ -82,6 +83,20 @@ def hidden(tree: Tree, wwids: Collection[str]) -> Iterator[Hidden]:
             if verdict != "no":
                 found[verdict == "yes" and excepted[name] == "no"].append(name)
         yield from (Hidden(line, tuple(luns), sure) for sure, luns in found.items() if luns)
+
+
+def hidden_by_files(
+    files: Iterable[tuple[str, str]], overrides: str, wwids: Collection[str]
+) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yield each `wwid` line of these local files (name and text) that is sure to hide LUNs, with these LUNs."""
+    trees = [(name, reading.of_file(text)) for name, text in files if wwids and "blacklist" in text]
+    everywhere = (*(tree for _, tree in trees), parse(overrides if trees else ""))
+    exceptions = [each for tree in everywhere for each in tree.sections if each.name == "blacklist_exceptions"]
+    for name, tree in trees:
+        lists = [each for each in tree.sections if each.name == "blacklist"]
+        for found in hidden(Tree((*lists, *exceptions)), wwids) if lists else ():
+            if found.sure:
+                yield f"blacklist wwid {found.line.value[:100]!r} ({name[:100]}, line {found.line.line})", found.wwids
 
 
 def hidden_arrays(tree: Tree, arrays: Mapping[str, str]) -> Iterator[Hidden]:

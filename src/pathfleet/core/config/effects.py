@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import fatal, names, outranking, proxmox, reservations
+from pathfleet.core.config import blacklist, fatal, names, outranking, proxmox, reservations
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
@@ -108,6 +108,13 @@ def _dangers(setup: Setup, after: Configured, if_fatal: str) -> Iterator[str]:
     if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
         # an older executor sends no paths, and reconfigures nevertheless
         yield f"{some(stopping)}; {if_fatal if setup.names.paths else 'correct this first'}"
+    maps = setup.names.maps
+    for line, wwids in blacklist.hidden_by_files(setup.names.files, after.drop_ins.overrides or "", maps):
+        yield (
+            f"{line} hides {some(sorted(maps[wwid] for wwid in wwids))}: multipathd removes such a map, or stops "
+            "managing it if it is in use, and that can stop the rollout; remove the line, or if you want this, first "
+            "run `multipathd reconfigure` there"
+        )
 
 
 def _outranked(setup: Setup, before: Configured, after: Configured) -> tuple[Outranked, ...]:

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pathfleet.core.config import blacklist, proxmox, reading, reservations, syntax
+from msgspec.structs import replace
+
+from pathfleet.core.config import blacklist, proxmox, reading, reservations
 from pathfleet.core.config.configuration import FILE as CONFIGURATION_FILE
 from pathfleet.core.config.effective import LISTED, Settings, merged, of_file, outranked
 from pathfleet.core.config.lint import lint
 from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
-from pathfleet.core.config.syntax import Tree
 from pathfleet.core.doctor import traits
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
-from pathfleet.core.facts import HIDDEN, ConfFile, NodeFacts
+from pathfleet.core.facts import HIDDEN, ConfFile, MapFacts, NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination
 from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
@@ -100,7 +101,9 @@ def config_lint(examined: Examined) -> Iterator[Match]:
 @rule(
     "lun-blacklisted",
     "error",
-    "A blacklist in a local file hides a LUN of the allowlist. The node gets no map of it.",
+    "A blacklist in a local file hides a LUN of the allowlist, or one that has a map. The node loses the map, or "
+    "multipathd stops managing it. This is only advice if the cluster does not expect the LUN there, unless it has "
+    "several paths and is known to be in use.",
     "Remove the line, or add the LUN to `blacklist_exceptions`. Then run `multipathd reconfigure` on NODE.",
     title="A blacklist hides {luns} on {nodes}",
     action="remove the line",
@@ -109,15 +112,35 @@ def config_lint(examined: Examined) -> Iterator[Match]:
     needs=("files",),
 )
 def lun_blacklisted(examined: Examined) -> Iterator[Match]:
-    luns = tuple(examined.configuration.wwids)
     for node, facts in examined.facts.items():
-        local = tuple(section for file in _local(facts) for section in reading.of_file(file.text).sections)
-        if not luns or not any(section.name == "blacklist" for section in local):
-            continue
-        for hidden in blacklist.hidden(Tree(local + syntax.parse(examined.overrides).sections), luns):
-            for wwid in hidden.wwids if hidden.sure else ():
-                line = f"blacklist wwid {shortened(hidden.line.value, 100)!r}"
-                yield Match("lun", wwid, f"hidden on {shortened(node, 100)} by {line}", (node,))
+        maps = {map_.wwid: map_ for map_ in facts.maps or ()}
+        files = [(file.name, file.text) for file in _local(facts)]
+        luns = tuple(dict.fromkeys((*examined.configuration.wwids, *maps)))
+        lines = {
+            wwid: line for line, wwids in blacklist.hidden_by_files(files, examined.overrides, luns) for wwid in wwids
+        }
+        in_use = _in_use(facts, [maps[wwid] for wwid in lines if wwid in maps])
+        for wwid, line in lines.items():
+            expected = examined.expectations.get(wwid)
+            found = Match("lun", wwid, f"hidden on {shortened(node, 100)} by {line}", (node,))
+            if wwid in examined.configuration.wwids or wwid in in_use or (expected and expected.on(node)):
+                yield found
+            else:  # such as a local disk or a Longhorn volume, which is meant to lose its map
+                seen = f"{found.seen}; if you want this, only run `multipathd reconfigure`"
+                yield replace(found, seen=seen, severity="info", is_advice=True)
+
+
+def _in_use(facts: NodeFacts, hidden: list[MapFacts]) -> set[str]:
+    """Return the hidden LUNs with several paths that have a volume group, or whose map outlived the blacklist."""
+    maps = [map_ for map_ in hidden if len(map_.slaves) > 1]
+    if not maps:
+        return set()
+    # multipathd removes a map when it reads the blacklist, unless the map is open
+    read = blacklist.hidden(reading.of_output(facts.effective or ""), [map_.wwid for map_ in maps])
+    volumes = {each.device.rpartition("/")[2] for each in (facts.lvm.devices if facts.lvm else ()) if each.group}
+    return {wwid for each in read if each.sure for wwid in each.wwids} | {
+        map_.wwid for map_ in maps if not volumes.isdisjoint((map_.name, map_.device))
+    }
 
 
 @rule(
