@@ -152,7 +152,13 @@ def status(ctx: click.Context, output: str) -> None:
     Exit code: the same as `diff`.
     """
     found = local.in_store(ctx, drift.look, writing=False)
-    render.show(found, output, lambda: _print_status(found))
+
+    def print_it() -> None:
+        _print_status(found)
+        if (found.digest or found.by_proxmox) and any(node.state is Standing.APPLIED for node in found.nodes):
+            render.print_line("a device entry can outrank an applied setting; `pathfleet config diff` checks that")
+
+    render.show(found, output, print_it)
     ctx.exit(_exit_code(found))
 
 
