@@ -38,6 +38,15 @@ async def test_apply_prints_the_digest(tmp_path: Path) -> None:
         assert "no_path_retry 7" in await host.multipathd.effective()
 
 
+async def test_a_retry_logs_no_outcome_beside_its_result(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    await written(tmp_path, CFG)
+    caplog.set_level("INFO")
+    async with lab(tmp_path) as (host, *_):
+        ran = await apply(tmp_path, host, "--retry")
+    assert ran.out.startswith("applied: ")
+    assert "digest=" not in ran.err + caplog.text
+
+
 async def test_apply_without_a_configuration_removes_all_files(tmp_path: Path) -> None:
     async with lab(tmp_path) as (host, *_):
         before = host.tree()

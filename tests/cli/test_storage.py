@@ -189,7 +189,17 @@ async def test_a_rescan_lists_new_luns(cluster: Cluster) -> None:
         "  to use it, run `pathfleet config lun add 3600b`",
     ]
     again = json.loads((await cluster.run("rescan", "-o", "json")).out)
-    assert again["result"] == {"luns": [], "nodes": ["a"], "offline": []}
+    assert again["result"] == {"luns": [], "nodes": ["a"], "offline": [], "warnings": {}}
+
+
+async def test_a_rescan_ends_with_a_path_to_another_lun(cluster: Cluster) -> None:
+    stray = f"path sdb of LUN {WWID} leads to LUN 3600b"
+    cluster.san.hosts["a"].strays = (stray,)
+    assert (await cluster.run("rescan")).out.splitlines()[-3:] == [
+        "no new LUN on a",
+        f"WARNING a: {stray}",
+        "a path to another LUN destroys data: stop the I/O of a map that has one, and run `pathfleet doctor`",
+    ]
 
 
 async def test_an_error_comes_with_the_completed_steps(cluster: Cluster) -> None:

@@ -45,6 +45,7 @@ class Host:
     missing: bool = False
     #: The LUNs that a scan finds, and those that the node sees.
     mapped: tuple[str, ...] = ()
+    strays: tuple[str, ...] = ()
     luns: dict[str, bool] = field(default_factory=dict)
 
     @property
@@ -143,7 +144,7 @@ class San:
         new = [wwid for wwid in host.mapped if wwid not in host.luns]
         host.luns |= dict.fromkeys(new, False)
         seen = (tasks.SeenLun(wwid, GIB, 2, has_map, wwid in new) for wwid, has_map in host.luns.items())
-        return tasks.Discovered(("host3 (fc)",), tuple(seen))
+        return tasks.Discovered(("host3 (fc)",), tuple(seen), warnings=host.strays)
 
     def _of_volume(self, node: str, host: Host, task: Any) -> Any:  # noqa: C901 - likewise
         if isinstance(task, tasks.Volumes):

@@ -105,13 +105,18 @@ def rescan(ctx: click.Context, *, dry_run: bool, output: str) -> None:
 
 def _found(done: Scanned) -> Iterator[str]:
     if not done.luns:
-        yield f"no new LUN on {', '.join(done.nodes)}; check the mapping on the array, and the zoning"
+        hint = "" if done.warnings else "; check the mapping on the array, and the zoning"
+        yield f"no new LUN on {', '.join(done.nodes)}{hint}"
     for lun in done.luns:
         yield f"LUN {lun.wwid} of {render.size(lun.size)} is on {', '.join(lun.nodes)}"
         if lun.absent:
             yield f"  not on {', '.join(lun.absent)}: check the mapping on the array, and the zoning"
         if not lun.allowed:
             yield f"  to use it, run `pathfleet config lun add {quote(lun.wwid)}`"
+    for node, warnings in done.warnings.items():
+        yield from (f"WARNING {node}: {warning}" for warning in warnings)
+    if done.warnings:
+        yield "a path to another LUN destroys data: stop the I/O of a map that has one, and run `pathfleet doctor`"
 
 
 @click.command()

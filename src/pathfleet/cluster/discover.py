@@ -24,11 +24,15 @@ class Found(Struct, frozen=True, rename="kebab"):
 
 
 class Scanned(Struct, frozen=True, rename="kebab"):
-    """The new LUNs, and those that several nodes see without a map. `offline` nodes find them when they start."""
+    """The new LUNs, and those that several nodes see without a map. `offline` nodes find them when they start.
+
+    `warnings` has by node the paths that lead to another LUN, or why they were not checked.
+    """
 
     luns: tuple[Found, ...]
     nodes: tuple[str, ...]
     offline: tuple[str, ...] = ()
+    warnings: dict[str, tuple[str, ...]] = {}
 
 
 async def planned(store: Store, nodes: Nodes) -> list[Step]:
@@ -58,7 +62,8 @@ async def discover(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
     if errors:
         raise stop("scanning", {node: _told(error) for node, error in errors.items()}, tell, has_without=False)
     allowed = (await config.read(store)).configuration.wwids
-    return Scanned(tuple(_together(answers, allowed)), tuple(answers), tuple(offline))
+    warnings = {node: found.warnings for node, found in answers.items() if found.warnings}
+    return Scanned(tuple(_together(answers, allowed)), tuple(answers), tuple(offline), warnings)
 
 
 async def _members(store: Store) -> tuple[list[str], list[str]]:

@@ -77,6 +77,7 @@ class Follower:
         #: A failure that the store has not taken yet.
         self._failure: tuple[str | None, str] | None = None
         self._logged: tuple[str | None, str | None] | None = None
+        self._logs = True
         self._waiting = False
         self._passed: Passed | None = None
         self._plan = Wanted()
@@ -128,6 +129,7 @@ class Follower:
 
         `retry` forgets which nodes failed with this configuration. With `no_canary`, no node waits for a canary.
         """
+        self._logs = False  # the caller tells the outcome
         async with self._store:
             await proxmox.refuse(self._store)
             digest = (await self._wanted(await rollout_state.look(self._store))).digest if retry or no_canary else None
@@ -293,9 +295,11 @@ class Follower:
             kept = await self._applier.kept()
         content = applied.content(outcome.digest, outcome.error, left_out, kept)
         await self._values.write(applied.KEY, content)
-        if (current := (outcome.digest, outcome.error)) == self._logged:
+        if (current := (outcome.digest, outcome.error)) == self._logged or not self._logs:
             return
         self._logged = current
-        level = logging.INFO if outcome.error is None else logging.WARNING
-        log.log(level, "applied digest=%s error=%s", outcome.digest, outcome.error)
+        if outcome.error is None:
+            log.info("applied digest=%s", outcome.digest or "none")
+        else:
+            log.warning("applied digest=%s error=%s", outcome.digest or "none", outcome.error)
         self._notifier.status(outcome.error or f"applied: {outcome.digest or 'no configuration'}")
