@@ -32,6 +32,7 @@ MOVED: Final = {
     "core.doctor.rules.luns:queues_for_ever": "core.doctor.rules.settings",
     "core.fabric.document:Explained": "_released.matrix",
     "core.matrix.matrix:without_explained_flags": "_released.matrix",
+    "core.view:view_of": "_released.view",
     "system.examine_disks:read_disk": "_released.disks",
     "system.lun:MountEntry": "system.stack",
     "system.lun:mount_entries": "system.stack",

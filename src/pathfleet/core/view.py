@@ -1,6 +1,6 @@
 """The state of a cluster from its members, node values and files: the matrix, the causes and the problems.
 
-It needs no store and no clock. `cluster/live.py` feeds it from a store, and `view_of` from values at hand.
+It needs no store and no clock. `cluster/live.py` feeds it from a store, and `capture/audit.py` from captures.
 """
 
 from __future__ import annotations
@@ -8,11 +8,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from copy import copy
 from statistics import mode
-from typing import ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
+from pathfleet._released import names_of
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.doctor.findings import Captured, Examined, Noticed
 from pathfleet.core.doctor.harm import Harm, harm
@@ -290,17 +291,6 @@ def _is_ageless(problem: Problem) -> bool:
     return problem.kind == "cause" or problem.code.startswith("maintenance")
 
 
-def view_of(values: Values, now: float, files: Mapping[str, bytes] = {}, captured: Mapping[str, int] = {}) -> View:
-    """Return the view of online nodes with these values."""
-    view = View()
-    view.online, view.captured, view.source = dict.fromkeys(values, True), captured, Source(is_complete=False)
-    view.take_files(files, now)
-    view.take(values)
-    view.update(now)
-    view.source = Source()
-    return view
-
-
 def status_of(document: Document) -> Status:
     """Return a matrix with its problems. One without them, as release 0.2 has it, gets those that it shows."""
     if isinstance(document, Status):
@@ -334,3 +324,7 @@ def _read(values: Mapping[str, bytes], before: Published | None) -> Published:
         return column.read(values, before)
     except Exception as error:  # noqa: BLE001 - a defect here must not affect the columns of other nodes
         return Published(trouble=f"cannot read its values because of a defect in pathfleet: {error!r}", values=values)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

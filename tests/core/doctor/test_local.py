@@ -7,7 +7,7 @@ from pathfleet.core.doctor import local
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems import advice, in_turn, named, problems, unchecked
 from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.facts import LvmDevice, Unexamined
+from pathfleet.core.facts import ConfFile, LvmDevice, Unexamined
 from pathfleet.core.matrix import published
 from pathfleet.core.report import examination, node
 from pathfleet.core.report.examination import VERSION, Examination, LocalMatch
@@ -146,3 +146,11 @@ def test_short_ids_differ_and_never_name_another_problem():
         named(longer.short_id[:3], listed)
     with pytest.raises(NotFound, match="no problem has the id"):
         named("k", listed)
+
+
+@pytest.mark.parametrize(
+    ("effective", "is_error"), [('blacklist {\n\twwid ".*"\n}\n', False), ("blacklist {\n}\n", True)]
+)
+def test_a_lone_star_is_no_error_where_multipathd_reads_it_as_any_text(effective, is_error):
+    file = ConfFile("/etc/multipath.conf", 'blacklist {\n  wwid "*"\n}\n')
+    assert ("config-lint" in codes(local.examination(facts(files=(file,), effective=effective)).matches)) is is_error

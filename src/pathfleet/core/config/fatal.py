@@ -53,7 +53,12 @@ def _patterns(tree: Tree) -> Iterator[str]:
         inner = [((section.name, device.name), device) for device in section.sections]
         for place, each in (((section.name,), section), *inner):
             for entry in each.assignments:
-                if entry.keyword in KEYWORDS[place] and ere.is_invalid(entry.value.removeprefix("!")):
+                # RHEL reads a lone `*` as `.*`
+                if (
+                    entry.keyword in KEYWORDS[place]
+                    and entry.value != "*"
+                    and ere.is_invalid(entry.value.removeprefix("!"))
+                ):
                     yield f"line {entry.line}: the invalid pattern {_shown(entry)} stops multipathd"
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from msgspec.structs import replace
@@ -20,6 +21,7 @@ from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
 from pathfleet.core.storage.storagecfg import volume
 
 _PROBLEMS_SHOWN = 3
+_LONE_STAR = re.compile(r'\b(\w{1,40})[ \t]+("\*"|\*(?!\S))')
 _HIDDEN_KEY = f"{reservations.KEYWORD} cannot be {HIDDEN!r}"
 
 
@@ -90,12 +92,17 @@ def config_lint(examined: Examined) -> Iterator[Match]:
         for file in _local(facts):
             wrong = [
                 f"line {found.line}: {shortened(found.message)}"
-                for found in lint(file.text, versions=versions, is_local=True)
+                for found in lint(_as_read(file.text, facts.effective or ""), versions=versions, is_local=True)
                 if found.severity == "error" and not found.message.startswith(_HIDDEN_KEY)
             ]
             if wrong:
                 more = f" (and {len(wrong) - _PROBLEMS_SHOWN} more)" if len(wrong) > _PROBLEMS_SHOWN else ""
                 yield on_node(node, f"{shortened(file.name, 100)}, {'; '.join(wrong[:_PROBLEMS_SHOWN])}{more}")
+
+
+def _as_read(text: str, effective: str) -> str:
+    """Return a file with `.*` for each lone `*` that the node's multipathd took for it, as that of RHEL does."""
+    return _LONE_STAR.sub(lambda found: fixed if (fixed := f'{found[1]} ".*"') in effective else found[0], text)
 
 
 @rule(
