@@ -11,10 +11,9 @@ from unittest.mock import AsyncMock
 import httpx2
 import pytest
 
-from pathfleet import member
+from pathfleet import library, member
 from pathfleet.agent import history, loop
 from pathfleet.api import relay, traffic
-from pathfleet.cli import local
 from pathfleet.cluster import alert_outage, alerts, config_record, holders, rollout_state, scaled_live
 from pathfleet.cluster.access import Access, Role
 from pathfleet.cluster.scaled_live import Pace
@@ -67,7 +66,7 @@ class Cluster:
             executor_socket=f"{own}.executor",
         )
         made = member.Member(
-            settings, local.collector(settings, remembers=True), uevents=host.uevents, notifier=Notifier(None)
+            settings, library.collector(settings, remembers=True), uevents=host.uevents, notifier=Notifier(None)
         )
         self.alerts.append(made.agent._on_store["alerts"].args[0].__self__)
         await made.prepare()

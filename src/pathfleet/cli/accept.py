@@ -7,6 +7,7 @@ from functools import partial
 
 import click
 
+from pathfleet import library
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster.accept import Acceptance, Acceptor, described, undone
@@ -55,7 +56,7 @@ def accept(
     peers = Peers(current)
 
     def on(store: Store) -> Acceptor:
-        return Acceptor(store, partial(local.look, store, current), peers.facts, peers.accept_luns)
+        return Acceptor(store, partial(library.look, store, current), peers.facts, peers.accept_luns)
 
     if undo:
         problem = local.in_store(ctx, lambda store: on(store).accepted(name), writing=False)

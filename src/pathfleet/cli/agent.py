@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from pathfleet import library
 from pathfleet.agent.collect import Snapshot
 from pathfleet.agent.loop import Agent, summary
 from pathfleet.cli import local, logs
@@ -53,12 +54,12 @@ def agent(ctx: click.Context, *, once: bool) -> None:
 
 async def _once(current: Settings) -> tuple[Snapshot, bool]:
     store = open_store(current.store_url, node=current.node, do=Executor(Path(current.executor_socket)).do)
-    collector = local.collector(current, remembers=True)
+    collector = library.collector(current, remembers=True)
     return await Agent(store, collector, uevents=Uevents, notifier=Notifier.from_environment(os.environ)).once()
 
 
 async def _run(current: Settings) -> None:
-    collector = local.collector(current, remembers=True)
+    collector = library.collector(current, remembers=True)
     member = Member(current, collector, uevents=Uevents, notifier=Notifier.from_environment(os.environ))
     await member.prepare()
     await member.agent.run()

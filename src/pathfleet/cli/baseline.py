@@ -13,6 +13,7 @@ import click
 from click.shell_completion import CompletionItem
 from msgspec import Struct
 
+from pathfleet import library
 from pathfleet.agent.collect import Collector
 from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
@@ -140,7 +141,7 @@ def _is_without_agent(current: Settings, node: str | None) -> bool:
 
 
 async def _read_here(current: Settings) -> tuple[Collector, Snapshot]:
-    collector = local.collector(current, remembers=True)
+    collector = library.collector(current, remembers=True)
     snapshot = await collector.collect()
     if snapshot.daemon is not Daemon.RUNNING:
         raise PathfleetError(f"the maps of this node are unknown: {snapshot.reason}")

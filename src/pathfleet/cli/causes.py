@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 
 import click
 
+from pathfleet import library
 from pathfleet.cli import local, render
 from pathfleet.cli.problem_lines import STYLES as STYLES  # noqa: PLC0414 - also a name of this module
 from pathfleet.cli.problem_lines import problem_lines
@@ -49,7 +50,7 @@ def causes(ctx: click.Context, output: str) -> None:
 
 async def look(current: Settings) -> CausesDocument:
     """Return the causes. Raises StoreError, also if no node has reported yet."""
-    return await local.seen(current, "causes", CausesDocument, lambda found: _fabric(found).causes(time.time()))
+    return await library.seen(current, "causes", CausesDocument, lambda found: _fabric(found).causes(time.time()))
 
 
 async def fabric(current: Settings) -> Fabric:

@@ -12,6 +12,7 @@ from itertools import groupby
 import click
 from msgspec.structs import replace
 
+from pathfleet import library
 from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.peers import Peers
@@ -134,7 +135,7 @@ def mutes_(ctx: click.Context, output: str) -> None:
 async def _problem(current: Settings, name: str) -> Problem:
     """Return a problem of `status`, or else of the doctor, which takes longer. Raises NotFound, BadRequest."""
     with suppress(NotFound, StoreError):
-        status = await local.seen(current, "status", Status, Live.document)
+        status = await library.seen(current, "status", Status, Live.document)
         return named(name, (*status.problems, *status.advice))
     return named(name, (await _diagnosis(current, here=False)).problems)
 
@@ -143,7 +144,7 @@ async def _diagnosis(current: Settings, *, here: bool) -> Diagnosis:
     facts = Peers(current).facts
     try:
         async with open_store(current.store_url) as store:
-            seen = await local.look(store, current)
+            seen = await library.look(store, current)
             if not here:
                 return await cluster_doctor.of_cluster(store, facts, time.time, seen)
             return await cluster_doctor.of_node(store, await facts(current.node), time.time(), seen)

@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet import saved
+from pathfleet import library, saved
 from pathfleet.agent.collect import Snapshot
 from pathfleet.cli import local, render
 from pathfleet.cluster import live
@@ -167,7 +167,7 @@ def import_(ctx: click.Context, to: Path | None) -> None:
 
 async def _snapshots(current: Settings) -> tuple[Snapshot, list[Column]]:
     """Return this node's snapshot and the reports of the other nodes."""
-    snapshot = await local.collector(current).collect()
+    snapshot = await library.collector(current).collect()
     try:
         async with open_store(current.store_url) as store:
             return snapshot, [*(await live.look(store)).columns.values()]

@@ -1,4 +1,4 @@
-"""This node, as the commands see it: settings, a collector, the store."""
+"""This node, as the commands see it: settings and the store."""
 
 from __future__ import annotations
 
@@ -6,19 +6,17 @@ import asyncio
 import os
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 import click
 
+from pathfleet._released import names_of
 from pathfleet.cli.render import clean
 from pathfleet.cluster.author import name_of_user, written_by
 from pathfleet.errors import SettingsError
-from pathfleet.library import collector, look, seen
 from pathfleet.settings import Settings, load
 from pathfleet.store import Store, open_store
 from pathfleet.store.rights import owner_of_path
-
-__all__ = ["collector", "in_store", "look", "patient_store", "refuse_others", "seen", "settings"]
 
 T = TypeVar("T")
 
@@ -67,3 +65,7 @@ def refuse_others(file: Path) -> None:
             f"{file.parent} belongs to user {owner.user}, so root writes no files there: run this as that user, as"
             " systemd does, or name another directory in the settings"
         )
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

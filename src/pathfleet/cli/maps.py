@@ -9,6 +9,7 @@ from collections.abc import Iterable
 import click
 from click.shell_completion import CompletionItem
 
+from pathfleet import library
 from pathfleet.cli import local, render
 from pathfleet.core import typed
 from pathfleet.core.fabric.notes import labeled
@@ -46,7 +47,7 @@ _NVME_COLUMNS = {
 def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Complete the WWIDs and aliases of this node."""
     try:
-        snapshot = asyncio.run(local.collector(local.settings(ctx)).collect())
+        snapshot = asyncio.run(library.collector(local.settings(ctx)).collect())
     except PathfleetError:
         return []
     names = {
@@ -72,7 +73,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
-    found = asyncio.run(local.collector(local.settings(ctx)).collect()).answer()
+    found = asyncio.run(library.collector(local.settings(ctx)).collect()).answer()
     if wwid is None or not found.maps:
         render.show(found, output, lambda: print_maps(found))
     else:

@@ -10,6 +10,7 @@ from click.shell_completion import CompletionItem
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet import library
 from pathfleet.cli import connections, local, render
 from pathfleet.cli.causes import lines as cause_lines
 from pathfleet.cli.client import Client
@@ -122,7 +123,7 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
 async def _found(current: Settings, name: str, known: _Known, trouble: str | None) -> NodeAnswer:
     name = typed.node(name, (current.node, *known.nodes))
     if name == current.node:
-        answer = (await local.collector(current).collect()).answer(known.paths_expected)
+        answer = (await library.collector(current).collect()).answer(known.paths_expected)
         answer = replace(answer, maps=[named_map(row, name, known.notes) for row in answer.maps])
         if known.row is None and answer.answer not in ("maps", "no-maps"):
             raise StoreError(f"{trouble or _NO_REPORT}; and its maps cannot be read: {answer.reason}")
@@ -148,7 +149,7 @@ async def _found(current: Settings, name: str, known: _Known, trouble: str | Non
 
 async def _known(current: Settings, name: str) -> _Known:
     async with open_store(current.store_url) as store:
-        found = await local.look(store, current)
+        found = await library.look(store, current)
     document = found.document()
     rows = {row.node: row for row in document.nodes}
     name = typed.node(name, (current.node, *rows))

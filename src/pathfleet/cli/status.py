@@ -6,6 +6,7 @@ import asyncio
 
 import click
 
+from pathfleet import library
 from pathfleet.cli import local, one_line, render
 from pathfleet.cli.following import until_interrupted
 from pathfleet.cli.overview import Choice, overview
@@ -69,7 +70,7 @@ def status(
 
 
 async def _look(current: Settings) -> Status:
-    return await local.seen(current, "status", Status, Live.document)
+    return await library.seen(current, "status", Status, Live.document)
 
 
 def _answer_monitoring(ctx: click.Context, *, skip_known: bool) -> None:

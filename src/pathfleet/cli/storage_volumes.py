@@ -8,6 +8,7 @@ from typing import TypeVar
 import click
 from msgspec import Struct
 
+from pathfleet import library
 from pathfleet.cli import confirm, local, render
 from pathfleet.cli.config_change import warn
 from pathfleet.cli.peers import Peers
@@ -79,7 +80,7 @@ async def _status(store: Store, current: Settings, each: Storage) -> StatusRow:
 
 async def _maps(current: Settings) -> list[MapRow]:
     """Return this node's maps. Raises CannotTell."""
-    found = (await local.collector(current).collect()).answer()
+    found = (await library.collector(current).collect()).answer()
     if found.answer not in ("maps", "no-maps"):
         raise CannotTell(f"the maps of node {current.node} are unknown: {found.reason or found.answer}")
     return found.maps
