@@ -8,7 +8,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from msgspec import Struct
+import msgspec
+from msgspec import Raw, Struct
 from msgspec.structs import astuple, replace
 
 from pathfleet.core.paths.maps import Daemon
@@ -162,6 +163,22 @@ def sharing(facts: NodeFacts, pool: dict[Any, Any]) -> NodeFacts:
         wwids=facts.wwids and shared(facts.wwids),
         effective=pool.setdefault(facts.effective, facts.effective),
     )
+
+
+class _Pieces(NodeFacts, frozen=True):
+    disks: tuple[Raw, ...] | None = None  # type: ignore[assignment]
+
+
+def decode(document: bytes | Raw) -> NodeFacts:
+    """Return the facts in JSON. Raises msgspec.DecodeError.
+
+    Decodes one disk after the other and shares their texts, because a process keeps most memory that it once needed.
+    """
+    pieces, decoder = msgspec.json.decode(document, type=_Pieces), msgspec.json.Decoder(Disk)
+    pool: dict[Any, Any] = {}
+    fields = map(astuple, map(decoder.decode, pieces.disks or ()))
+    disks = tuple(Disk(*(pool.setdefault(value, value) for value in each)) for each in fields)
+    return replace(NodeFacts(*astuple(pieces)), disks=None if pieces.disks is None else disks)
 
 
 #: The replacement for a reservation key.

@@ -71,23 +71,25 @@ async def examine(
     `run`, and only if `sysfs` is this machine's or `lvm` names a program.
     Likewise, it asks only this machine's disks for their WWID.
     """
-    reader, etc = Sysfs(sysfs), sysfs.parent / "etc"
+    etc = sysfs.parent / "etc"
     outputs = await of_daemon(multipathd, ask_seconds)
-    kernel = await asyncio.to_thread(reader.multipath_maps) or {}
+    kernel = await asyncio.to_thread(Sysfs(sysfs).multipath_maps) or {}
     if outputs.maps is not None and kernel.keys() - {map_.uuid for map_ in outputs.maps}:
         await asyncio.sleep(settle_seconds)
-        outputs = await of_daemon(multipathd, ask_seconds)
+        outputs, kernel = await of_daemon(multipathd, ask_seconds), {}
 
     def look() -> NodeFacts:
         read = with_files(outputs, etc / "multipath.conf", etc / "multipath")
-        return facts_of(node, int(wall_clock()), reader, replace(read, mounts=mounts_below(sysfs.parent)))
+        return facts_of(
+            node, int(wall_clock()), Sysfs(sysfs), replace(read, mounts=mounts_below(sysfs.parent)), kernel
+        )
 
     facts = await asyncio.to_thread(look)
     if sysfs == SYSFS:
         facts = await _with_identities(facts, is_allowed=run is not None)
     elif lvm is None:
         return facts
-    return await with_lvm(facts, reader, run, lvm)
+    return await with_lvm(facts, Sysfs(sysfs), run, lvm)
 
 
 async def _with_identities(facts: NodeFacts, *, is_allowed: bool) -> NodeFacts:

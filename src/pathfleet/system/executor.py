@@ -6,10 +6,11 @@ import asyncio
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 import msgspec
 
+from pathfleet.core import facts
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.tasks import Task
@@ -41,6 +42,8 @@ class Executor:
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             # directly, because the facts of many disks take megabytes as dictionaries
             if (reply := msgspec.json.decode(document, type=_Unread)).error is None:
+                if task.result() is facts.NodeFacts:
+                    return cast("R", facts.decode(reply.answer))
                 return msgspec.json.decode(reply.answer, type=task.result(), strict=False)
         return messages.answer_in(self._reply(document), task, None)
 

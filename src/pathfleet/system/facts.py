@@ -44,16 +44,15 @@ class Outputs(Struct, frozen=True):
     unexamined: tuple[Unexamined, ...] = ()
 
 
-def facts_of(node: str, time: int, sysfs: Sysfs, outputs: Outputs) -> NodeFacts:
-    """Return the facts of a node, without reservation keys. What sysfs lacks is None and listed as unexamined."""
-    listed, kernel = outputs.maps or (), sysfs.multipath_maps()
-    slaves = (device for map_ in (kernel or {}).values() for device in map_.slaves or ())
-    ports = sysfs.ports({*(path.dev for path in _paths(*listed)), *slaves})
-    names = {map_.sysfs for map_ in listed} | {map_.dm for map_ in (kernel or {}).values()}
-    sizes = {name: size for name in names if (size := sysfs.size_bytes(name)) is not None}
-    counts = {wwid: KernelMap(len(map_.slaves or ())) for wwid, map_ in (kernel or {}).items()}
-    maps = _maps(outputs.maps, kernel, Facts(sizes=sizes, ports=ports, kernel=counts))
-    targets = {device: port.target for device, port in ports.items() if port.target}
+def facts_of(
+    node: str, time: int, sysfs: Sysfs, outputs: Outputs, kernel: Mapping[str, MapDevice] | None = None
+) -> NodeFacts:
+    """Return the facts of a node, without reservation keys. What sysfs lacks is None and listed as unexamined.
+
+    `kernel`: the result of `sysfs.multipath_maps`, if the caller has just read it.
+    """
+    listed, kernel = outputs.maps or (), kernel or sysfs.multipath_maps()
+    maps, targets = _maps_and_targets(sysfs, outputs.maps, kernel)
     disks, troubles = examine_disks.in_sysfs(sysfs, kernel or {}, targets, outputs.mounts)
     unexamined = (*outputs.unexamined, *(Unexamined("disks", why) for why in troubles))
     namespaces = nvme.Namespaces(sysfs).read().namespaces
@@ -91,6 +90,21 @@ def reservation_keys(outputs: Outputs) -> Mapping[str, str]:
 
 def _paths(*maps: Map) -> Iterator[Path]:
     return (path for map_ in maps for group in map_.path_groups for path in group.paths)
+
+
+def _maps_and_targets(
+    sysfs: Sysfs, listed: tuple[Map, ...] | None, kernel: Mapping[str, MapDevice] | None
+) -> tuple[tuple[MapFacts, ...] | None, dict[str, str]]:
+    """Return the maps, and the target port of each path."""
+    in_kernel = kernel or {}
+    slaves = (device for map_ in in_kernel.values() for device in map_.slaves or ())
+    ports = sysfs.ports({*(path.dev for path in _paths(*listed or ())), *slaves})
+    sysfs.ports(())  # forgets them, so that the disks can have their memory
+    names = {map_.sysfs for map_ in listed or ()} | {map_.dm for map_ in in_kernel.values()}
+    sizes = {name: size for name in names if (size := sysfs.size_bytes(name)) is not None}
+    counts = {wwid: KernelMap(len(map_.slaves or ())) for wwid, map_ in in_kernel.items()}
+    maps = _maps(listed, kernel, Facts(sizes=sizes, ports=ports, kernel=counts))
+    return maps, {device: port.target for device, port in ports.items() if port.target}
 
 
 def _maps(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
@@ -58,10 +58,12 @@ def path_of_another_lun(examined: Examined) -> Iterator[Match]:
 )
 def disk_in_two_maps(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
+        how_often = Counter(device for map_ in facts.maps or () for device in map_.slaves)
         maps = defaultdict[str, set[str]](set)
         for map_ in facts.maps or ():
             for device in map_.slaves:
-                maps[device].add(map_.wwid)
+                if how_often[device] > 1:
+                    maps[device].add(map_.wwid)
         shared = defaultdict[tuple[str, ...], list[str]](list)
         for device, wwids in maps.items():
             if len(wwids) > 1:

@@ -164,15 +164,18 @@ def map_size_differs(examined: Examined) -> Iterator[Match]:
     needs=("disks",),
 )
 def duplicate_wwid(examined: Examined) -> Iterator[Match]:
-    identities: dict[str, dict[str, dict[str, set[str]]]] = {}
+    with_serial = {node: not has_serial_by_controller(facts) for node, facts in examined.facts.items()}
+    disks: dict[str, list[tuple[str, Disk]]] = {}
     for node, facts in examined.facts.items():
-        by_serial = has_serial_by_controller(facts)
         for disk in facts.disks or ():
             if wwid := disk.map or disk.wwid:
-                for what, value in _identity(disk, with_serial=not by_serial):
-                    identities.setdefault(wwid, {}).setdefault(what, {}).setdefault(value, set()).add(node)
+                disks.setdefault(wwid, []).append((node, disk))
     found = set()
-    for wwid, whats in identities.items():
+    for wwid, its_disks in disks.items():
+        whats: dict[str, dict[str, set[str]]] = {}
+        for node, disk in its_disks:
+            for what, value in _identity(disk, with_serial=with_serial[node]):
+                whats.setdefault(what, {}).setdefault(value, set()).add(node)
         differing = {what: values for what, values in whats.items() if len(values) > 1}
         if differing:
             seen = "; ".join(f"{what} {listed(map(repr, sorted(values)))}" for what, values in differing.items())
