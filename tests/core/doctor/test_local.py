@@ -154,3 +154,11 @@ def test_short_ids_differ_and_never_name_another_problem():
 def test_a_lone_star_is_no_error_where_multipathd_reads_it_as_any_text(effective, is_error):
     file = ConfFile("/etc/multipath.conf", 'blacklist {\n  wwid "*"\n}\n')
     assert ("config-lint" in codes(local.examination(facts(files=(file,), effective=effective)).matches)) is is_error
+
+
+def test_nodes_with_the_same_advice_for_many_luns_share_its_cells():
+    wwids, of_node = many(10)
+    report = Report(dict.fromkeys(wwids, MapReport("optimal", 2, 2)), NOW)
+    results = (local.examination(replace(of_node, node=name, key_checksums={})) for name in "abc")
+    (found,) = advice(cluster(*results, report=report))
+    assert [(each.nodes, each.luns) for each in found.cells] == [(("a", "b", "c"), tuple(wwids))]

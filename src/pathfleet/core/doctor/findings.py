@@ -425,11 +425,20 @@ class Rule(Struct, frozen=True):
         found = [*self.find(examined)]
         yield from found
         known = {(each.subject, node) for each in found for node in each.nodes}
+        alike: dict[tuple[str, Severity, bool], dict[str, list[str]]] = {}
         for node, each in examined.published.get(self.code, ()):
-            for subject in examined.luns_of(examination.split(each.luns)) if each.luns else [each.subject]:
-                if (subject, node) not in known:
-                    told = each.kind, subject, each.seen, (node,), each.names
-                    yield Match(*told, severity=each.severity, key=each.key, is_advice=each.advice)
+            if each.luns:
+                nodes = alike.setdefault((each.seen, each.severity, each.advice), {})
+                for mark in examination.split(each.luns):
+                    nodes.setdefault(mark, []).append(node)
+            elif (each.subject, node) not in known:
+                told = each.kind, each.subject, each.seen, (node,), each.names
+                yield Match(*told, severity=each.severity, key=each.key, is_advice=each.advice)
+        for (detail, severity, is_advice), nodes in alike.items():  # 1,000 nodes can have the same for all their LUNs
+            for wwid, of in ((wwid, of) for mark, of in nodes.items() for wwid in examined.luns_of([mark])):
+                if new := tuple(node for node in of if (wwid, node) not in known):
+                    seen = f"{detail} on {listed(new)}"
+                    yield Match("lun", wwid, seen, new, severity=severity, detail=detail, is_advice=is_advice)
 
     def _is_covered(self, match: Match, mute: Mute) -> bool:
         if match.kind == "cause" or match.broken:  # their rules look for mutes

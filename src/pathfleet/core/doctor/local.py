@@ -47,7 +47,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
         if match.nodes == (facts.node,) and match.kind != "cause"
     ]
     mapped = {map_.wwid for map_ in facts.maps or ()}
-    matches = [*_grouped(matches, mapped)]
+    matches = [*_grouped(matches, mapped, facts.node)]
     new = {(each.code, each.subject) for each in matches}
     earlier = (each for each in (before.matches if before else ()) if not lacks.isdisjoint(each.used))
     matches += [each for each in earlier if (each.code, each.subject) not in new]
@@ -63,12 +63,15 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
     )
 
 
-def _grouped(matches: Iterable[LocalMatch], mapped: set[str]) -> Iterator[LocalMatch]:
-    """Yield the matches, with one for many maps that have the same evidence."""
+def _grouped(matches: Iterable[LocalMatch], mapped: set[str], node: str) -> Iterator[LocalMatch]:
+    """Yield the matches, with one for many maps that have the same evidence. Readers add the nodes to that."""
     alike: dict[object, list[LocalMatch]] = {}
     for each in matches:
         is_of_map = each.kind == "lun" and each.subject in mapped and not each.names
         alike.setdefault((each.code, each.severity, each.seen) if is_of_map else id(each), []).append(each)
     for of in alike.values():
-        many = of[_LUNS_ALONE:] and [replace(of[0], subject="", luns=marks(each.subject for each in of))]
-        yield from many or of
+        if of[_LUNS_ALONE:]:
+            seen = of[0].seen.removesuffix(f" on {node}")
+            yield replace(of[0], subject="", seen=seen, luns=marks(each.subject for each in of))
+        else:
+            yield from of
