@@ -36,3 +36,17 @@ def test_a_controller_that_flaps_is_one_cause_with_its_port_that_has_no_luns():
     assert "Controller 1 of array EXAMPLE ARRAY comes and goes" in line
     assert "Several connections" not in line
     assert not found.violations, "\n".join(found.log)
+
+
+@pytest.mark.parametrize(
+    ("seed", "step"),
+    [
+        (364, "repair break cable:n1-hba0"),
+        pytest.param(1904, "flap box1", marks=pytest.mark.xfail(strict=True, reason="its host port is named too")),
+    ],
+    ids=["it shows that its cable works", "it alone is watched without multipathd"],
+)
+def test_a_sas_disk_without_a_map_gets_no_working_part_blamed(seed, step):
+    found = outcome(seed)
+    assert any(line.startswith(step) for line in found.log)
+    assert not found.violations, "\n".join(found.log)

@@ -237,8 +237,11 @@ class Connections:
                 adapter, direct = attachment or (None, None)
                 initiator = ports.get(near) or Initiator(near, port.transport, adapter=adapter, direct=direct)
                 # an iSCSI session that failed before the agent started has no address, and so is not listed
-                is_remembered = port.transport == "iscsi" and any(disk.port is port for disk in self._devices.unmapped)
-                state = UNTOLD if attachment and not is_remembered else GONE
+                is_bare = any(disk.port is port for disk in self._devices.unmapped)
+                is_there = attachment and not (is_bare and port.transport == "iscsi")
+                # a disk that runs while the paths of all maps are gone shows that its cable works
+                runs = is_bare and port.transport == "sas" and self._device_reader.access_state(device)
+                state = GONE if not is_there else UP if runs else UNTOLD
                 sessions[near, far] = Session(initiator, Target(far), state)
         for session in sessions.values():
             yield replace(session, target=replace(session.target, group=self._groups.get(session.target.name)))

@@ -317,12 +317,14 @@ class Kernel:
             del self.paths[path.name]
             del self._by_nexus[path.nexus][path.lun]
             self.by_wwid[path.lun.wwid].remove(path)
-            if path not in self.mounts:  # an open disk keeps its number
-                self._numbers[_kind(path.nexus)].give_back(path.number)
             path.active = False
             self._emit(Uevent("remove", path.name))
         if self.observer:
             self.observer.devices_went(paths)
+        for path in paths:  # an open disk keeps its number, and only multipathd takes a disk out of its map
+            map_ = self.maps.get(path.lun.wwid)
+            if path not in self.mounts and not (map_ and path in map_.paths):
+                self._numbers[_kind(path.nexus)].give_back(path.number)
 
 
 def _first_active(groups: list[list[Path]], otherwise: int = 0) -> int:

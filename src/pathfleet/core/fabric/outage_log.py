@@ -64,7 +64,9 @@ class Log(Struct, frozen=True):
             for pair, since in self._absent(works.union(failing) - self.seen).items():
                 groups[Entry((), min(since, now), now, found=True)].append(pair)
         entries = [replace(times, pairs=tuple(sorted({*pairs}))) for times, pairs in groups.items()]
-        seen = works.union(failing, () if complete else self.seen)
+        # a SAS connection shows only in its paths, so without multipathd its losses go unseen
+        lasting = (pair for entry in entries if entry.end is None for pair in entry.pairs)
+        seen = works.union(failing, () if complete else self.seen.intersection(lasting))
         return _trimmed(Log(min(self.watched, now) if self.has_read else now, tuple(entries), seen), now)
 
     def _absent(self, new: Iterable[Pair]) -> dict[Pair, int]:
