@@ -33,7 +33,7 @@ T = TypeVar("T")
 
 #: The time between two examinations of a node on which nothing changes.
 PERIOD_SECONDS: Final = 900.0
-#: The same while the node has a problem, or after a part could not be examined for the first time.
+#: The same while the node has a problem, or after a part that was examined before could not be.
 _AGAIN_SECONDS: Final = 60.0
 _STEP_SECONDS: Final = 2.0
 _SIGNS_SECONDS: Final = 10.0
@@ -131,8 +131,8 @@ class Examiner:
                 overdue = min(overdue, now + _SETTLE_SECONDS)
                 due = min(overdue, now + _STEP_SECONDS / 2)
             if self._fresh or now >= max(due, rests_until):
-                unread, found = self._last and self._last.unexamined, await self.once()
-                is_new = dict(found.unexamined).keys() != dict(unread or ()).keys()  # the reasons can vary
+                last, found = self._last, await self.once()
+                is_new = last and dict(found.unexamined).keys() - dict(last.unexamined)  # the reasons can vary
                 is_unwell = any(not each.advice for each in found.matches) or is_new
                 checked = loop.time()
                 loop.call_later(_STEP_SECONDS / 2, memory.release)
