@@ -21,12 +21,14 @@ print("no answer")
 apart.end(69)
 """
 WAITING = """
-import os, signal, sys, time
+import signal
 from pathfleet.cli import apart
 apart.begin()
-signal.signal(signal.SIGTERM, lambda *_: (print("told", flush=True), apart.end(7), os._exit(0)))
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])  # a handler would miss a signal just before a sleep
 print("ready", flush=True)
-time.sleep(60)
+if signal.sigtimedwait([signal.SIGTERM], 60):
+    print("told", flush=True)
+apart.end(7)
 """
 
 

@@ -12,6 +12,7 @@ from contextlib import suppress
 from types import FrameType
 
 _PR_SET_PDEATHSIG = 1
+_HANDED_ON = (signal.SIGTERM, signal.SIGHUP)
 
 _told: int | None = None
 
@@ -20,9 +21,11 @@ def begin() -> None:
     """Continue in a new process. The first one waits for `end` there, and exits with its status."""
     global _told  # noqa: PLW0603 - a process exits once
     reading, writing = os.pipe()
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, _HANDED_ON)  # until the first process can hand them on
     if child := os.fork():
         os.close(writing)
         os._exit(_status(child, reading))
+    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     import ctypes  # noqa: PLC0415 - most commands do not need it
 
     os.close(reading)
@@ -48,8 +51,9 @@ def _status(child: int, reading: int) -> int:
         os.kill(child, number)
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the terminal sends it to both processes
-    for number in (signal.SIGTERM, signal.SIGHUP):
+    for number in _HANDED_ON:
         signal.signal(number, hand_on)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, _HANDED_ON)
     if told := os.read(reading, 1):
         return told[0]
     status = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
