@@ -179,7 +179,11 @@ def test_every_property_is_applied_without_drift(cluster: Cluster) -> None:
     cluster.write(CFG, f"defaults: defaults\n{defaults}\nwwid: {lun(2)}\n{of_lun}\n")
     cluster.wait_applied()
     assert cluster.maps()[lun(2)] == HARMLESS["alias"]
-    assert "no effective value differs" in cluster.config("diff")  # succeeds only if all nodes have applied it
+    (node,) = json.loads(cluster.config("diff -o json"))["nodes"]  # succeeds only if all nodes have applied it
+    assert node["differences"] == []
+    # The built-in entry for LIO outranks the defaults, but not the section of a LUN.
+    retry = next(each for each in node["outranked"] if each["keyword"] == "no_path_retry")
+    assert (retry["wanted"], retry["effective"], len(retry["luns"]), retry["is-total"]) == ("fail", "12", 2, False)
 
 
 def harmless(row: properties.Property) -> str:
