@@ -32,7 +32,7 @@
 <div class="page">
   <header>
     <h1>{t.title}</h1>
-    <nav aria-label={t.parts.label}>
+    <nav class="page-tabs" aria-label={t.parts.label}>
       {#each ["luns", "defaults", "overrides", "drift", "history"] as const as name (name)}
         <a href={link(["configuration", name])} aria-current={part === name ? "page" : undefined}>{t.parts[name]}</a>
       {/each}
@@ -66,22 +66,6 @@
     align-items: center;
     gap: var(--space-1) var(--space-4);
     margin-bottom: var(--space-2);
-  }
-  nav {
-    display: flex;
-    gap: var(--space-3);
-    margin-right: auto;
-  }
-  nav a {
-    padding: 3px 0;
-    border-bottom: 2px solid transparent;
-    color: var(--text-dim);
-    text-decoration: none;
-  }
-  nav a[aria-current] {
-    border-bottom-color: var(--accent);
-    color: var(--text);
-    font-weight: 500;
   }
   .proxmox {
     margin-bottom: var(--space-3);

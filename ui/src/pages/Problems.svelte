@@ -18,7 +18,7 @@
 <div class="page">
   <header>
     <h1>{t.title}</h1>
-    <nav aria-label={t.parts.label}>
+    <nav class="page-tabs" aria-label={t.parts.label}>
       <a href={link(["problems"])} aria-current={second ? undefined : "page"}>{t.parts.current}</a>
       <a href={link(["problems", "alerts"])} aria-current={second ? "page" : undefined}>{t.parts.alerts}</a>
     </nav>
@@ -41,22 +41,6 @@
     flex-wrap: wrap;
     align-items: center;
     gap: var(--space-1) var(--space-4);
-  }
-  nav {
-    display: flex;
-    gap: var(--space-3);
-    margin-right: auto;
-  }
-  nav a {
-    padding: 3px 0;
-    border-bottom: 2px solid transparent;
-    color: var(--text-dim);
-    text-decoration: none;
-  }
-  nav a[aria-current] {
-    border-bottom-color: var(--accent);
-    color: var(--text);
-    font-weight: 500;
   }
   .page :global(section > header) {
     display: flex;
