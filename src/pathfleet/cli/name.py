@@ -10,6 +10,7 @@ from pathfleet.cluster import live
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.typed import in_order
+from pathfleet.errors import Malformed
 
 
 @click.group()
@@ -23,6 +24,8 @@ def name() -> None:
 def list_(ctx: click.Context, output: str) -> None:
     """Show all names with the ids of their parts."""
     san = local.in_store(ctx, live.look, writing=False).fabric
+    if san.trouble:
+        raise Malformed(san.trouble)
     render.show(san.own_names, output, lambda: _print(san))
 
 

@@ -22,6 +22,7 @@ from pathfleet.core import typed
 from pathfleet.core.wire import Time
 from pathfleet.errors import BadRequest, Busy, NotFound, StoreError, StoreUnavailable
 from pathfleet.store import Store, change_file
+from pathfleet.stored import Damaged, Form
 
 #: The file of the store. Proxmox VE shows what is below `priv/` to root only.
 FILE: Final = "priv/pathfleet-tokens.json"
@@ -87,7 +88,7 @@ class _Tokens(Struct, frozen=True):
     tokens: dict[str, Token] = {}
 
 
-_decoder = msgspec.json.Decoder(_Tokens)
+FORM: Final = Form(FILE, msgspec.json.Decoder(_Tokens).decode, "the tokens are unknown", "tokens")
 
 
 def digest(secret: str) -> str:
@@ -211,11 +212,7 @@ class Access:
 
 def decode(content: bytes | None) -> dict[str, Token]:
     """Return the tokens in the file. Raises StoreError for an invalid file."""
-    if content is None:
-        return {}
     try:
-        return dict(_decoder.decode(content).tokens)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise StoreError(
-            f"{FILE} in the store is invalid ({error}); `pathfleet store repair` moves it aside"
-        ) from error
+        return dict((FORM.read(content) or _Tokens()).tokens)
+    except Damaged as error:
+        raise StoreError(str(error)) from error

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
@@ -16,6 +17,7 @@ from pathfleet.core.alerts.record import Message, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import BadRequest, Busy, NotFound, Refused
 from pathfleet.store import Store, change_file
+from pathfleet.stored import LaterRelease
 
 #: Delivers a message and returns after the server accepted it. Without a message, checks only the URL. Raises
 #: PathfleetError.
@@ -75,7 +77,8 @@ async def _notify(store: Store, name: str, state: RouteState | None) -> None:
         others = {other: each for other, each in known.routes.items() if other != name}
         return record.encode(replace(known, routes={**others, name: state} if state else others))
 
-    await change_file(store, record.FILE, change)
+    with suppress(LaterRelease):  # the route is stored already
+        await change_file(store, record.FILE, change, form=record.FORM)
 
 
 async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:

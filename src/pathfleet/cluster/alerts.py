@@ -26,7 +26,7 @@ from pathfleet.core.alerts.overview import UNREAD, Overview, overview
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import LockBusy, Malformed, PathfleetError, StoreError
-from pathfleet.store import Store, is_broken_json, keep_aside
+from pathfleet.store import Store, keep_aside
 from pathfleet.system.state_file import StateFile
 
 log = logging.getLogger(__name__)
@@ -72,6 +72,8 @@ class Alerts:
         self._wall_clock = wall_clock
         self._revision: str | None = None
         self._read_at = -1
+        #: A later release wrote the record. This node then keeps its own in memory, and sends only as the first node.
+        self._is_later = False
         self._due_since: float | None = None
         #: When each condition was first seen. An older release drops those that it does not know from the record.
         self._began: dict[str, int] = {}
@@ -139,7 +141,7 @@ class Alerts:
             await self._read()
             self._read_at = changes
         await self.outage.back(self.record)
-        if not self.routes and self.record == Record():
+        if (not self.routes and self.record == Record()) or (self._is_later and self._place()):
             return
         following = self._next()
         if following == self.record and not record.due(following, int(self._wall_clock())):
@@ -162,10 +164,12 @@ class Alerts:
         except Malformed:
             if not self.routes:  # else the last known ones report the damage
                 raise
-        if kept and is_broken_json(record.FILE, kept.content):  # the next message replaces it
+        if kept and record.FORM.is_damaged(kept.content):  # the next message replaces it
             copy = await keep_aside(self._store, record.FILE, kept.content)
             log.warning("damaged-file name=%s copy=%s", record.FILE, copy)
-        self.record = record.decode(kept.content if kept else None)
+        was_later, self._is_later = self._is_later, record.FORM.is_later(kept.content if kept else None)
+        if not (was_later and self._is_later):
+            self.record = record.decode(kept.content if kept else None)
         self._revision = kept.revision if kept else None
 
     def _next(self) -> Record:
@@ -224,7 +228,8 @@ class Alerts:
 
     async def _write(self, following: Record) -> None:
         if following != self.record:
-            self._revision = await self._store.swap(record.FILE, record.encode(following), self._revision)
+            if not self._is_later:
+                self._revision = await self._store.swap(record.FILE, record.encode(following), self._revision)
             self.record = following
 
     async def _try(self, route: str, message: Message) -> None:

@@ -14,8 +14,9 @@ from pathfleet.cluster.author import COMMENT_LIMIT, author
 from pathfleet.core.config import record
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
 from pathfleet.core.config.record import Change, Files, Record
-from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, Malformed, NotFound, Refused, StoreError
+from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, NotFound, Refused, StoreError
 from pathfleet.store import Store, change_file, keep_aside
+from pathfleet.stored import Damaged
 
 log = logging.getLogger(__name__)
 
@@ -117,7 +118,7 @@ async def _change(store: Store, edit: Callable[[Record], Record]) -> Record:
 
     try:
         await change_file(store, record.FILE, edited)
-    except Malformed:
+    except Damaged:
         await _recover(store)
         await change_file(store, record.FILE, edited)
     return new
@@ -130,7 +131,7 @@ async def _recover(store: Store) -> None:
         return
     try:
         record.decode(file.content)
-    except Malformed as error:
+    except Damaged as error:
         aside, now = await keep_aside(store, record.FILE, file.content), await files(store)
         log.warning("changes-damaged kept-as=%s error=%s", aside, error)
         text = f"earlier changes may be missing: the record was damaged and is kept as {aside}"

@@ -77,7 +77,7 @@ async def confirm(store: Store, fresh: Collection[Rename], aliases: Mapping[str,
         after = renames.with_more(before, fresh, aliases)
         return content if after == before else checked_content(renames.encode(after))
 
-    await change_file(store, renames.FILE, change)
+    await change_file(store, renames.FILE, change, form=renames.FORM)
 
 
 async def read(store: Store) -> Roll | None:
@@ -120,4 +120,6 @@ async def retry(store: Store, digest: str | None, *, no_canary: bool = False) ->
 
 
 async def _change(store: Store, change: Callable[[Roll | None], Roll]) -> None:
-    await change_file(store, rollout.FILE, lambda content: rollout.encode(change(rollout.decode(content))))
+    await change_file(
+        store, rollout.FILE, lambda content: rollout.encode(change(rollout.decode(content))), form=rollout.FORM
+    )

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 from pathfleet.cluster import access
 from pathfleet.core.alerts import record as alerts
@@ -12,8 +12,8 @@ from pathfleet.core.config import configuration, record, renames, rollout
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.storage import storagecfg
-from pathfleet.errors import Malformed, StoreError
-from pathfleet.store import File, Store, is_broken_json, keep_aside
+from pathfleet.store import File, Store, keep_aside
+from pathfleet.stored import Form
 
 #: What the files that an admin changes are called.
 SUBJECTS: Final = {
@@ -29,23 +29,20 @@ LASTING: Final = (*SUBJECTS, record.FILE, notes.FILE)
 #: The others describe work in progress. Restored later, they would skip a canary, rename maps or repeat messages.
 ALL: Final = (*LASTING, rollout.FILE, renames.FILE, alerts.FILE, windows.FILE)
 
-_DECODERS: Final[Mapping[str, Callable[[bytes], object]]] = {
-    access.FILE: access.decode,
-    routes.FILE: routes.decode,
-    mutes.FILE: mutes.decode,
-    notes.FILE: notes.decode,
-    windows.FILE: windows.decode,
-    record.FILE: record.decode,
+#: Files that people edit have no form: they can be empty, and have errors by line.
+FORMS: Final[Mapping[str, Form[Any]]] = {
+    each.FILE: each.FORM for each in (access, routes, mutes, record, notes, rollout, renames, alerts, windows)
 }
 
 
 def is_damaged(name: str, content: bytes) -> bool:
-    """Return whether a file cannot be decoded. Files that people edit never count: they have errors by line."""
-    try:
-        _DECODERS.get(name, bytes)(content)
-    except (Malformed, StoreError):
-        return True
-    return is_broken_json(name, content)
+    """Return whether no release can decode a file."""
+    return name in FORMS and FORMS[name].is_damaged(content)
+
+
+def is_later(name: str, content: bytes) -> bool:
+    """Return whether a later release wrote a file."""
+    return name in FORMS and FORMS[name].is_later(content)
 
 
 async def read(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:

@@ -133,7 +133,7 @@ class StoreWork:
             self._files.add(task.name)
             return
         if task.name == routes.FILE:
-            routes.decode(content)
+            routes.decode(task.content)
             return
         if not _is_file(task.name):
             raise Refused(f"the agent cannot write {task.name!r}")

@@ -16,12 +16,13 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar
 
 import msgspec
 from msgspec import Struct
 
 from pathfleet.errors import Busy, Conflict, NotFound, SettingsError, StoreError, ValueTooBig
+from pathfleet.stored import Form
 
 if TYPE_CHECKING:  # only the agent on Proxmox VE needs it
     from pathfleet.store.pmxcfs_agent import Do
@@ -163,18 +164,23 @@ class Store(Protocol):
         """
 
 
-async def change_file(store: Store, name: str, change: Callable[[bytes | None], bytes | None]) -> None:
+async def change_file(
+    store: Store, name: str, change: Callable[[bytes | None], bytes | None], *, form: Form[Any] | None = None
+) -> None:
     """Replace a file's content with the result of `change` (None: no file). Retries after a conflict.
 
-    A damaged file that `change` replaces is kept aside. Raises StoreError, and what `change` raises.
+    If `change` accepts a damaged file, as for work in progress, that is kept aside first. Without `form`, all JSON is
+    valid. Raises StoreError, also for a file of a later release, and what `change` raises.
     """
+    form = form or _any_json(name)
     for tries_left in reversed(range(_TRIES)):
         file = await store.read(name)
         before = file.content if file else None
         after = change(before)
         if after == before:
             return
-        if before and is_broken_json(name, before):
+        form.refuse_later(before)
+        if before is not None and form.is_damaged(before):
             log.warning("damaged-file name=%s copy=%s", name, await keep_aside(store, name, before))
         try:
             await store.swap(name, after, file.revision if file else None)
@@ -187,12 +193,11 @@ async def change_file(store: Store, name: str, change: Callable[[bytes | None], 
 
 def is_broken_json(name: str, content: bytes) -> bool:
     """Return whether a file is JSON by its name, but not by its content."""
-    try:
-        if name.endswith(".json"):
-            msgspec.json.decode(content)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return True
-    return False
+    return _any_json(name).is_damaged(content)
+
+
+def _any_json(name: str) -> Form[object]:
+    return Form(name, (lambda content: [msgspec.json.decode(content)]) if name.endswith(".json") else bytes)
 
 
 def aside_name(name: str, content: bytes) -> str:

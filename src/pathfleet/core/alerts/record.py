@@ -7,6 +7,7 @@ secrets. A message is in the record before it is sent, so a restart or a failove
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Final, Literal
 
 import msgspec
@@ -15,6 +16,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.wire import Count, Time
+from pathfleet.errors import Malformed
+from pathfleet.stored import Form
 
 FILE: Final = "pathfleet-alerts.json"
 #: A route that fails is tried again for this time.
@@ -163,15 +166,14 @@ def _without(messages: Iterable[Message], route: str, ids: set[str]) -> tuple[Me
     return tuple(each for each in left if each.to)
 
 
-_record = msgspec.json.Decoder(Record)
+FORM: Final = Form(FILE, msgspec.json.Decoder(Record).decode, "it is unknown which alerts were sent", "alerts")
 
 
 def decode(content: bytes | None) -> Record:
-    """Return the record. A missing or invalid file gives an empty one, so all current problems are reported again."""
-    try:
-        return _record.decode(content) if content else Record()
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return Record()
+    """Return the record. One that cannot be read is empty, so all current problems are reported again."""
+    with suppress(Malformed):
+        return FORM.read(content) or Record()
+    return Record()
 
 
 def encode(record: Record) -> bytes:

@@ -10,7 +10,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.core.wire import Count, Time
-from pathfleet.errors import Malformed
+from pathfleet.stored import Form
 
 #: Proxmox VE shows what is below `priv/` to root only. There, the executor reads it for the agent.
 FILE: Final = "priv/pathfleet-alert-routes.json"
@@ -64,17 +64,12 @@ class _Routes(Struct, frozen=True):
     routes: dict[str, Route] = {}
 
 
-_decoder = msgspec.json.Decoder(_Routes)
+FORM: Final = Form(FILE, msgspec.json.Decoder(_Routes).decode, "the routes are unknown", "routes", is_secret=True)
 
 
 def decode(content: bytes | None) -> dict[str, Route]:
     """Return the routes by name. Raises Malformed, without their content."""
-    if not content:
-        return {}
-    try:
-        return dict(_decoder.decode(content).routes)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        raise Malformed(f"cannot read {FILE} in the store; `pathfleet store repair` moves it aside") from None
+    return dict((FORM.read(content) or _Routes()).routes)
 
 
 def encode(routes: Mapping[str, Route]) -> bytes | None:

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, proxmox
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed, Refused
+from pathfleet.errors import Refused
+from pathfleet.stored import Form
 
 #: The name of the file in the store.
 FILE: Final = "multipath-changes.json"
@@ -87,18 +88,18 @@ _stored = msgspec.json.Decoder(_Stored)
 _versions = msgspec.msgpack.Decoder(dict[str, Files])
 
 
+def _decoded(content: bytes) -> Record:
+    found = _stored.decode(content)
+    unpacked = lzma.LZMADecompressor(lzma.FORMAT_XZ, memlimit=64 << 20).decompress(found.versions, 2 * _UNPACKED_BYTES)
+    return Record(found.changes, _versions.decode(unpacked))
+
+
+FORM: Final = Form(FILE, _decoded, "earlier changes are unknown", "changes")
+
+
 def decode(content: bytes | None) -> Record:
     """Return the record in the file. Raises Malformed."""
-    if content is None:
-        return Record()
-    try:
-        found = _stored.decode(content)
-        unpacked = lzma.LZMADecompressor(lzma.FORMAT_XZ, memlimit=64 << 20).decompress(
-            found.versions, 2 * _UNPACKED_BYTES
-        )
-        return Record(found.changes, _versions.decode(unpacked))
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, lzma.LZMAError, EOFError) as error:
-        raise Malformed(f"{FILE} in the store is invalid, so earlier changes are unknown: {error}") from error
+    return FORM.read(content) or Record()
 
 
 def salvaged(content: bytes) -> Record:

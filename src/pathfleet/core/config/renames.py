@@ -7,6 +7,8 @@ from collections.abc import Iterable, Mapping
 import msgspec
 from msgspec import Struct
 
+from pathfleet.stored import Form
+
 FILE = "multipath-renames.json"
 #: A rename as the text NODE/WWID/BEFORE/AFTER. Only the WWID may contain a slash.
 PATTERN = r"^[^/\n]+/[^\n]+/[^/\n]+/[^/\n]+$"
@@ -42,15 +44,12 @@ class _Alike(Struct, frozen=True):
     names: dict[str, tuple[str, str]]
 
 
-_file = msgspec.json.Decoder(tuple[_Alike, ...])
+FORM = Form(FILE, msgspec.json.Decoder(tuple[_Alike, ...]).decode, "the confirmed names of maps are unknown")
 
 
 def decode(content: bytes | None) -> Confirmed:
-    """Return the confirmed renames. An invalid file has none, so maps keep their names."""
-    try:
-        groups = _file.decode(content) if content else ()
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return {}
+    """Return the confirmed renames. A damaged file has none, so maps keep their names. Raises LaterRelease."""
+    groups = FORM.salvage(content) or ()
     if sum(len(group.nodes) * len(group.names) for group in groups) > _NAMES_LIMIT:
         return {}
     return {node: group.names for group in groups for node in group.nodes}

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Struct, field
 
 from pathfleet.core.config.applied import Applied
+from pathfleet.stored import Form
 
 FILE = "multipath-roll.json"
 LOCK = "multipath-roll"
@@ -104,12 +105,12 @@ def encode(roll: Roll) -> bytes:
     return msgspec.json.format(msgspec.json.encode(roll, order="sorted")) + b"\n"
 
 
-_roll = msgspec.json.Decoder(Roll)
+FORM = Form(FILE, msgspec.json.Decoder(Roll).decode, "the state of the rollout is unknown", "digest")
 
 
 def decode(content: bytes | None) -> Roll | None:
-    """Return the rollout. None for a missing or invalid file; then a new canary node is necessary."""
-    try:
-        return _roll.decode(content) if content is not None else None
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return None
+    """Return the rollout. None for a missing or damaged file; then a new canary node is necessary.
+
+    Raises LaterRelease.
+    """
+    return FORM.salvage(content)

@@ -13,7 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed
+from pathfleet.stored import Form
 
 FILE = "doctor-mutes.json"
 LIMIT = 500
@@ -149,19 +149,12 @@ class _Mutes(Struct, frozen=True):
     mutes: tuple[Mute, ...] = ()
 
 
-_decoder = msgspec.json.Decoder(_Mutes)
+FORM: Final = Form(FILE, msgspec.json.Decoder(_Mutes).decode, "nothing is muted", "mutes")
 
 
 def decode(content: bytes | None) -> tuple[Mute, ...]:
     """Return the mutes of the file, with those that have ended. Raises Malformed."""
-    if content is None:
-        return ()
-    try:
-        found = _decoder.decode(content).mutes
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise Malformed(
-            f"cannot read {FILE}, so nothing is muted: {error}; `pathfleet store repair` moves it aside"
-        ) from error
+    found = (FORM.read(content) or _Mutes()).mutes
     return tuple(replace(mute, code=mute_code(mute.code), accepted=_accepted(mute)) for mute in found)
 
 

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed
+from pathfleet.stored import Form
 
 FILE: Final = "fabric.json"
 VERSION: Final = 1
@@ -64,19 +64,22 @@ def labeled(part: str, name: str | None) -> str:
     return f"{name} ({part})" if name else part
 
 
+FORM: Final = Form(
+    FILE,
+    msgspec.json.Decoder(Notes).decode,
+    "names are unknown and fabrics may have other letters",
+    "letters",
+    VERSION,
+)
+
+
 def decode(content: bytes | None) -> Notes:
     """Return the notes in the file. Raises Malformed."""
-    try:
-        return msgspec.json.decode(content, type=Notes) if content else NO_NOTES
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise Malformed(
-            f"cannot read {FILE}, so fabrics may have other letters than before: {error};"
-            " `pathfleet store repair` moves it aside"
-        ) from error
+    return FORM.read(content) or NO_NOTES
 
 
 def encode(notes: Notes) -> bytes:
     """Return the file. Raises Malformed for notes of a later release, of which a part would be lost."""
-    if notes.version > VERSION:
-        raise Malformed(f"a later release of pathfleet wrote {FILE}: change it on a node with that release")
-    return msgspec.json.encode(notes, order="sorted")
+    content = msgspec.json.encode(notes, order="sorted")
+    FORM.refuse_later(content)
+    return content

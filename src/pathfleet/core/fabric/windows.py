@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.outage_log import KEPT_SECONDS
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed, ValueTooBig
+from pathfleet.errors import ValueTooBig
+from pathfleet.stored import Form
 
 FILE: Final = "maintenance.json"
 VERSION: Final = 1
@@ -69,18 +70,19 @@ class _File(Struct, frozen=True):
     windows: tuple[Window, ...] | bytes = ()
 
 
+def _decoded(content: bytes) -> tuple[Window, ...]:
+    found = msgspec.json.decode(content, type=_File).windows
+    return _unpacked(found) if isinstance(found, bytes) else found
+
+
+FORM: Final = Form(FILE, _decoded, "parts may be in maintenance", "windows", VERSION)
+
+
 def decode(content: bytes | None, *, to_change: bool = False) -> tuple[Window, ...]:
     """Return the windows in the file, the oldest first. Raises Malformed."""
-    try:
-        found = msgspec.json.decode(content, type=_File) if content else _File(VERSION)
-        stored = _unpacked(found.windows) if isinstance(found.windows, bytes) else found.windows
-    except (msgspec.DecodeError, lzma.LZMAError, UnicodeDecodeError, RecursionError) as error:
-        raise Malformed(
-            f"cannot read {FILE}, so parts may be in maintenance: {error}; `pathfleet store repair` moves it aside"
-        ) from error
-    if to_change and found.version > VERSION:
-        raise Malformed(f"a later release of pathfleet wrote {FILE}: change it on a node with that release")
-    return stored
+    if to_change:
+        FORM.refuse_later(content)
+    return FORM.read(content) or ()
 
 
 def _unpacked(packed: bytes) -> tuple[Window, ...]:
