@@ -184,14 +184,14 @@ class Counting(MemoryStore):
         return await super().read(name)
 
 
-async def test_change_reads_and_parses_multipath_cfg_once(memory: Memory) -> None:
+async def test_change_reads_multipath_cfg_three_times_and_parses_it_once(memory: Memory) -> None:
     configuration.parse.cache_clear()
     async with Counting("a", memory) as store:
         store.reads = Counter()
         planned = await config.plan(store, set_retry)
         planned.diff()
         await config.write(store, planned)
-    assert store.reads[configuration.FILE] == 1
+    assert store.reads[configuration.FILE] == 3  # for the plan, and at both ends of its entry in the history
     assert configuration.parse.cache_info().misses == 2
 
 

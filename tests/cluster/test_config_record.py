@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from itertools import permutations
+
+import msgspec
 import pytest
 
 from pathfleet.cluster import config, config_record, config_revert
@@ -144,3 +147,87 @@ async def test_a_damaged_record_is_kept_aside_and_continues_after_a_gap() -> Non
         assert (later.id, gap.id, first.comment) == (3, 2, 'a "}" in it')
         assert aside_name(record.FILE, damaged) in gap.summary
         assert await store.read(aside_name(record.FILE, damaged))
+
+
+class Dying(MemoryStore):
+    """The store of a process that is killed after some writes: no later write arrives."""
+
+    writes = 0
+
+    async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
+        if not self.writes:
+            raise StoreError("killed")
+        self.writes -= 1
+        return await super().swap(name, content, revision)
+
+
+async def rewrite_as_0_3(store: MemoryStore) -> None:
+    file = await store.read(record.FILE)
+    known = {key: msgspec.json.decode(file.content)[key] for key in ("changes", "versions")}
+    await store.swap(record.FILE, msgspec.json.encode(known), file.revision)
+
+
+@pytest.mark.parametrize(("writes", "is_written"), [(1, False), (2, True)])
+async def test_a_killed_change_leaves_one_entry_that_is_not_finished(writes: int, is_written: bool) -> None:
+    memory = Memory()
+    async with Dying("a", memory) as dying, MemoryStore("b", memory) as store:
+        dying.writes = writes
+        with pytest.raises(StoreError):
+            await change(dying, "why")
+        (found,) = await config_revert.changes(store)
+        assert (found.author, found.summary) == ("ann", f"not finished: added LUN {A}")
+        assert (not found.is_action, bool((await config.read(store)).content)) == (is_written, is_written)
+        await config.write(store, await config.plan(store, lambda text: configuration.add_wwid(text, "3600b")))
+        assert (await config_revert.changes(store))[1:] == (found,)
+        assert (await config_revert.plan(store, 1)).changes == is_written
+
+
+async def test_an_earlier_release_sees_no_change_that_was_only_begun() -> None:
+    memory = Memory()
+    async with Dying("a", memory) as dying, MemoryStore("b", memory) as store:
+        dying.writes = 1
+        with pytest.raises(StoreError):
+            await change(dying)
+        await rewrite_as_0_3(store)
+        assert (await config_record.read(store)).digest == (await config_record.files(store)).digest
+        assert await summaries(store) == [f"not finished: added LUN {A}"]
+
+
+async def test_an_action_is_not_finished_until_its_last_write() -> None:
+    async with MemoryStore("a", Memory()) as store:
+        async with config_record.noted(store, "restore", rejections=()):
+            await change(store)
+            assert await summaries(store) == [f"added LUN {A}", "not finished: restore"]
+        assert await summaries(store) == [f"added LUN {A}", "restore"]
+
+
+@pytest.mark.parametrize("order", sorted({*permutations("aaabbb")}), ids="".join)
+@pytest.mark.parametrize("other", ["same", "same file", "other file"])
+async def test_two_writers_leave_an_entry_for_each_written_change_and_no_other(order: str, other: str) -> None:
+    first, verbose = f"wwid: {A}\n".encode(), b"defaults {\n\tverbosity 3\n}\n"
+    theirs = {"same": (first, b""), "same file": (b"wwid: 3600b\n", b""), "other file": (b"", verbose)}[other]
+    plans, wrote = {"a": record.Files(first), "b": record.Files(*theirs)}, {}
+
+    async def steps(name: str):
+        after = plans[name]
+        with written_by(name):
+            entry = config_record.recorded(store, record.Files(), after)
+            await entry.__aenter__()
+        yield
+        try:
+            await store.swap(FILE if after.content else configuration.OVERRIDES_FILE, after.content or verbose, None)
+        except Conflict as error:
+            outcome = Conflict, error, None
+        else:
+            outcome, wrote[name] = (None, None, None), record.summary(record.Files(), after)
+        yield
+        await entry.__aexit__(*outcome)
+
+    async with MemoryStore("a", Memory()) as store:
+        writers = {name: steps(name) for name in plans}
+        for name in order:
+            await anext(writers[name], None)
+        found = await config_revert.changes(store)
+        assert sorted((each.author, each.summary) for each in found) == sorted(wrote.items())
+        versions = (await config_record.read(store)).versions
+        assert all(record.summary(versions[each.before], versions[each.after]) == each.summary for each in found)

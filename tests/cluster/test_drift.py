@@ -96,7 +96,7 @@ async def test_on_proxmox_ve_a_report_from_before_the_change_proves_nothing(
     await say(memory, "a", None)
     memory.values["a"]["multipath"] = proxmox.value(time.time() - 30)
     async with config_record.recorded(store, Files(), Files(b"wwid: 3600a")):
-        pass
+        await store.swap("multipath.cfg", b"wwid: 3600a", (await store.read("multipath.cfg")).revision)
     assert (await only(store)).state is Standing.PENDING
     memory.values["a"]["multipath"] = proxmox.value(time.time())
     assert (await only(store)).state is Standing.APPLIED

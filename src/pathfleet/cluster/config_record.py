@@ -1,4 +1,8 @@
-"""Record who changes the cluster configuration, storages and tokens, in the store."""
+"""Record who changes the cluster configuration, storages and tokens, in the store.
+
+A writer records "begun", writes, and then records "done" or removes its entry. So no change is without an entry, and
+that of a killed writer stays "not finished".
+"""
 
 from __future__ import annotations
 
@@ -14,14 +18,15 @@ from pathfleet.cluster.author import COMMENT_LIMIT, author
 from pathfleet.core.config import record
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
 from pathfleet.core.config.record import Change, Files, Record
-from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, NotFound, Refused, StoreError
-from pathfleet.store import Store, change_file, keep_aside
+from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, Malformed, NotFound, Refused, StoreError
+from pathfleet.store import File, Store, keep_aside
 from pathfleet.stored import Damaged
 
 log = logging.getLogger(__name__)
 
 #: The errors of an action that changed nothing.
 _REJECTIONS: Final = (BadRequest, Busy, Conflict, LockBusy, NotFound, Refused)
+_TRIES: Final = 20
 
 
 async def read(store: Store) -> Record:
@@ -30,59 +35,65 @@ async def read(store: Store) -> Record:
     return record.decode(file.content if file else None)
 
 
+async def settled(store: Store) -> Record:
+    """Return the record, whose last change is the one that left the current files. Raises Malformed, StoreError."""
+    file = await store.read(record.FILE)
+    for _ in range(_TRIES):
+        now, earlier = await files(store), file
+        if (file := await store.read(record.FILE)) == earlier:
+            break
+    return record.settled(record.decode(file.content if file else None), now, int(time.time()))
+
+
 @asynccontextmanager
 async def recorded(
-    store: Store, before: Files, after: Files, *, by_proxmox: bool = False, reverts: int | None = None
+    store: Store,
+    before: Files,
+    after: Files,
+    *,
+    by_proxmox: bool = False,  # noqa: ARG001 - a released parameter: the entry always gets the files as they are
+    reverts: int | None = None,
 ) -> AsyncIterator[None]:
     """Record a change that the body writes, with the current author. Raises StoreError.
 
-    The record is written first, so that no change is without one. If the body fails and wrote no file, the record is
-    removed again. `by_proxmox`: Proxmox VE writes the files, in its own form. `reverts`: the change that it undoes.
+    If the body fails and wrote nothing, the entry is removed. `reverts`: the change that it undoes.
     """
     if before == after:
         yield
         return
     summary = ("" if reverts is None else f"reverts {reverts}: ") + record.summary(before, after)
-    number = await _add(store, before, after, author().comment, summary)
+    change = await _begin(store, summary, after)
     try:
         yield
-    except BaseException:  # includes an interruption by the user
-        with suppress(StoreError):
-            if not _is_written(await files(store), before, after):
-                await _change(store, lambda found: _without(found, number))
+    except BaseException as error:  # includes an interruption by the user
+        rejected = isinstance(error, _REJECTIONS)
+        await _end(store, lambda found, now: record.failed(found, change, before, after, now, rejected=rejected))
         raise
-    if by_proxmox and (now := await files(store)) != after:
-        await _change(store, lambda found: record.left(found, number, now))
-
-
-def _is_written(now: Files, before: Files, after: Files) -> bool:
-    """Return whether a file has its new content."""
-    return now.content == after.content != before.content or now.overrides == after.overrides != before.overrides
+    await _end(store, lambda found, now: record.written(found, change, before, after, now))
 
 
 async def note(store: Store, text: str) -> None:
     """Record an action that changes no file, such as an accepted loss, with the current author. Raises StoreError."""
-    now = await files(store)
-    await _add(store, now, now, text[:COMMENT_LIMIT])
+    change = _entry(store, text[:COMMENT_LIMIT], None)
+    await _change(store, lambda found, now: record.added(found, change, now, now))
 
 
 @asynccontextmanager
 async def noted(
     store: Store, text: str, *, rejections: tuple[type[Exception], ...] = _REJECTIONS
 ) -> AsyncIterator[None]:
-    """Record the action of the body before it starts, with the current author. Raises StoreError.
+    """Record the action of the body, with the current author. Raises StoreError.
 
-    One of the `rejections` removes the entry. After another error, the action may be partly done, so the entry stays.
+    One of the `rejections` removes the entry. After another error, the action may be partly done, so the entry stays
+    "not finished". An action of several writes has no rejections.
     """
-    now = await files(store)
-    number = await _add(store, now, now, text[:COMMENT_LIMIT])
+    number = (await _begin(store, text[:COMMENT_LIMIT])).id
     try:
         yield
-    except BaseException as error:
-        amend = _without if isinstance(error, rejections) else _unfinished
-        with suppress(StoreError):
-            await _change(store, lambda found: amend(found, number))
+    except rejections:
+        await _end(store, lambda found, _: record.without(found, number))
         raise
+    await _end(store, lambda found, _: record.done(found, number))
 
 
 async def files(store: Store) -> Files:
@@ -91,37 +102,47 @@ async def files(store: Store) -> Files:
     return Files(*(file.content if file else b"" for file in found))
 
 
-async def _add(store: Store, before: Files, after: Files, comment: str | None, summary: str | None = None) -> int:
-    change = Change(0, int(time.time()), "", "", author().name, author().node or store.node, comment, summary)
-    return (await _change(store, lambda found: record.added(found, change, before, after))).changes[-1].id
+def _entry(store: Store, comment: str | None, summary: str | None) -> Change:
+    return Change(0, int(time.time()), "", "", author().name, author().node or store.node, comment, summary)
 
 
-def _without(found: Record, number: int) -> Record:
-    return replace(found, changes=tuple(each for each in found.changes if each.id != number))
+async def _begin(store: Store, summary: str, after: Files | None = None) -> Change:
+    change = _entry(store, author().comment, summary)
+    found = await _change(store, lambda found, now: record.begun(found, change, now, after))
+    return replace(change, id=found.changes[-1].id)
 
 
-def _unfinished(found: Record, number: int) -> Record:
-    changes = (
-        replace(each, comment=f"not finished: {each.comment}") if each.id == number else each for each in found.changes
-    )
-    return replace(found, changes=tuple(changes))
-
-
-async def _change(store: Store, edit: Callable[[Record], Record]) -> Record:
-    """Edit the record and return it. A damaged one must not prevent a change."""
-    new = Record()
-
-    def edited(content: bytes | None) -> bytes | None:
-        nonlocal new
-        new = edit(record.decode(content))
-        return record.encode(new) if new.changes else None
-
+async def _end(store: Store, edit: Callable[[Record, Files], Record]) -> None:
+    """End an entry. If the store fails, it stays "not finished", and the result of the work counts."""
     try:
-        await change_file(store, record.FILE, edited)
-    except Damaged:
-        await _recover(store)
-        await change_file(store, record.FILE, edited)
-    return new
+        await _change(store, edit)
+    except (StoreError, Malformed) as error:
+        log.warning("change-not-recorded-as-finished error=%s", error)
+
+
+async def _change(store: Store, edit: Callable[[Record, Files], Record]) -> Record:
+    """Edit the record and return it. `edit` also gets the current files."""
+    for _ in range(_TRIES):
+        file, found = await _readable(store)
+        # after the record: each writer that changed the files since then also fails the swap
+        new = edit(found, await files(store))
+        with suppress(Conflict):
+            if new != found:
+                await store.swap(
+                    record.FILE, record.encode(new) if new.changes else None, file.revision if file else None
+                )
+            return new
+    raise Conflict(f"other writers keep changing {record.FILE}; try again")
+
+
+async def _readable(store: Store) -> tuple[File | None, Record]:
+    """Return the file and its record. A damaged one must not prevent a change."""
+    file = await store.read(record.FILE)
+    with suppress(Damaged):
+        return file, record.decode(file.content if file else None)
+    await _recover(store)
+    file = await store.read(record.FILE)
+    return file, record.decode(file.content if file else None)
 
 
 async def _recover(store: Store) -> None:

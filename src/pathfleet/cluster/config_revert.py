@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -31,12 +30,7 @@ async def changes(store: Store) -> tuple[Change, ...]:
 
 async def _read(store: Store) -> tuple[record.Record, Current]:
     """Return the record and the current files, with a change by another program as the last one."""
-    found, current = await config_record.read(store), await config.read(store)
-    now = current.files
-    if found.digest and found.digest != now.digest:
-        outside = Change(found.changes[-1].id + 1, int(time.time()), found.digest, now.digest)
-        found = record.Record((*found.changes, outside), {**found.versions, now.digest: now})
-    return found, current
+    return await config_record.settled(store), await config.read(store)
 
 
 async def detail(store: Store, number: int) -> Detail:

@@ -9,7 +9,6 @@ from msgspec.structs import replace
 from pathfleet.cluster import config, proxmox_change
 from pathfleet.cluster.config_effects import Changed, Review, preview
 from pathfleet.cluster.config_plan import Plan
-from pathfleet.cluster.config_record import recorded
 from pathfleet.cluster.nodes import Nodes, Tell
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.renames import Rename
@@ -74,5 +73,4 @@ async def write(
     if missing := _unconfirmed(review, confirmed):
         names = ", ".join(f"{each.before} on {each.node}" for each in missing[:3])
         raise Refused(f"nothing was changed, because Proxmox VE would rename maps ({names}); confirm these renames")
-    async with recorded(store, plan.before.files, plan.after.files, by_proxmox=True, reverts=plan.reverts):
-        await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary)
+    await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary)

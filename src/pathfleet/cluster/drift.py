@@ -149,10 +149,11 @@ def _row(name: str, member: Member, values: Mapping[str, bytes], digest: str | N
 async def _changed_at(store: Store) -> int:
     """Return the time of the last recorded change (epoch seconds), 0 without one."""
     try:
-        changes = (await config_record.read(store)).changes
+        changes = (await config_record.settled(store)).changes
     except Malformed:
         return 0
-    return next((each.time for each in reversed(changes) if each.before != each.after), 0)
+    # the time of a change by another program is not known
+    return next((each.time for each in reversed(changes) if not each.is_action and (each.summary or each.author)), 0)
 
 
 def _row_by_proxmox(name: str, member: Member, values: Mapping[str, bytes], now: int, changed: int) -> NodeDrift:

@@ -12,7 +12,6 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import config, proxmox, proxmox_change
 from pathfleet.cluster.config_plan import Plan
-from pathfleet.cluster.config_record import recorded
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core import typed
 from pathfleet.core.config.migration import Migration, migration
@@ -59,12 +58,11 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
 async def migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> None:
     """Carry out a planned migration. It can run again after an error. Raises what `proxmox_change.write` does."""
     before, after = planned.plan.before, planned.plan.after
-    async with recorded(store, before.files, after.files, by_proxmox=True):
-        # The overrides first, because Proxmox VE removes the defaults from multipath.cfg when it writes that.
-        for changed in (replace(before, overrides_content=after.overrides_content), after):
-            plan = Plan(await config.read(store), changed)
-            if plan.before.files != changed.files:
-                await proxmox_change.write(store, nodes, plan, tell)
+    # The overrides first, because Proxmox VE removes the defaults from multipath.cfg when it writes that.
+    for changed in (replace(before, overrides_content=after.overrides_content), after):
+        plan = Plan(await config.read(store), changed)
+        if plan.before.files != changed.files:
+            await proxmox_change.write(store, nodes, plan, tell)
     renames = {node: {kept.wwid: kept.wanted for kept in found} for node, found in planned.migration.renames.items()}
     for group in (planned.nodes[:1], planned.nodes[1:]):
         answers, errors = await asked(group, lambda node: nodes.do(node, HandOver(renames.get(node, {}))))

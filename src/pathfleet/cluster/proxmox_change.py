@@ -14,7 +14,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster import config, live, proxmox
+from pathfleet.cluster.author import written_by
 from pathfleet.cluster.config_plan import Current, Plan
+from pathfleet.cluster.config_record import recorded
 from pathfleet.cluster.nodes import Nodes, Step, Stopped, Tell
 from pathfleet.core.config import configuration, record
 from pathfleet.core.config import proxmox as files
@@ -105,25 +107,28 @@ class _Change:
 
     async def write(self) -> None:
         """Write the plan."""
-        await self._carry_out(self._plan.before, self._plan.after)
+        await self._carry_out(self._plan.before, self._plan.after, self._plan.reverts)
         self._tell(Step(None, "Proxmox VE wrote the settings for all nodes"))
 
-    async def _carry_out(self, current: Current, wanted: Current) -> bool:
+    async def _carry_out(self, current: Current, wanted: Current, reverts: int | None = None) -> bool:
         """Turn the current files into the wanted ones. Return whether they differ.
 
         Raises Conflict if another program changes them meanwhile.
         """
         changes = [*_changes(current, wanted)]
-        for change in changes:
-            digest = current.overrides_digest if change.kind == "overrides" else current.digest
-            had, self._wrote = self._wrote, True
-            try:
-                await self._nodes.do(self._node, replace(change, digest=digest))
-            except (Refused, Conflict):
-                self._wrote = had
-                raise
-            current = await config.read(self._store)
-        return bool(changes)
+        if not changes:
+            return False
+        async with recorded(self._store, current.files, wanted.files, reverts=reverts):
+            for change in changes:
+                digest = current.overrides_digest if change.kind == "overrides" else current.digest
+                had, self._wrote = self._wrote, True
+                try:
+                    await self._nodes.do(self._node, replace(change, digest=digest))
+                except (Refused, Conflict):
+                    self._wrote = had
+                    raise
+                current = await config.read(self._store)
+        return True
 
     async def watch(self, before: Document, timing: Timing) -> None:
         """Watch all nodes. Raises Stopped if something stays worse than before."""
@@ -153,7 +158,8 @@ class _Change:
             now = await config.read(self._store)
             former = record.undone(now.files, before.files, after.files)
             wanted = replace(now, content=former.content, overrides_content=former.overrides)
-            was_written = await self._carry_out(now, wanted)
+            with written_by(comment="undid a change that failed"):
+                was_written = await self._carry_out(now, wanted)
         except PathfleetError as error:
             raise Stopped(f"cannot undo the change: {error}; correct it in the web UI of Proxmox VE") from error
         # a `pvesh` that lost its executor can still write

@@ -166,7 +166,7 @@ async def _unlist(store: Store, nodes: Nodes, wwid: str, where: list[str], tell:
     if wwid not in current.configuration.wwids:
         return False
     after = replace(current.files, content=remove_wwid(current.text, wwid).encode(errors="surrogateescape"))
-    async with recorded(store, current.files, after, by_proxmox=True):
+    async with recorded(store, current.files, after):
         await nodes.do(await proxmox.able_node(store), ChangeProxmox("wwid", "delete", wwid, digest=current.digest))
     tell(Step(None, "removed the entry of Proxmox VE"))
     _, errors = await ask(nodes, where, Unlist(wwid))

@@ -6,6 +6,7 @@ import lzma
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from itertools import takewhile
 from typing import Final
 
 import msgspec
@@ -21,12 +22,15 @@ from pathfleet.stored import Form
 FILE: Final = "multipath-changes.json"
 #: The number of kept changes. As many actions are kept besides them.
 CHANGES: Final = 200
+#: Begins the summary of an entry until its writer ends it. Earlier releases show and keep a text, but no new field.
+UNFINISHED: Final = "not finished: "
 
 #: Proxmox VE's file system sends a whole file to all nodes at each change.
 _PACKED_BYTES: Final = 64 * 1024
 _UNPACKED_BYTES: Final = 2 * 1024 * 1024
 _SUMMARIZED: Final = 3
 _SUMMARY_LIMIT: Final = 200
+_OVERRIDES_CHANGED: Final = "changed the overrides"
 _ENTRY: Final = re.compile(rb'\{"id":(?:[^"{}]|"(?:[^"\\]|\\.)*+")*+\}')
 
 
@@ -66,11 +70,23 @@ class Change(Struct, frozen=True):
         return self.before == self.after
 
 
+class _Begun(Struct, frozen=True, array_like=True):
+    """The digest of the files that a change is about to write, and its comment."""
+
+    after: str
+    comment: str | None
+
+
 class Record(Struct, frozen=True):
-    """The changes, the oldest first, and the files by digest. Files of old changes can be missing."""
+    """The changes, the oldest first, and the files by digest. Files of old changes can be missing.
+
+    A change is an action until its files are seen in the store, so that no release shows one that never happened.
+    `begun` has the plans of these entries by id.
+    """
 
     changes: tuple[Change, ...] = ()
     versions: Mapping[str, Files] = {}
+    begun: Mapping[int, _Begun] = {}
 
     @property
     def digest(self) -> str | None:
@@ -82,6 +98,7 @@ class Record(Struct, frozen=True):
 class _Stored(Struct, frozen=True):
     changes: tuple[Change, ...] = ()
     versions: bytes = b""
+    begun: Mapping[int, _Begun] | msgspec.UnsetType = msgspec.UNSET
 
 
 _stored = msgspec.json.Decoder(_Stored)
@@ -91,7 +108,7 @@ _versions = msgspec.msgpack.Decoder(dict[str, Files])
 def _decoded(content: bytes) -> Record:
     found = _stored.decode(content)
     unpacked = lzma.LZMADecompressor(lzma.FORMAT_XZ, memlimit=64 << 20).decompress(found.versions, 2 * _UNPACKED_BYTES)
-    return Record(found.changes, _versions.decode(unpacked))
+    return Record(found.changes, _versions.decode(unpacked), found.begun or {})
 
 
 FORM: Final = Form(FILE, _decoded, "earlier changes are unknown", "changes")
@@ -120,7 +137,7 @@ def encode(record: Record) -> bytes:
     while len(packed := lzma.compress(msgspec.msgpack.encode(versions), preset=1)) > _PACKED_BYTES:
         for digest in [*versions][: len(versions) // 4 + 1]:
             del versions[digest]
-    return msgspec.json.encode(_Stored(record.changes, packed))
+    return msgspec.json.encode(_Stored(record.changes, packed, record.begun or msgspec.UNSET))
 
 
 def added(record: Record, change: Change, before: Files, after: Files) -> Record:
@@ -133,18 +150,105 @@ def added(record: Record, change: Change, before: Files, after: Files) -> Record
     if before != after and (expected := record.digest) and expected != before.digest:
         outside = Change(number, change.time, expected, before.digest)
         new = [outside, replace(new[0], id=number + 1)]
-    changes = _latest((*record.changes, *new))
-    used = {digest for each in changes for digest in (each.before, each.after)}
+    changes = _latest((*record.changes, *new), record.begun)
+    plans = {each.id: record.begun[each.id] for each in changes if each.id in record.begun}
+    used = {digest for each in changes for digest in (each.before, each.after)} | {
+        each.after for each in plans.values()
+    }
     versions = {digest: files for digest, files in record.versions.items() if digest in used}
     for files in (before, after):  # the latest ones are the last
         versions.pop(files.digest, None)
         versions[files.digest] = files
-    return Record(changes, versions)
+    return Record(changes, versions, plans)
 
 
-def _latest(changes: tuple[Change, ...]) -> tuple[Change, ...]:
-    actions = [each for each in changes if each.is_action][-CHANGES:]
-    others = [each for each in changes if not each.is_action][-CHANGES:]
+def begun(record: Record, change: Change, now: Files, after: Files | None = None) -> Record:
+    """Return the record with a last entry that is not finished: an action, or a change that will write `after`."""
+    entry = replace(change, comment=f"{UNFINISHED}{change.summary}", summary=None)
+    if after is None:
+        return added(record, entry, now, now)
+    record = added(settled(record, now, change.time), entry, now, now)
+    plans = {**record.begun, record.changes[-1].id: _Begun(after.digest, change.comment)}
+    return Record(record.changes, {**record.versions, after.digest: after}, plans)
+
+
+def settled(record: Record, now: Files, time: int) -> Record:
+    """Return the record with the change that led to the current files: a begun one, or one by another program."""
+    if record.digest is None or record.digest == now.digest:
+        return record
+    for entry in takewhile(lambda each: each.is_action, reversed(record.changes)):
+        plan, before = record.begun.get(entry.id), record.versions.get(entry.before)
+        if plan and before and (after := record.versions.get(plan.after)) and _has_part(now, before, after):
+            written = replace(entry, summary=entry.comment, comment=plan.comment)
+            return left(_with(record, entry.id, written), entry.id, now)
+    outside = Change(record.changes[-1].id + 1, time, record.digest, now.digest)
+    return Record((*record.changes, outside), {**record.versions, now.digest: now}, record.begun)
+
+
+def done(record: Record, number: int) -> Record:
+    """Return the record in which an entry is finished."""
+    entry = _entry(record, number)
+    if entry is None:
+        return record
+    field = "comment" if entry.is_action else "summary"
+    return _with(record, number, replace(entry, **{field: (getattr(entry, field) or "").removeprefix(UNFINISHED)}))
+
+
+def without(record: Record, number: int) -> Record:
+    """Return the record without an entry, because it changed nothing."""
+    return _with(record, number, None)
+
+
+def written(record: Record, change: Change, before: Files, after: Files, now: Files) -> Record:
+    """Return the record in which a begun change has its files. `now` can have concurrent changes too."""
+    entry = _entry(record, change.id)
+    if entry is not None and not entry.is_action:  # a later writer has settled it
+        return _with(record, change.id, replace(entry, summary=change.summary))
+    if now != after and not {*_differences(before, now)} <= {*_differences(before, after)}:
+        with suppress(Refused):
+            before = undone(now, before, after)
+    change = replace(change, before=before.digest, after=now.digest)
+    if entry is None or any(each.id > change.id and not each.is_action for each in record.changes):
+        # the last change must be the one that left the files
+        record = added(without(record, change.id), change, now, now)
+        change = replace(change, id=record.changes[-1].id)
+    versions = {**record.versions, before.digest: before, now.digest: now}
+    return replace(_with(record, change.id, change), versions=versions)
+
+
+def failed(record: Record, change: Change, before: Files, after: Files, now: Files, *, rejected: bool) -> Record:
+    """Return the record after a begun change failed. It stays, not finished, if the files have a part of it.
+
+    The part of a `rejected` one can also be from a concurrent writer with the same plan.
+    """
+    rest = without(record, change.id)
+    others = [each for each in settled(rest, now, 0).changes if not each.is_action and each.summary]
+    if not _has_part(now, before, after) or (rejected and others and others[-1].after == now.digest):
+        return rest
+    return written(record, replace(change, summary=f"{UNFINISHED}{change.summary}"), before, after, now)
+
+
+def _has_part(now: Files, before: Files, after: Files) -> bool:
+    """Return whether the files have a part of a change. Proxmox VE writes them in its own form."""
+    if now.content == after.content != before.content or now.overrides == after.overrides != before.overrides:
+        return True
+    return bool({*_differences(before, now)} & {*_differences(before, after)} - {_OVERRIDES_CHANGED})
+
+
+def _entry(record: Record, number: int) -> Change | None:
+    return next((each for each in record.changes if each.id == number), None)
+
+
+def _with(record: Record, number: int, entry: Change | None) -> Record:
+    """Return the record with another entry in the place of one, and without its plan."""
+    changes = (entry if each.id == number else each for each in record.changes)
+    plans = {each: plan for each, plan in record.begun.items() if each != number}
+    return Record(tuple(filter(None, changes)), record.versions, plans)
+
+
+def _latest(changes: tuple[Change, ...], plans: Mapping[int, _Begun]) -> tuple[Change, ...]:
+    actions = [each for each in changes if each.is_action and each.id not in plans][-CHANGES:]
+    others = [each for each in changes if not each.is_action or each.id in plans][-CHANGES:]
     return tuple(sorted((*actions, *others), key=lambda each: each.id))
 
 
@@ -176,7 +280,7 @@ def _differences(old: Files, new: Files) -> Iterator[str]:
         else:
             yield f"{'added' if wwid in after.wwids else 'removed'} {lun}"
     if old.overrides != new.overrides:
-        yield "changed the overrides" if new.overrides else "removed the overrides"
+        yield _OVERRIDES_CHANGED if new.overrides else "removed the overrides"
         yield from changed_values(
             *(proxmox.defaults_in(each.overrides.decode(errors="replace")) for each in (old, new))
         )
@@ -192,7 +296,7 @@ def changed_values(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[s
 def left(record: Record, number: int, files: Files) -> Record:
     """Return the record with the files that a change left, if these are not the planned ones."""
     changes = tuple(replace(each, after=files.digest) if each.id == number else each for each in record.changes)
-    return Record(changes, {**record.versions, files.digest: files})
+    return Record(changes, {**record.versions, files.digest: files}, record.begun)
 
 
 def undone(now: Files, old: Files, new: Files) -> Files:
