@@ -40,13 +40,18 @@ def test_a_controller_that_flaps_is_one_cause_with_its_port_that_has_no_luns():
 
 @pytest.mark.parametrize(
     ("seed", "step"),
-    [
-        (364, "repair break cable:n1-hba0"),
-        pytest.param(1904, "flap box1", marks=pytest.mark.xfail(strict=True, reason="its host port is named too")),
-    ],
+    [(364, "repair break cable:n1-hba0"), (1904, "flap box1")],
     ids=["it shows that its cable works", "it alone is watched without multipathd"],
 )
 def test_a_sas_disk_without_a_map_gets_no_working_part_blamed(seed, step):
     found = outcome(seed)
     assert any(line.startswith(step) for line in found.log)
+    assert not found.violations, "\n".join(found.log)
+
+
+def test_a_peer_with_one_port_does_not_make_two_vlans_on_one_interface_a_weakness():
+    found = outcome(1995)
+    [line] = [line for line in found.log if line.startswith("start:")]
+    assert "n1 has fewer paths to 1 LUN than other nodes" in line
+    assert "only through interface" not in line
     assert not found.violations, "\n".join(found.log)

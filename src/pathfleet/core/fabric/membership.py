@@ -157,12 +157,18 @@ def _ports(report: FabricReport, profile: str) -> tuple[str, ...]:
 
 
 def _sharing_luns(reports: Mapping[str, FabricReport], wwids: Mapping[str, Sequence[str]]) -> set[tuple[str, str]]:
-    """Return pairs of target ports at which different nodes see one LUN."""
+    """Return pairs of target ports at which different nodes see one LUN, with a map or without."""
     seen = {
         (ports[0], luns)
         for node, report in reports.items()
         for profile, luns in profiles_of(report, wwids[node])
         if (ports := _ports(report, profile))
+    }
+    seen |= {
+        (report.targets[report.nexuses[disk.over][1]].name, (disk.wwid,))
+        for report in reports.values()
+        for disk in report.bare
+        if disk.wwid
     }
     first: dict[str, str] = {}
     return {(port, first.setdefault(wwid, port)) for port, luns in seen for wwid in luns}

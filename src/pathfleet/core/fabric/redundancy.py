@@ -82,8 +82,13 @@ def _compared(
     paths = shape[0]
     for shapes, wwids in alike.items():
         # a peer that depends on another kind of part is only different
-        spared = {kind for (_, kinds), _ in shapes if kinds < shape[1] for kind in shape[1] - kinds}
+        spared = {kind for (_, kinds), _ in shapes if kinds < shape[1] for kind in shape[1] - _with_implied(kinds)}
         better = sum(nodes for (count, _), nodes in shapes if count > paths)
         if spared or better:
             best, is_usual = max(count for (count, _), _ in shapes), 2 * better < sum(nodes for _, nodes in shapes)
             yield frozenset(wwids), best, next((kind for kind in _KINDS if kind in spared), None), is_usual
+
+
+def _with_implied(kinds: frozenset[str]) -> frozenset[str]:
+    """Add the interface and the adapter below a single port. With no other port on them, they are no parts."""
+    return kinds.union(_BELOW) if "host-port" in kinds else kinds
