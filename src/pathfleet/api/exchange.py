@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import Any, Final, Generic, TypeVar
 from urllib.parse import quote, urlencode
 
-import httpx2
 import msgspec
 from msgspec import Struct
 
@@ -35,6 +34,13 @@ class Failure(Struct, frozen=True):
 
 class _Reply(Struct, Generic[T]):
     data: T
+
+
+def transport_errors() -> tuple[type[Exception], ...]:
+    """Return the errors of a request that got no response."""
+    import httpx2  # noqa: PLC0415 - it takes 2 MiB, and most agents ask no other
+
+    return httpx2.HTTPError, httpx2.InvalidURL, OSError
 
 
 class Agent(Struct, frozen=True):
@@ -73,7 +79,7 @@ class Agent(Struct, frozen=True):
             raise NoAnswerInTime(
                 f"{self.name} did not respond within {deadline_seconds:.3g} s; {self.remedy}"
             ) from None
-        except (httpx2.HTTPError, httpx2.InvalidURL, OSError) as error:
+        except transport_errors() as error:
             why = _NUMBER.sub("", str(error)) or type(error).__name__
             raise Unreachable(f"cannot reach {self.name}: {why}; {self.remedy}") from error
         try:
@@ -85,6 +91,8 @@ class Agent(Struct, frozen=True):
         return status, reply.data
 
     async def _exchange(self, url: str, content: bytes | None, headers: Mapping[str, str]) -> tuple[int, bytes]:
+        import httpx2  # noqa: PLC0415 - see `transport_errors`
+
         method = "GET" if content is None else "POST"
         headers = {"Accept-Encoding": "identity", "Content-Type": "application/json", **headers}
         transport = httpx2.AsyncHTTPTransport(uds=str(self.socket) if self.socket else None, verify=self.tls)

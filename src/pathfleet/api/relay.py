@@ -8,19 +8,22 @@ import math
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, suppress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from urllib.parse import quote
 
-import httpx2
 from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
+from pathfleet.api.exchange import transport_errors
 from pathfleet.api.forward import CLIENT_HEADER, ROLE_HEADER, Peers, trusted
 from pathfleet.api.node_proof import Proofs
 from pathfleet.cluster.access import Principal
 from pathfleet.cluster.holders import Holders
 from pathfleet.errors import PathfleetError, Unreachable
+
+if TYPE_CHECKING:
+    import httpx2
 
 log = logging.getLogger(__name__)
 
@@ -39,7 +42,6 @@ _CHECK_SECONDS: Final = 5.0
 _UNTOUCHED: Final = (401, 421, 429)
 _ASKED: Final = ("accept", "accept-encoding", "content-type", "if-none-match", "last-event-id")
 _OF_CONNECTION: Final = ("connection", "date", "server", "transfer-encoding")
-_ERRORS: Final = (httpx2.HTTPError, httpx2.InvalidURL, OSError)
 
 
 class NotHolder(PathfleetError, code="not-holder", status=421):
@@ -75,7 +77,7 @@ class Relay:
 
     async def get(self, path: str, client: Principal) -> bytes | None:
         """Return the body that a holder has at a path, None if none answers."""
-        with suppress(*_ERRORS):
+        with suppress(*transport_errors()):
             async with AsyncExitStack() as stack:
                 found = await self._first(stack, client, "GET", path.encode())
                 return await found.aread() if found and found.is_success else None
@@ -91,6 +93,8 @@ class Relay:
         asked: Mapping[str, bytes] = {},
         body: bytes = b"",
     ) -> httpx2.Response | None:
+        import httpx2  # noqa: PLC0415 - see `transport_errors`
+
         reads = method in ("GET", "HEAD")
         timeout = httpx2.Timeout(_READ_SECONDS if reads else _WRITE_SECONDS, connect=_CONNECT_SECONDS)
         # one that hangs would delay each request
@@ -122,7 +126,7 @@ class Relay:
                         self._starting.add(name)
             except (PathfleetError, httpx2.ConnectError, httpx2.ConnectTimeout) as error:
                 why = repr(error)
-            except _ERRORS as error:
+            except transport_errors() as error:
                 why = repr(error)
                 if not reads:
                     raise Unreachable(
@@ -145,7 +149,7 @@ class _Relayed(StreamingResponse):
     @staticmethod
     async def _pieces(found: httpx2.Response, check: Callable[[], Awaitable[object]]) -> AsyncIterator[bytes]:
         pieces, checked = found.aiter_raw(), time.monotonic()
-        with suppress(PathfleetError, StopAsyncIteration, *_ERRORS):
+        with suppress(PathfleetError, StopAsyncIteration, *transport_errors()):
             while True:
                 async with asyncio.timeout(_SILENCE_SECONDS):
                     piece = await anext(pieces)

@@ -41,10 +41,9 @@ async def view(run: Runner, lvm: Path | None = None, *, etc: Path = Path("/etc/l
         return None, "reading LVM requires root; run this as root, or start `pathfleet executor`"
     if is_blocked(program):
         return None, "an earlier LVM command still waits for a disk; see `ps -C lvm -o pid,stat,wchan`"
-    try:
-        devices, groups, settings = await asyncio.gather(
-            _devices(run, program), _groups(run, program), _ask(run, program, *_SETTINGS)
-        )
+    try:  # one at a time, since each takes several MiB
+        devices, groups = await _devices(run, program), await _groups(run, program)
+        settings = await _ask(run, program, *_SETTINGS)
     except CannotTell as error:
         return None, str(error)
     found = dict(_SETTING.findall(settings.out))
