@@ -136,7 +136,7 @@ class Member:
                 "matrix": live.keep_judging,
                 "history": record,
             },
-            introduce=lambda info: self._examiner.introduce(self._server.introduce(info)),
+            introduce=self._server.introduce,
             is_outdated=self._server.has_new_partners,
             on_alive=live.heartbeat,
             on_uevent=self._examiner.hear,

@@ -54,9 +54,7 @@ class Stepped:
                 node.channel.listeners.append(collector)
                 store = MemoryStore(name, self.store.memory)
                 examiner = Examiner(store, partial(_facts, node), lambda: context(self.live.files, {}))
-                agent = Agent(
-                    store, collector, uevents=node.uevents, notifier=Notifier(None), introduce=examiner.introduce
-                )
+                agent = Agent(store, collector, uevents=node.uevents, notifier=Notifier(None))
                 self._agents[name] = agent, collector, store, examiner
 
 

@@ -19,7 +19,6 @@ from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.report import examination
 from pathfleet.core.report.examination import Examination
-from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, Malformed, PathfleetError
 from pathfleet.store import Store
@@ -70,10 +69,6 @@ class Examiner:
         #: Facts that a doctor has just requested.
         self._fresh: NodeFacts | None = None
         self._uevents = 0
-
-    def introduce(self, info: NodeInfo) -> NodeInfo:
-        """Return the information of a node that publishes its examinations."""
-        return replace(info, examines=examination.VERSION)
 
     def hear(self, event: Uevent) -> None:
         """Note a uevent. A path that returns may lead to another LUN, even if no report saw it fail."""

@@ -124,7 +124,7 @@ def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> 
     if before and "ports" not in capture.lacks and ("links" in before.lacks) == ("links" in capture.lacks):
         reader.show(before, snapshot(before, peers), connections)
     found = replace(found, connections=reader.show(capture, found, connections))
-    info = replace(found.info(now, __version__), examines=examination.VERSION)
+    info = found.info(now, __version__)
     told = {**contents(found), node.KEY: node.content(info)}
     if (details := told.get(detail.KEY)) and "cut" in details:  # no store limits the names here
         told[detail.KEY] = detail.content(found.verdicts, found.facts, report=str(details["report"]), limit=SIZE_LIMIT)

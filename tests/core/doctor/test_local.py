@@ -123,16 +123,22 @@ def test_what_has_no_room_is_listed_as_not_examined_and_errors_stay():
 def test_a_node_without_a_result_or_with_a_later_finding_is_not_fully_examined():
     later = Examination(VERSION, (LocalMatch("new-danger", "error", "node", "a", "seen"),))
     assert [each.what for each in unchecked(cluster(later))] == ["the finding new-danger"]
-    old, starting = column("a"), column("b", info=replace(info(), examines=VERSION))
+    old, starting = column("a", info=replace(info(), versions=Versions("0.3.0"))), column("b")
     reasons = {each.nodes: each.why for each in unchecked(Examined(NOW, {"a": old, "b": starting}))}
     assert "upgrade" in reasons["a",]
     assert "not finished" in reasons["b",]
 
 
-@pytest.mark.parametrize(("examines", "holds"), [(VERSION, True), (0, False), (VERSION + 1, False)])
-def test_the_value_holds_only_while_the_agent_writes_this_version(examines, holds):
-    own = stamp(node.content(NodeInfo("running", 1, Versions(), examines=examines)), NOW)
-    values = {node.KEY: own, examination.KEY: examination.encode(local.examination(ON_A_PATH))}
+@pytest.mark.parametrize(
+    ("release", "version", "holds"),
+    [("0.4.0", VERSION, True), ("0.3.0", VERSION, False), ("0.5.0", VERSION + 1, False)],
+)
+def test_the_value_holds_only_while_the_agent_writes_this_version(release, version, holds):
+    own = stamp(node.content(NodeInfo("running", 1, Versions(release))), NOW)
+    values = {
+        node.KEY: own,
+        examination.KEY: examination.encode(replace(local.examination(ON_A_PATH), version=version)),
+    }
     assert (published.read(values).examination is not None) is holds
 
 

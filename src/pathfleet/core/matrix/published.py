@@ -81,8 +81,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         return known if is_known else _of_key(values, key, decode, warnings)
 
     used = kept(users.KEY, before.users, users.decode)
-    examines = info and info.examines == examination.VERSION
-    examined = kept(examination.KEY, before.examination, examination.decode) if examines else None
+    examined = kept(examination.KEY, before.examination, examination.decode) if info and info.examines else None
     fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
     return replace(
         found,
@@ -94,7 +93,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         torn=found.torn or bool(nvme and nvme.torn),
         has_names=found.has_names and info is not None,
         nvme=nvme,
-        examination=examined,
+        examination=examined if examined and examined.version == examination.VERSION else None,
     )
 
 

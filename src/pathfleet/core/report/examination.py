@@ -1,6 +1,6 @@
 """The node key `pathfleet-examined`: what a node found when it examined itself, and the facts that nodes compare.
 
-It is written only when it changes. It holds while the node's information has this `VERSION` under `examines`.
+It is written only when it changes. It is void after a downgrade to a release that does not examine.
 """
 
 from __future__ import annotations

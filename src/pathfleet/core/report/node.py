@@ -32,8 +32,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     `api_certificate` and expires at `api_certificate_end`. `api_token_hashes` has the SHA-256 of the secret that this
     node sends to each other node. `arrays` is as in `core.paths.arrays`. `unchecked_maps`: the number of maps in the
     kernel while multipathd does not run. `unread_state`: the errors of the files with the expected LUNs and paths.
-    `nvme` is None from an agent that does not read NVMe namespaces. `examines`: the version of the examination that
-    the agent publishes, 0 if it does not.
+    `nvme` is None from an agent that does not read NVMe namespaces.
     """
 
     multipathd: str
@@ -48,7 +47,12 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     api_certificate_end: Time | None = None
     unread_state: tuple[str, ...] = ()
     nvme: NvmeInfo | None = None
-    examines: Count = 0
+
+    @property
+    def examines(self) -> bool:
+        """Whether the agent is of a release that examines its node."""
+        found, _ = releases((self.versions.pathfleet or "",))
+        return found is not None and found >= (0, 4, 0)
 
 
 class PublishedNodeInfo(NodeInfo, frozen=True, kw_only=True):
@@ -71,7 +75,7 @@ def content(info: NodeInfo) -> Content:
     body: Content = msgspec.to_builtins(info)
     if info.multipathd == Daemon.NOT_RESPONDING:
         body["multipathd"] = _STORED_NOT_RESPONDING
-    for key in ("unread-state", "nvme", "examines"):
+    for key in ("unread-state", "nvme"):
         if not body[key]:
             del body[key]
     return body
