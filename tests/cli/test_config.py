@@ -431,7 +431,7 @@ async def test_exit_code_is_0_if_all_nodes_have_applied_it(cluster: Cluster) -> 
     for command in ("diff", "status"):
         ran = await look(cluster, command)
         assert ran.code == 0, ran.out
-    assert "`pathfleet config diff`" in (await look(cluster, "status")).out.splitlines()[-1]
+    assert "`pathfleet config diff`" not in (await look(cluster, "status")).out
     assert "a: no effective value differs" in (await look(cluster, "diff")).out
 
 

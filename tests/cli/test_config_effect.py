@@ -77,6 +77,7 @@ async def test_a_default_that_built_in_entries_outrank_is_named_with_a_command_t
         assert re.search(r"no effect on log: .* gives 12; .* \(on pve1, pve2\)", ran.err)
         assert ran.out.endswith("the change has no effect on db, log; see the warnings above\n")
 
+        assert (await cluster.run("config status")).out.count("but effective values differ") == 2
         diff = await cluster.run("config diff")
         assert (diff.code, diff.out.count("drifted")) == (1, 2)
         assert "pve1, pve2: no_path_retry 30 has no effect on db" in diff.out

@@ -149,13 +149,15 @@ def diff(ctx: click.Context, output: str) -> None:
 def status(ctx: click.Context, output: str) -> None:
     """Show which nodes have applied the configuration.
 
-    Exit code: the same as `diff`.
+    Exit code: the same as `diff`, but effective values that differ are only a remark.
     """
-    found = local.in_store(ctx, drift.look, writing=False)
+    effective = Peers(local.settings(ctx)).effective
+    found = local.in_store(ctx, lambda store: drift.look(store, effective, briefly=True), writing=False)
 
     def print_it() -> None:
         _print_status(found)
-        if (found.digest or found.by_proxmox) and any(node.state is Standing.APPLIED for node in found.nodes):
+        is_unchecked = any(node.state is Standing.APPLIED and node.outranked is None for node in found.nodes)
+        if (found.digest or found.by_proxmox) and is_unchecked:
             render.print_line("a device entry can outrank an applied setting; `pathfleet config diff` checks that")
 
     render.show(found, output, print_it)

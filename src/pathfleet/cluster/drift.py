@@ -71,6 +71,9 @@ class ClusterDrift(Struct, frozen=True, rename="kebab"):
     by_proxmox: bool = False
 
 
+#: With more nodes, it takes too long to query each at every look.
+_BRIEFLY: Final = 64
+_DIFFERS: Final = "but effective values differ: see `pathfleet config diff`"
 _OUTRANKS: Final = "it has files of pathfleet, which outrank those of Proxmox VE: run `pathfleet config migrate`"
 _TOO_OLD: Final = "it keeps the files of pathfleet, and needs Proxmox VE 9.3 or later to apply changes"
 _NOT_SINCE: Final = "Proxmox VE has not reported since the last change; it does so every minute if `pvestatd` runs"
@@ -81,8 +84,12 @@ Ask = Callable[[str], Awaitable[Effective]]
 _Compared = tuple[list[Difference], list[Outranked] | None]
 
 
-async def look(store: Store, ask: Ask | None = None) -> ClusterDrift:
-    """Return the state of all nodes. With `ask`, also compare their effective values. Raises StoreError."""
+async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -> ClusterDrift:
+    """Return the state of all nodes. With `ask`, also compare their effective values. Raises StoreError.
+
+    `briefly`: compare only nodes that have applied a configuration, and none in a large cluster. They stay
+    `applied`, because scripts wait for that at the end of a rollout, and `reason` tells if they differ.
+    """
     current, known = await config.read(store), await rollout_state.read(store)
     members = await store.members()
     values = await (
@@ -99,9 +106,13 @@ async def look(store: Store, ask: Ask | None = None) -> ClusterDrift:
 
     rows = {name: row(name) for name in typed.in_order({*members.nodes, *values})}
     rows = rows if current.by_proxmox else _with_waits(rows, known, digest)
-    if ask is not None:
-        compared = await _compared(current, rows, ask)
-        rows = {name: _with_differences(row, compared[name]) for name, row in rows.items()}
+    if ask is not None and not (briefly and (len(rows) > _BRIEFLY or not (digest or current.by_proxmox))):
+        which = [name for name, row in rows.items() if row.state is Standing.APPLIED or not briefly]
+        compared = await _compared(current, which, ask)
+        for name in which:
+            rows[name] = found = _with_differences(rows[name], compared[name])
+            if briefly and found.state is Standing.DRIFTED:
+                rows[name] = replace(found, state=Standing.APPLIED, reason=_DIFFERS)
     return ClusterDrift(digest, list(rows.values()), current.by_proxmox)
 
 
