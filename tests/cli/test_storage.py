@@ -12,6 +12,7 @@ import pytest
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster.author import name_of_user
 from pathfleet.core import wire
+from pathfleet.core.fabric import windows
 from pathfleet.core.report import detail, report
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.storage.messages import Accepted
@@ -195,7 +196,9 @@ async def test_a_rescan_lists_new_luns(cluster: Cluster) -> None:
 async def test_a_rescan_ends_with_a_path_to_another_lun(cluster: Cluster) -> None:
     stray = f"path sdb of LUN {WWID} leads to LUN 3600b"
     cluster.san.hosts["a"].strays = (stray,)
-    assert (await cluster.run("rescan")).out.splitlines()[-3:] == [
+    ran = await cluster.run("rescan")
+    assert ran.code == 69
+    assert ran.out.splitlines()[-3:] == [
         "no new LUN on a",
         f"WARNING a: {stray}",
         "a path to another LUN destroys data: stop the I/O of a map that has one, and run `pathfleet doctor`",
@@ -287,6 +290,24 @@ async def test_a_destroying_command_shows_its_effect_asks_on_a_terminal_and_is_r
     last, *earlier = await cluster.history()
     assert last["summary"].startswith(entry)
     assert (last["author"], earlier) == (name_of_user(os.getuid()), before)
+
+
+@pytest.mark.parametrize("command", [f"storage grow {WWID}", "config set verbosity=3", f"storage retire {WWID}"])
+async def test_a_change_during_maintenance_asks_on_a_terminal_and_warns_elsewhere(
+    cluster: Cluster, command: str
+) -> None:
+    cluster.san.disk, now = None, int(time.time())
+    window = windows.Window(7, ("switch:x",), "switch x", now, now + 3600, "firmware")
+    async with open_store(cluster.url, node="a") as store:
+        await store.swap(windows.FILE, windows.encode([window], now), None)
+    line, words = "in maintenance: switch x (window 7)", command.split()
+    dry = await run_beside(*words, "--dry-run", "-o", "json", **cluster.settings)
+    assert line in json.loads(dry.out)["warnings"]
+    declined = await answered("n", *words, **cluster.settings)
+    assert (declined.code, declined.err.count(line), await cluster.history()) == (69, 1, [])
+    assert cluster.san.steps("Rescan", "Flush") == []
+    ran = await run_beside(*words, **cluster.settings)
+    assert (ran.code, ran.err.count(f"warning: {line}")) == (0, 1)
 
 
 @pytest.mark.parametrize(("answer", "options"), [("y", ()), ("n", ("--yes",))])

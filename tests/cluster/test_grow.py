@@ -68,6 +68,23 @@ async def test_different_sizes_stop_it() -> None:
     assert san.steps("ResizeMap") == []
 
 
+@pytest.mark.parametrize(
+    ("usable", "why"), [(1, "only 1 of its 2 paths work"), (2, "not all its paths were rescanned; sdb: I/O error")]
+)
+async def test_a_path_that_cannot_be_rescanned_is_no_difference_in_size(usable: int, why: str) -> None:
+    class Unscanned(San):
+        def answer(self, node: str, task: Any) -> Any:
+            if isinstance(task, tasks.Rescan):
+                return tasks.Paths(self.hosts[node].seen, ("sdb: I/O error",))
+            return super().answer(node, task)
+
+    san = Unscanned({"a": Host(usable=usable)})
+    async with opened(san) as store:
+        with pytest.raises(Stopped, match=f"node a: {why}") as stopped:
+            await grow(store, san, WWID, Told())
+    assert "different sizes" not in str(stopped.value)
+
+
 async def test_a_smaller_lun_stops_it() -> None:
     san = San(size=GIB // 2)
     async with opened(san) as store:

@@ -17,6 +17,7 @@ from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
 from pathfleet.cluster import discover, lun_preview, luns
 from pathfleet.cluster.access import Role
+from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.discover import Scanned
 from pathfleet.cluster.grow import Grown, grow
 from pathfleet.cluster.lun_preview import Outlook
@@ -60,19 +61,21 @@ class Retiring(Growing, frozen=True):
 
 
 class GrowCourse(Struct, frozen=True, rename="kebab"):
-    """The completed steps and the result, or only the `outlook` of a dry run."""
+    """The completed steps and the result, or only the `outlook` of a dry run. `warnings` are as in that."""
 
     steps: list[Step]
     result: Grown | None = None
     outlook: Outlook | None = None
+    warnings: tuple[str, ...] = ()
 
 
 class RetireCourse(Struct, frozen=True, rename="kebab"):
-    """The completed steps and the result, or only the `outlook` of a dry run."""
+    """The completed steps and the result, or only the `outlook` of a dry run. `warnings` are as in that."""
 
     steps: list[Step]
     result: Retired | None = None
     outlook: Outlook | None = None
+    warnings: tuple[str, ...] = ()
 
 
 class Halted(PathfleetError):
@@ -115,11 +118,12 @@ async def grow_lun(call: Call, wwid: Wwid, body: Growing) -> GrowCourse:
     wwid = await luns.wwid_of(store, wwid)
     if body.dry_run:
         seen = await lun_preview.of_growing(store, nodes, wwid, first=here, without=body.without)
-        return GrowCourse([], outlook=seen)
+        return GrowCourse([], outlook=seen, warnings=seen.warnings)
+    warnings = await cautions(store, wwid)
     steps, grown = await _to_its_end(
         call, "grow", wwid, lambda tell: grow(store, nodes, wwid, tell, first=here, without=body.without)
     )
-    return GrowCourse(steps, grown)
+    return GrowCourse(steps, grown, warnings=warnings)
 
 
 @operation(
@@ -138,11 +142,12 @@ async def retire_lun(call: Call, wwid: Wwid, body: Retiring) -> RetireCourse:
     wwid = await luns.spelled(store, wwid)
     if body.dry_run:
         seen = await lun_preview.of_retiring(store, nodes, wwid, without=body.without, force=body.force)
-        return RetireCourse([], outlook=seen)
+        return RetireCourse([], outlook=seen, warnings=seen.warnings)
+    warnings = await cautions(store)
     steps, retired = await _to_its_end(
         call, "retire", wwid, lambda tell: retire(store, nodes, wwid, tell, without=body.without, force=body.force)
     )
-    return RetireCourse(steps, retired)
+    return RetireCourse(steps, retired, warnings=warnings)
 
 
 async def _to_its_end(call: Call, what: str, wwid: str, do: Callable[[Tell], Awaitable[R]]) -> tuple[list[Step], R]:

@@ -8,10 +8,14 @@ from pathlib import Path
 
 import click
 
-from pathfleet.cli import local, logs
+from pathfleet.cli import confirm, local, logs
+from pathfleet.cli.config_change import heed
+from pathfleet.cluster.caution import cautions
 from pathfleet.errors import PathfleetError
 from pathfleet.executor.apply import Applier
 from pathfleet.executor.follow import Follower
+from pathfleet.executor.planned import PlannedLosses
+from pathfleet.executor.verify import Watch
 from pathfleet.lab import MARKER
 from pathfleet.settings import Settings
 from pathfleet.store import PROXMOX_REPORTER, open_store
@@ -34,8 +38,11 @@ from pathfleet.system.wwids import Wwids
     show_default=True,
     help="Use this directory for the multipath files.",
 )
+@confirm.yes_option
 @click.pass_context
-def apply(ctx: click.Context, *, retry: bool, no_canary: bool, follow: bool, directory: Path) -> None:
+def apply(
+    ctx: click.Context, *, retry: bool, no_canary: bool, follow: bool, directory: Path, yes: bool = False
+) -> None:
     """Apply the cluster configuration on this node. Needs root.
 
     One node of the cluster applies a configuration first. If multipathd and all paths work there, the others follow.
@@ -52,6 +59,8 @@ def apply(ctx: click.Context, *, retry: bool, no_canary: bool, follow: bool, dir
     if follow:
         asyncio.run(follower_of(current, directory).run())
         return
+    if retry or no_canary:  # these start a rollout on all nodes
+        heed(local.in_store(ctx, cautions, writing=False), "Apply the configuration now?", yes=yes)
     outcome = asyncio.run(follower_of(current, directory).once(retry=retry, no_canary=no_canary))
     if outcome.error is not None:
         raise PathfleetError(f"node {current.node}: {outcome.error}")
@@ -72,13 +81,14 @@ def follower_of(current: Settings, directory: Path) -> Follower:
         return executor.follower_of(current, Sysfs(Path(current.sysfs)))
     state = current.root_directory
     Files(directory, state).adopt(Path(current.state_directory))
+    multipathd, store = Multipathd(current.multipathd_socket), open_store(current.store_url, node=current.node)
     applier = Applier(
-        Multipathd(current.multipathd_socket),
+        multipathd,
         MultipathdUnit(),
         Files(directory, state),
         Wwids(directory, state),
         Sysfs(Path(current.sysfs)),
+        watch=Watch(multipathd, planned=PlannedLosses(store)),
     )
-    store = open_store(current.store_url, node=current.node)
     notifier = Notifier.from_environment(os.environ)
     return Follower(store, applier, notifier=notifier, reporter=PROXMOX_REPORTER if directory == ROOT else None)

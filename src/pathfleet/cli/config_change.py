@@ -113,7 +113,9 @@ def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
     if review.renames:
         if not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
             raise Refused("nothing was changed, because the change renames maps; confirm that with --yes")
-    elif _removes(plan) or review.dangers or any(effect.about == "queueing" for effect in review.effects):
+    elif (
+        _removes(plan) or review.dangers or review.cautions or any(each.about == "queueing" for each in review.effects)
+    ):
         confirm.ask("Write this for the whole cluster?", yes=how.yes or how.agreed, output=how.output)
     return review.renames
 
@@ -156,6 +158,14 @@ def print_step(step: Step) -> None:
 def warn(text: str) -> None:
     """Print a warning on standard error."""
     click.echo(f"warning: {render.clean(text)}", err=True)
+
+
+def heed(cautions: tuple[str, ...], question: str | None, *, yes: bool = False, output: str = "table") -> None:
+    """Print the cautions against a change, and ask the question about them on a terminal. Raises Refused."""
+    for caution in cautions:
+        warn(caution)
+    if cautions and question:
+        confirm.ask(question, yes=yes, output=output)
 
 
 def print_text(lines: Iterable[str]) -> None:

@@ -24,6 +24,7 @@ class Migrated(Struct, frozen=True):
     ending: tuple[str, ...]
     nodes: tuple[str, ...]
     staying: dict[str, str]
+    warnings: tuple[str, ...] = ()
 
 
 @click.command()
@@ -52,15 +53,19 @@ def migrate(ctx: click.Context, *, dry_run: bool, yes: bool, output: str) -> Non
                 raise Refused("nothing was changed; confirm the migration with --yes")
             await migration.migrate(store, nodes, planned, print_step)
         done = not dry_run and bool(is_needed)
-        return Migrated(done, diff, planned.migration.ending, planned.nodes, planned.staying)
+        return Migrated(done, diff, planned.migration.ending, planned.nodes, planned.staying, planned.cautions)
 
     found = local.in_store(ctx, work, writing=not dry_run)
     sentence = "Proxmox VE has the whole configuration" if found.done or not (found.diff or found.nodes) else ""
+    if sentence and found.staying:
+        sentence += f", but files of pathfleet may still override it on {', '.join(found.staying)}"
     render.show(found, output, lambda: render.print_line(sentence or "nothing was changed"))
 
 
 def _print(planned: Planned, diff: list[str]) -> None:
     print_text(diff)
+    for caution in planned.cautions:
+        warn(caution)
     for setting in planned.migration.ending:
         warn(f"Proxmox VE does not support {setting}, so it ends")
     for node, renames in planned.migration.renames.items():

@@ -18,9 +18,11 @@ from pathfleet.errors import PathfleetError
 from pathfleet.executor.group_tasks import GroupWork
 from pathfleet.executor.map_tasks import MapWork
 from pathfleet.executor.naming import read_setup
+from pathfleet.executor.planned import PlannedLosses
 from pathfleet.executor.proxmox import ProxmoxWork
 from pathfleet.executor.service import Executor, TaskSocket
 from pathfleet.executor.store_work import StoreWork
+from pathfleet.executor.verify import Watch
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.pmxcfs import PmxcfsStore
@@ -83,7 +85,8 @@ async def _run(current: Settings, directory: Path) -> None:
     store = open_store(current.store_url, node=current.node)
     work = StoreWork(store) if isinstance(store, PmxcfsStore) else None
     follower = follower_of(current, directory)
-    proxmox = ProxmoxWork(multipathd, MultipathdUnit(), files, wwids, handed_over=follower.wake)
+    watch = Watch(multipathd, planned=PlannedLosses(follower.store))
+    proxmox = ProxmoxWork(multipathd, MultipathdUnit(), files, wwids, watch=watch, handed_over=follower.wake)
     tasks = Executor(maps, GroupWork(maps), look, read, storage=current.storage_tasks, proxmox=proxmox.do)
     counter = TaskSocket(tasks, () if user is None else (user,), work)
     async with proxmox.running(), counter.open(socket, group=group):

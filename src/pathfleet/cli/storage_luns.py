@@ -13,12 +13,13 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli import confirm, local, render
-from pathfleet.cli.config_change import confirmed
+from pathfleet.cli.config_change import confirmed, heed
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster import discover, lun_preview, luns, storage
 from pathfleet.cluster import grow as growing
 from pathfleet.cluster import retire as retiring
+from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.discover import Scanned
 from pathfleet.cluster.grow import Grown
 from pathfleet.cluster.lun_preview import Outlook
@@ -37,11 +38,15 @@ without_option = click.option(
 
 
 class Course(Struct, frozen=True):
-    """The completed steps, and the result or the error. After a dry run, the planned steps."""
+    """The completed steps, and the result or the error. After a dry run, the planned steps.
+
+    `warnings` names open maintenance windows and LUNs that lack paths.
+    """
 
     steps: list[Step]
     result: Scanned | Grown | Retired | None
     error: str | None
+    warnings: tuple[str, ...] = ()
 
 
 class Follower:
@@ -90,7 +95,7 @@ def rescan(ctx: click.Context, *, dry_run: bool, output: str) -> None:
 
     Lists the new LUNs, and those that several nodes see but do not use.
 
-    Exit code: 0; 69 if a node could not be scanned completely.
+    Exit code: 0; 69 if a node could not be scanned completely, or has a path that leads to another LUN.
     """
     nodes = Peers(local.settings(ctx))
 
@@ -100,7 +105,9 @@ def rescan(ctx: click.Context, *, dry_run: bool, output: str) -> None:
     async def work(store: Store, tell: Tell) -> Scanned:
         return await discover.discover(store, nodes, tell)
 
-    _follow(ctx, plan, None if dry_run else work, output, _found)
+    done = _follow(ctx, plan, None if dry_run else work, output, _found)
+    if done and done.warnings:
+        ctx.exit(_EXIT_NOT_DONE)
 
 
 def _found(done: Scanned) -> Iterator[str]:
@@ -123,12 +130,16 @@ def _found(done: Scanned) -> Iterator[str]:
 @click.argument("lun", metavar="WWID|NAME|STORAGE", shell_complete=complete_wwid)
 @without_option
 @confirm.dry_run_option
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
-def grow(ctx: click.Context, lun: str, without: tuple[str, ...], *, dry_run: bool, output: str) -> None:
+def grow(
+    ctx: click.Context, lun: str, without: tuple[str, ...], *, dry_run: bool, output: str, yes: bool = False
+) -> None:
     """Use the new size of a LUN on all nodes. Run it after you enlarged the LUN on the array.
 
-    Stops at the first problem and names the node. To continue, run the same command again.
+    Stops at the first problem and names the node. To continue, run the same command again. During maintenance, or
+    while the LUN lacks paths, it warns, and asks on a terminal.
 
     Exit code: 0; 69 if it stopped or the LUN is unknown. A dry run lists other obstacles as failed steps, with 0.
     """
@@ -146,7 +157,12 @@ def grow(ctx: click.Context, lun: str, without: tuple[str, ...], *, dry_run: boo
         wwid = await storage.lun_named(store, nodes, lun, here)
         return await growing.grow(store, nodes, wwid, tell, first=here, without=without)
 
-    _follow(ctx, plan, None if dry_run else work, output, _grown)
+    async def look(store: Store) -> tuple[str, ...]:
+        found = await cautions(store, await storage.lun_named(store, nodes, lun, here))
+        heed(found, None if dry_run else "Grow the LUN now?", yes=yes, output=output)
+        return found
+
+    _follow(ctx, plan, None if dry_run else work, output, _grown, look=look)
 
 
 def _grown(done: Grown) -> Iterator[str]:
@@ -191,7 +207,11 @@ def retire(
             raise Refused("nothing was changed")
         return await retiring.retire(store, nodes, known, tell, without=without, force=force)
 
-    _follow(ctx, plan, None if dry_run else work, output, _retired)
+    async def look(store: Store) -> tuple[str, ...]:
+        heed(found := await cautions(store), None)  # all LUNs, because each node reconfigures
+        return found
+
+    _follow(ctx, plan, None if dry_run else work, output, _retired, look=look)
 
 
 def _retired(done: Retired) -> Iterator[str]:
@@ -222,9 +242,15 @@ def _follow(
     work: Callable[[Store, Tell], Awaitable[G]] | None,
     output: str,
     sentences: Callable[[G], Iterable[str]],
-) -> None:
-    """Show the planned steps, then run the work, and print its steps and its result. Without `work`, only plan."""
+    *,
+    look: Callable[[Store], Awaitable[tuple[str, ...]]] | None = None,
+) -> G | None:
+    """Show the planned steps, then run the work, and print its steps and its result. Without `work`, only plan.
+
+    `look` comes between the two, and returns the warnings that it printed.
+    """
     follower = Follower(output)
+    warnings: list[str] = []
 
     async def run(store: Store) -> G | None:
         if work is None or output == "table":
@@ -232,19 +258,20 @@ def _follow(
             follower.plan(planned)
             if work is None:
                 follower.steps += planned
-                return None
-        return await work(store, follower.tell)
+        warnings.extend(await look(store) if look else ())
+        return await work(store, follower.tell) if work else None
 
     try:
         result = local.in_store(ctx, run, writing=work is not None)
     except PathfleetError as error:
         if output == "table":
             raise
-        render.show(Course(follower.steps, None, str(error)), output, lambda: None)
+        render.show(Course(follower.steps, None, str(error), tuple(warnings)), output, lambda: None)
         ctx.exit(_EXIT_NOT_DONE)
 
     def print_result() -> None:
         for line in sentences(result) if result else ():
             render.print_line(line)
 
-    render.show(Course(follower.steps, result, None), output, print_result)
+    render.show(Course(follower.steps, result, None, tuple(warnings)), output, print_result)
+    return result

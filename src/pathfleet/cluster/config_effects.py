@@ -10,6 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster import proxmox
+from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, ask
 from pathfleet.core import typed
@@ -54,7 +55,8 @@ class Review(Struct, frozen=True, rename="kebab"):
 
     `unknown` has the nodes whose effects are unknown, with the reason. `outranked` has the changed settings that some
     maps do not use. `on-one-node` has the new LUNs of the allowlist that only one of several nodes has, with that
-    node. `dangers` has by node the lines of local files that do harm when multipathd reads them again.
+    node. `dangers` has by node the lines of local files that do harm when multipathd reads them again. `cautions`
+    names open maintenance windows and LUNs that lack paths.
     """
 
     effects: tuple[OnNodes, ...] = ()
@@ -63,15 +65,17 @@ class Review(Struct, frozen=True, rename="kebab"):
     outranked: tuple[OutrankedOn, ...] = ()
     on_one_node: dict[str, str] = {}
     dangers: dict[str, tuple[str, ...]] = {}
+    cautions: tuple[str, ...] = ()
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """The sentences for `outranked` and `dangers`."""
+        """The sentences for `outranked`, `dangers` and `cautions`."""
         on: dict[str, list[str]] = {}
         for node, dangers in self.dangers.items():
             for danger in dangers:
                 on.setdefault(danger, []).append(node)
-        return *map(str, self.outranked), *(f"on {some(nodes)}: {danger}" for danger, nodes in on.items())
+        dangers_on = (f"on {some(nodes)}: {danger}" for danger, nodes in on.items())
+        return *map(str, self.outranked), *dangers_on, *self.cautions
 
 
 class Changed(Struct, frozen=True, rename="kebab"):
@@ -132,7 +136,8 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     alone = {wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1}
     dangers = {node: each.dangers for node, each in found.items() if each.dangers}
-    return Review(_together(found), new, unknown, _outranked(found), alone, dangers)
+    against = await cautions(store) if plan.changes or new else ()
+    return Review(_together(found), new, unknown, _outranked(found), alone, dangers, against)
 
 
 def _nodes_of(answers: Mapping[str, Setup]) -> dict[str, set[str]]:

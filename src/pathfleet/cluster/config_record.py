@@ -15,6 +15,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.cluster.author import COMMENT_LIMIT, author
+from pathfleet.cluster.patience import patiently
 from pathfleet.core.config import record
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
 from pathfleet.core.config.record import Change, Files, Record
@@ -27,6 +28,8 @@ log = logging.getLogger(__name__)
 #: The errors of an action that changed nothing.
 _REJECTIONS: Final = (BadRequest, Busy, Conflict, LockBusy, NotFound, Refused)
 _TRIES: Final = 20
+#: How long finished work waits for the store. It may hold a lock.
+_END_SECONDS: Final = 10.0
 
 
 async def read(store: Store) -> Record:
@@ -69,7 +72,7 @@ async def recorded(
         rejected = isinstance(error, _REJECTIONS)
         await _end(store, lambda found, now: record.failed(found, change, before, after, now, rejected=rejected))
         raise
-    await _end(store, lambda found, now: record.written(found, change, before, after, now))
+    await _end(store, lambda found, now: record.written(found, change, before, after, now), _END_SECONDS)
 
 
 async def note(store: Store, text: str) -> None:
@@ -93,7 +96,7 @@ async def noted(
     except rejections:
         await _end(store, lambda found, _: record.without(found, number))
         raise
-    await _end(store, lambda found, _: record.done(found, number))
+    await _end(store, lambda found, _: record.done(found, number), _END_SECONDS)
 
 
 async def files(store: Store) -> Files:
@@ -112,10 +115,10 @@ async def _begin(store: Store, summary: str, after: Files | None = None) -> Chan
     return replace(change, id=found.changes[-1].id)
 
 
-async def _end(store: Store, edit: Callable[[Record, Files], Record]) -> None:
+async def _end(store: Store, edit: Callable[[Record, Files], Record], seconds: float = 0) -> None:
     """End an entry. If the store fails, it stays "not finished", and the result of the work counts."""
     try:
-        await _change(store, edit)
+        await patiently(lambda: _change(store, edit), seconds)
     except (StoreError, Malformed) as error:
         log.warning("change-not-recorded-as-finished error=%s", error)
 

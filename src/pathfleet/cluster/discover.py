@@ -52,7 +52,7 @@ async def discover(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
         for lun in new:
             tell(Step(node, f"found LUN {lun.wwid} with {lun.paths} path{'s' if lun.paths > 1 else ''}"))
         for warning in found.warnings:
-            tell(Step(node, f"warning: {warning}; run `pathfleet doctor`"))
+            tell(Step(node, f"warning: {warning}; run `pathfleet doctor`", failed=True))
         if found.remarks:
             errors[node] = Refused("; ".join(found.remarks))
         elif not new:

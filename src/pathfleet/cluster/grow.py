@@ -96,13 +96,17 @@ async def _rescan(nodes: Nodes, wwid: str, having: dict[str, MapUse], tell: Tell
 
 def _odd(paths: Paths, use: MapUse) -> str | None:
     sizes = {path.size for path in paths.paths}
-    if len(sizes) == 1 and None not in sizes and not paths.remarks:
+    is_equal = len(sizes) == 1 and None not in sizes
+    if is_equal and not paths.remarks:
         (size,) = sizes
         if use.size is not None and size is not None and size < use.size:
             return f"its paths have {size} bytes, less than its map ({use.size}); a LUN in use cannot shrink"
         return None
+    if use.usable is not None and use.usable < len(use.paths):
+        return f"only {use.usable} of its {len(use.paths)} paths work, but all must read the new size"
     seen = ", ".join(f"{path.device} {path.size or 'unknown'}" for path in paths.paths)
-    return "; ".join((f"its paths have different sizes: {seen}", *paths.remarks))
+    why = "not all its paths were rescanned" if is_equal else f"its paths have different sizes: {seen}"
+    return "; ".join((why, *paths.remarks))
 
 
 async def _resize_maps(nodes: Nodes, wwid: str, having: dict[str, MapUse], size: int, tell: Tell) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from msgspec import Struct
 
 from pathfleet.cluster import config, luns
+from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
 from pathfleet.cluster.retire import refuse_storages, refuse_used, storages_on
@@ -22,6 +23,7 @@ class Outlook(Struct, frozen=True, rename="kebab"):
     """The use of a LUN on each node, the storages on it, and the planned steps.
 
     `cannot_tell` has the errors of nodes that did not respond, `against` the reasons why the change would be refused.
+    `warnings` names open maintenance windows and LUNs that lack paths.
     """
 
     wwid: str
@@ -30,6 +32,7 @@ class Outlook(Struct, frozen=True, rename="kebab"):
     storages: tuple[str, ...]
     steps: tuple[Step, ...]
     against: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
 
 
 async def of_growing(
@@ -42,7 +45,7 @@ async def of_growing(
     if not having and not errors:
         against.append(f"no node has a map of LUN {wwid}{await luns.hint(store, wwid)}")
     leader = first if first in having else next(iter(having), None)
-    return await _outlook(store, wwid, seen, _growing(having, leader), against)
+    return await _outlook(store, wwid, seen, _growing(having, leader), against, warnings=await cautions(store, wwid))
 
 
 async def of_retiring(
@@ -61,7 +64,9 @@ async def of_retiring(
     except PathfleetError as error:
         against.append(str(error))
     by_proxmox = (await config.read(store)).by_proxmox
-    return await _outlook(store, wwid, seen, _retiring(where, uses, by_proxmox=by_proxmox), against)
+    return await _outlook(
+        store, wwid, seen, _retiring(where, uses, by_proxmox=by_proxmox), against, warnings=await cautions(store)
+    )
 
 
 async def _outlook(
@@ -70,12 +75,15 @@ async def _outlook(
     seen: tuple[Mapping[str, MapUse], Mapping[str, PathfleetError]],
     steps: Iterator[Step],
     against: list[str],
+    *,
+    warnings: tuple[str, ...],
 ) -> Outlook:
     uses, errors = seen
     based = (await config.consumers(store)).get(wwid, [])
     storages = tuple(dict.fromkeys((*based, *await storages_on(store, uses))))
     silent = {node: str(error) for node, error in errors.items()}
-    return Outlook(wwid, uses, silent, storages, tuple(steps), (*map(named, silent, silent.values()), *against))
+    reasons = *map(named, silent, silent.values()), *against
+    return Outlook(wwid, uses, silent, storages, tuple(steps), reasons, warnings)
 
 
 def _growing(having: Mapping[str, MapUse], leader: str | None) -> Iterator[Step]:

@@ -11,6 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster import config, proxmox, proxmox_change
+from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core import typed
@@ -23,12 +24,16 @@ from pathfleet.store import Store
 
 
 class Planned(Struct, frozen=True):
-    """The plan, and the `nodes` that remove their drop-ins of pathfleet. `staying`: why others may keep theirs."""
+    """The plan, and the `nodes` that remove their drop-ins of pathfleet. `staying`: why others may keep theirs.
+
+    `cautions` names open maintenance windows and LUNs that lack paths.
+    """
 
     plan: Plan
     migration: Migration
     nodes: tuple[str, ...]
     staying: dict[str, str]
+    cautions: tuple[str, ...] = ()
 
 
 _TOO_OLD: Final = "it needs Proxmox VE 9.3 or later; upgrade it, then run this again"
@@ -52,7 +57,8 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
     left = [node for node, setup in setups.items() if setup.names.ours != DropIns()]
     staying = {node: str(error) for node, error in errors.items()}
     staying |= {node: _TOO_OLD for node in left if node in older}
-    return Planned(Plan(before, after), found, tuple(node for node in left if node not in older), staying)
+    changed, handing = Plan(before, after), tuple(node for node in left if node not in older)
+    return Planned(changed, found, handing, staying, await cautions(store) if changed.changes or handing else ())
 
 
 async def migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> None:

@@ -1,12 +1,13 @@
 """Change the multipath configuration of Proxmox VE, which applies it on all nodes within 10 s.
 
-So one node tries the settings first. Then all nodes are watched, and the change is undone if a node suffers.
+So one node tries the settings first. Then all nodes are watched, and the change is undone if a node suffers. A loss
+that an open maintenance window explains does not count.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from typing import Final
 
@@ -17,29 +18,42 @@ from pathfleet.cluster import config, live, proxmox
 from pathfleet.cluster.author import written_by
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.config_record import recorded
-from pathfleet.cluster.nodes import Nodes, Step, Stopped, Tell
+from pathfleet.cluster.live import Live
+from pathfleet.cluster.nodes import Nodes, Step, Stopped, Tell, ask
+from pathfleet.cluster.patience import RESTART_SECONDS, patiently
 from pathfleet.core.config import configuration, record
 from pathfleet.core.config import proxmox as files
 from pathfleet.core.config.effective import merged
 from pathfleet.core.config.map_changes import some
-from pathfleet.core.matrix.matrix import Document
+from pathfleet.core.evidence import Evidence
+from pathfleet.core.fabric.planned_loss import planned_losses
 from pathfleet.core.matrix.worse import worse
 from pathfleet.core.storage import proxmox_tasks
 from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, ChangeProxmox, EndTrial, TrySettings
-from pathfleet.errors import Conflict, PathfleetError, Refused
+from pathfleet.core.storage.tasks import ReadSetup
+from pathfleet.core.typed import in_order
+from pathfleet.errors import CannotTell, Conflict, PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 from pathfleet.system.waiting import finished
 
 
 class Timing(Struct, frozen=True):
-    """How long all nodes are watched, and how long something must be worse to count, in seconds."""
+    """How long all nodes are watched, and how long something must be worse to count, in seconds.
+
+    `patience`: how much longer the store or a node may take to come back.
+    """
 
     watched: float = 30.0
     steady: float = 6.0
     pause: float = 1.0
+    patience: float = RESTART_SECONDS
 
 
 TIMING = Timing()
+
+
+class Unwatched(CannotTell, code="unwatched"):
+    """A change was written and stays, but its effect on some nodes is unknown."""
 
 
 async def write(
@@ -48,17 +62,19 @@ async def write(
     """Try a plan on one node, write it, and watch all nodes. With `no_canary`, no node tries it first.
 
     Undoes the change if it fails, if a node suffers, or if this is cancelled. Raises Refused or Conflict if nothing
-    was changed, Stopped if the change was undone; StoreError.
+    was changed, Stopped if the change was undone, Unwatched if its effect is unknown; StoreError.
     """
-    change = _Change(store, nodes, await proxmox.able_node(store), plan, tell)
-    seen = (await live.look(store)).document()
+    timing, doubts = timing or TIMING, []
+    change = _Change(store, nodes, await proxmox.able_node(store), plan, tell, patience=timing.patience)
+    is_watched = _for_multipathd(plan.before) != _for_multipathd(plan.after)
+    watch = await _Watch.begun(store, nodes, plan, tell) if is_watched else None
     try:
         if not no_canary:
             await finished(change.try_first())
         await finished(change.write())
-        await finished(change.end_trial(waits=True))
-        if _for_multipathd(plan.before) != _for_multipathd(plan.after):
-            await change.watch(seen, timing or TIMING)
+        doubts.append(await finished(change.end_trial(waits=True)))
+        if watch:
+            doubts.append(await watch.run(timing))
     except BaseException:
         try:
             await change.undo()
@@ -66,12 +82,103 @@ async def write(
             with suppress(PathfleetError):  # the node ends the trial itself after some minutes
                 await change.end_trial()
         raise
+    if doubt := "; ".join(filter(None, doubts)):
+        raise Unwatched(
+            f"the change was written and stays, but its effect is unknown: {doubt}; check `pathfleet status`, and undo"
+            " it with `pathfleet config revert` if maps got worse",
+            passing=False,
+        )
+
+
+class _Watch:
+    """Compares all nodes with their state `before` a change. The `answering` ones also responded to a task then."""
+
+    def __init__(
+        self,
+        store: Store,
+        nodes: Nodes,
+        tell: Tell,
+        before: Live,
+        *,
+        answering: Collection[str],
+        gone: Collection[str],
+    ) -> None:
+        self._store = store
+        self._nodes = nodes
+        self._tell = tell
+        self._before = before
+        self._matrix = before.document()
+        self._answering = answering
+        self._gone = gone
+        self._sight = Evidence.of(_reporting(before), "no report from")
+        self._is_planned = False
+
+    @classmethod
+    async def begun(cls, store: Store, nodes: Nodes, plan: Plan, tell: Tell) -> _Watch:
+        """Return the watch of a plan that is not written yet. Raises StoreError."""
+        before = await live.look(store)
+        answers, _ = await ask(nodes, _reporting(before), ReadSetup())
+        gone = plan.before.configuration.wwids.keys() - plan.after.configuration.wwids.keys()
+        return cls(store, nodes, tell, before, answering=[*answers], gone=gone)
+
+    async def run(self, timing: Timing) -> str | None:
+        """Watch all nodes. Return why the result is unknown, if it is. Raises Stopped if something stays worse."""
+        if unseen := in_order({row.node for row in self._matrix.nodes} - self._sight.needs.keys()):
+            self._tell(Step(None, f"not watched, because they did not report before the change: {some(unseen)}"))
+        clock = asyncio.get_running_loop().time
+        end, since = clock() + timing.watched, None
+        while True:
+            try:
+                trouble, doubt = await self._look(clock()), None
+                since = (since or clock()) if trouble else None
+            except StoreError as error:
+                self._sight, trouble, doubt = self._sight.seeing(()), [], str(error)
+            if since is not None and trouble and clock() - since >= timing.steady:
+                self._tell(Step(None, f"worse than before: {some(trouble)}", failed=True))
+                raise Stopped(
+                    f"the change was undone, because maps got worse after it: {some(trouble)}; if the SAN failed"
+                    " meanwhile, repair it and try again"
+                )
+            if not trouble and clock() >= end:
+                doubt = doubt or await self._unseen(clock() - min(timing.steady, timing.watched))
+                if doubt is None:
+                    but = ", except by planned maintenance" if self._is_planned else ""
+                    self._tell(Step(None, f"no map got worse within {timing.watched:g} s{but}"))
+                    return None
+                if clock() >= end + timing.patience or not self._sight.needs:
+                    self._tell(Step(None, f"cannot tell whether maps got worse: {doubt}", failed=True))
+                    return doubt
+            await asyncio.sleep(timing.pause)
+
+    async def _look(self, time: float) -> list[str]:
+        """Return what is worse now, and no window explains. Raises StoreError."""
+        now = await live.look(self._store)
+        self._sight = self._sight.seeing(_reporting(now), time)
+        matrix = now.document()
+        found = [*worse(self._matrix, matrix, without=self._gone)]
+        planned = planned_losses(self._before.fabric, now.fabric) if found else ()
+        left = [*worse(self._matrix, matrix, without=self._gone, planned=planned, away=now.fabric.planned.nodes)]
+        self._is_planned = left != found
+        return left
+
+    async def _unseen(self, since: float) -> str | None:
+        """Return which nodes were not in sight all the time `since` then."""
+        if not self._sight.is_complete(since):
+            return self._sight.text(since) if self._sight.needs else "no node reports its maps"
+        # the last report of an agent that has stopped counts as current for longer than the watch lasts
+        _, errors = await ask(self._nodes, self._answering, ReadSetup())
+        return f"no response from {some(in_order(errors))}" if errors else None
+
+
+def _reporting(seen: Live) -> list[str]:
+    return [node for node, column in seen.columns.items() if column.doubt is None]
 
 
 class _Change:
     """A plan that `node` tries and writes."""
 
-    def __init__(self, store: Store, nodes: Nodes, node: str, plan: Plan, tell: Tell) -> None:
+    def __init__(self, store: Store, nodes: Nodes, node: str, plan: Plan, tell: Tell, *, patience: float) -> None:
+        self._patience = patience
         self._store = store
         self._nodes = nodes
         self._node = node
@@ -96,14 +203,18 @@ class _Change:
         self._tried = True
         self._tell(Step(self._node, "tried the settings: multipathd and all maps work"))
 
-    async def end_trial(self, *, waits: bool = False) -> None:
-        """End the trial, if there is one. With `waits`, first wait until Proxmox VE has applied the settings."""
+    async def end_trial(self, *, waits: bool = False) -> str | None:
+        """End the trial, if there is one. With `waits`, first wait for Proxmox VE, and return it if that is late."""
         if not self._tried:
-            return
+            return None
         self._tried = False
-        applied = (await self._nodes.do(self._node, EndTrial(waits))).applied
+        applied = (await patiently(lambda: self._nodes.do(self._node, EndTrial(waits)), self._patience)).applied
         if waits:
             self._tell(Step(self._node, "Proxmox VE applied them" if applied else _LATE, failed=not applied))
+        return None if applied else f"Proxmox VE has not applied it on {self._node} yet"
+
+    async def _read(self) -> Current:
+        return await patiently(lambda: config.read(self._store), self._patience)
 
     async def write(self) -> None:
         """Write the plan."""
@@ -127,27 +238,8 @@ class _Change:
                 except (Refused, Conflict):
                     self._wrote = had
                     raise
-                current = await config.read(self._store)
+                current = await self._read()
         return True
-
-    async def watch(self, before: Document, timing: Timing) -> None:
-        """Watch all nodes. Raises Stopped if something stays worse than before."""
-        gone = self._plan.before.configuration.wwids.keys() - self._plan.after.configuration.wwids.keys()
-        clock = asyncio.get_running_loop().time
-        end, since = clock() + timing.watched, None
-        while True:
-            trouble = [*worse(before, (await live.look(self._store)).document(), without=gone)]
-            since = (since or clock()) if trouble else None
-            if since is not None and clock() - since >= timing.steady:
-                self._tell(Step(None, f"worse than before: {some(trouble)}", failed=True))
-                raise Stopped(
-                    f"the change was undone, because maps got worse after it: {some(trouble)}; if the SAN failed"
-                    " meanwhile, repair it and try again"
-                )
-            if since is None and clock() >= end:
-                self._tell(Step(None, f"no map got worse within {timing.watched:g} s"))
-                return
-            await asyncio.sleep(timing.pause)
 
     async def undo(self) -> None:
         """Undo what was written. Changes by others stay. Raises Stopped if that fails."""
@@ -155,7 +247,7 @@ class _Change:
             return
         before, after = self._plan.before, self._plan.after
         try:
-            now = await config.read(self._store)
+            now = await self._read()
             former = record.undone(now.files, before.files, after.files)
             wanted = replace(now, content=former.content, overrides_content=former.overrides)
             with written_by(comment="undid a change that failed"):

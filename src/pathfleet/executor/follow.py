@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from pathfleet._version import __version__
 from pathfleet.cluster import proxmox, rollout_state
 from pathfleet.cluster.node_values import NodeValues
+from pathfleet.cluster.patience import patiently
 from pathfleet.cluster.rollout_state import Cluster
 from pathfleet.core.config import applied, configuration, renames, rollout
 from pathfleet.core.config.names import Kept
@@ -84,6 +85,11 @@ class Follower:
         self._yields = False
         self._is_large = Mode(False)
 
+    @property
+    def store(self) -> Store:
+        """The store, which is open while this runs."""
+        return self._store
+
     async def run(self) -> None:
         """Run until SIGTERM or SIGINT. A running apply finishes first."""
         await until_signalled(self.serve, self._notifier)
@@ -139,7 +145,7 @@ class Follower:
                 await rollout_state.begin(self._store, digest, no_canary=True)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_PATIENCE_SECONDS):
-                    while (outcome := await self._cycle()) is None:
+                    while (outcome := await patiently(self._cycle)) is None:
                         log.info("apply-waits reason=another node is the canary")
                         await asyncio.sleep(AGAIN_SECONDS)
                     return outcome

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Collection, Mapping
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator, Collection, Mapping
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import Protocol
 
 from msgspec import Struct
@@ -19,6 +19,7 @@ from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.paths.health import Verdict
 from pathfleet.errors import CannotTell, NeedsRoot, NotRunning, PathfleetError
+from pathfleet.executor.planned import PlannedLosses
 from pathfleet.system.multipathd import DaemonState, Multipathd
 from pathfleet.system.waiting import deadline
 
@@ -74,17 +75,24 @@ class Timing(Struct, frozen=True):
 
 
 class Watch:
-    """Watches one multipathd while its configuration changes."""
+    """Watches one multipathd while its configuration changes. Losses that are `planned` do not count."""
 
-    def __init__(self, multipathd: Multipathd, timing: Timing | None = None) -> None:
+    def __init__(
+        self, multipathd: Multipathd, timing: Timing | None = None, *, planned: PlannedLosses | None = None
+    ) -> None:
         self._multipathd = multipathd
         self._timing = timing or Timing()
+        self._planned = planned
         self._logged: tuple[str, ...] = ()
 
-    def looking(self) -> AbstractAsyncContextManager[None]:
+    @asynccontextmanager
+    async def looking(self) -> AsyncIterator[None]:
         """Limit the time to read the state before a change. Raises CannotTell."""
+        if self._planned:
+            await self._planned.begin()
         seconds = self._timing.before
-        return deadline(seconds, CannotTell(f"multipathd did not report its maps within {seconds:g} s"))
+        async with deadline(seconds, CannotTell(f"multipathd did not report its maps within {seconds:g} s")):
+            yield
 
     def trying(self) -> AbstractAsyncContextManager[None]:
         """Limit the time to apply and verify a configuration. Raises Failed."""
@@ -272,7 +280,7 @@ class Watch:
             trouble: Failed | None = None
             try:
                 now = map_changes.verdicts(await self._multipathd.maps())
-                losses = (*map_changes.worse(before, now, may_go=may_go), *map_changes.renamed(names, now))
+                losses = (*await self._worse(before, now, may_go), *map_changes.renamed(names, now))
             except (NotRunning, CannotTell) as error:
                 gone = isinstance(error, NotRunning)
                 trouble = Failed(f"cannot read the maps: {error}", gone=gone, hung=not gone)
@@ -282,3 +290,14 @@ class Watch:
         if trouble:
             raise trouble
         return losses
+
+    async def _worse(
+        self, before: Mapping[str, Verdict], now: Mapping[str, Verdict], may_go: Collection[str]
+    ) -> tuple[str, ...]:
+        found = map_changes.worse(before, now, may_go=may_go)
+        if not (found and self._planned):
+            return found
+        # a report with more paths is older than the loss
+        usable = await self._planned.usable()
+        planned = {wwid for wwid, paths in usable.items() if wwid in now and 0 < paths <= now[wwid].active}
+        return map_changes.worse(before, now, may_go={*may_go, *planned})

@@ -23,8 +23,10 @@ from pathfleet.executor.follow import Follower
 from pathfleet.executor.group_tasks import GroupWork
 from pathfleet.executor.map_tasks import MapWork
 from pathfleet.executor.naming import read_setup
+from pathfleet.executor.planned import PlannedLosses
 from pathfleet.executor.proxmox import unavailable
 from pathfleet.executor.service import Executor, TaskSocket
+from pathfleet.executor.verify import Watch
 from pathfleet.lab.control import Question, ask
 from pathfleet.lab.devices import Map
 from pathfleet.lab.kernel import Kernel
@@ -171,8 +173,9 @@ def follower_of(settings: Settings, sysfs: Sysfs) -> Follower:
     directory = state.parent / "etc" / settings.node / "multipath"
     files, wwids = Files(directory, state), Wwids(directory, state)
     unit = Unit(state.parent / "control", settings.node)
-    applier = Applier(Multipathd(settings.multipathd_socket), unit, files, wwids, sysfs)
-    return Follower(open_store(settings.store_url, node=settings.node), applier)
+    multipathd, store = Multipathd(settings.multipathd_socket), open_store(settings.store_url, node=settings.node)
+    watch = Watch(multipathd, planned=PlannedLosses(store))
+    return Follower(store, Applier(multipathd, unit, files, wwids, sysfs, watch=watch))
 
 
 def counter(

@@ -489,6 +489,7 @@ export const texts = {
       difference: "Changes of the nodes' files",
       nothing: "The nodes' files do not change.",
       refused: "Rejected",
+      unwatched: "Saved, but not verified",
       moved: "The configuration has changed since you opened it. This shows your change to the new version.",
       noCanary: "No canary node",
       oneFirst: "One node applies it first. If multipathd or a path fails, the node rolls back and the rollout stops.",

@@ -11,16 +11,29 @@ from pathfleet.core.paths.maps import Daemon
 _STOPPED = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING)
 
 
-def worse(before: Document, now: Document, *, without: Collection[str] = ()) -> Iterator[str]:
-    """Yield each map and each multipathd that got worse. `without`: LUNs that may disappear."""
-    daemons = {node.node: node.daemon for node in before.nodes}
+def worse(
+    before: Document,
+    now: Document,
+    *,
+    without: Collection[str] = (),
+    planned: Collection[tuple[str, str]] = (),
+    away: Collection[str] = (),
+) -> Iterator[str]:
+    """Yield each map and each multipathd that got worse.
+
+    `without`: LUNs that may disappear. Maintenance explains the `planned` cells (node and WWID) and the nodes `away`.
+    """
+    daemons = {node.node: node.daemon for node in before.nodes if node.node not in away}
     for node in now.nodes:
         if node.online and node.daemon in _STOPPED and daemons.get(node.node) not in (None, *_STOPPED):
             yield f"node {node.node}: multipathd is {node.daemon}"
     known = {lun.wwid: lun.nodes for lun in now.luns}
+    reported = {node.node for node in now.nodes if node.state is not State.UNKNOWN}
     for lun in before.luns:
         for name, cell in lun.nodes.items() if lun.wwid not in without else ():
-            if why := _worse(cell, known.get(lun.wwid, {}).get(name)):
+            later = known.get(lun.wwid, {}).get(name)
+            is_judged = name not in away and (name, lun.wwid) not in planned and (later or name in reported)
+            if is_judged and (why := _worse(cell, later)):
                 yield f"node {name}: {lun.alias or lun.wwid} {why}"
 
 

@@ -19,6 +19,8 @@
   let why = $state("");
   /** Another change was saved meanwhile, without a conflict. */
   let moved = $state(false);
+  /** The change was saved, but some nodes could not be watched. */
+  let unwatched = $state(false);
   let noCanary = $state(false);
   let comment = $state("");
 
@@ -31,7 +33,7 @@
   });
 
   function begin(asked: Write) {
-    [open, preview, why, moved, noCanary, comment] = [true, null, "", false, false, ""];
+    [open, preview, why, moved, unwatched, noCanary, comment] = [true, null, "", false, false, false, ""];
     void send(asked, true);
   }
 
@@ -60,6 +62,12 @@
   async function refused(asked: Write, error: unknown) {
     why = error instanceof Error ? error.message : String(error);
     if (!(error instanceof ApiError)) return;
+    unwatched = error.code === "unwatched";
+    if (unwatched) {
+      preview = null;
+      await current.read();
+      return asked.written();
+    }
     asked.refused(error.errors);
     if (Object.keys(error.errors).length) preview = null;
     if (error.code !== "conflict") return;
@@ -77,7 +85,7 @@
 <Dialog bind:open title={write?.title ?? ""}>
   <div class="review">
     {#if moved}<Notice kind="warning">{t.moved}</Notice>{/if}
-    {#if why}<Notice kind="error" title={t.refused}>{why}</Notice>{/if}
+    {#if why}<Notice kind="error" title={unwatched ? t.unwatched : t.refused}>{why}</Notice>{/if}
     {#if preview}
       {#each preview.warnings as warning, at (at)}<Notice kind="warning">{warning}</Notice>{/each}
       <Effects review={preview.review} />

@@ -37,6 +37,7 @@
     </tbody>
   </table>
 </div>
+{#each outlook.warnings ?? [] as warning, at (at)}<Notice kind="warning">{warning}</Notice>{/each}
 {#if outlook.storages.length}<p>{t.below(outlook.storages.join(", "))}</p>{/if}
 {#if outlook.steps.length}
   <div>
