@@ -150,19 +150,26 @@ async def test_a_lost_last_path_and_a_wider_failure_alert(site):
 
 
 @in_lab()
-async def test_an_earlier_failure_inside_the_part_stays_a_warning_and_is_not_awaited(site):
+async def test_an_earlier_failure_inside_the_part_stays_a_warning_and_is_awaited(site):
     await site.breaks("pve2-hba0")
-    await site.start("fabric:A")
+    (warning,) = (await site.start("fabric:A")).warnings
+    assert "missing already: pve2 lacks the path" in warning
     assert [each.severity for each in site.live.document().causes] == ["warning"]
-    assert not (await site.end()).abandoned
+    with pytest.raises(Busy, match="8 of 12 paths work, incomplete on pve2"):
+        await site.end()
+    await site.repairs("pve2-hba0")
+    with pytest.raises(Busy, match="has not been down yet"):
+        await site.end(expect_outage=True)
+    assert (await site.end()).never_down == ("fabric:A",)
 
 
 @in_lab((FC,), (NVME,))
 async def test_a_window_ends_only_when_all_paths_are_back_and_steady(site):
     await site.start("fabric:A", seconds=300)
+    ending = asyncio.create_task(maintenance.end_expired(site.store, site.live))
     await site.breaks("switch-a", "pve2-hba0")
     await site.repairs("switch-a")
-    with pytest.raises(Busy, match="20 of 24 paths work, incomplete on pve2; pve2 lacks the path from"):
+    with pytest.raises(Busy, match="8 of 12 paths work, incomplete on pve2; pve2 lacks the path from"):
         await site.end()
     assert site.alerts == set()
     await site.passes(100, 100)
@@ -171,7 +178,6 @@ async def test_a_window_ends_only_when_all_paths_are_back_and_steady(site):
     with pytest.raises(Busy, match="less than 30 s"):
         await site.end()
     assert site.live.fabric.impact(["fabric:B"]).answer == "no"
-    ending = asyncio.create_task(maintenance.end_expired(site.store, site.live))
     await site.passes()
     ending.cancel()
     assert site.live.fabric.impact(["fabric:B"]).is_safe
@@ -256,6 +262,13 @@ async def _follow(lines, directory):
         ids = [name for kind in ("switch:", "controller:") for name in parts if name.startswith(kind)]
         for part, name in zip(ids, hardware, strict=False):
             await command(f"pathfleet name set {part} {name}")
+        if "--no-guests" in lines[0]:
+            refused = await command(lines[0])
+            assert (refused.code, "still run" in refused.out) == (2, True), refused
+            for group in demo.groups.by_name.values():
+                for volume in group.volumes.values():
+                    volume.active.discard("pve3")
+            await asyncio.sleep(35)
         for line, following in zip(lines, [*lines[1:], ""], strict=True):
             if not line.startswith("#"):
                 ran = await command(line + (" --timeout 5s" if " end " in line else ""))

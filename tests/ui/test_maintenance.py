@@ -22,7 +22,7 @@ async def test_a_named_switch_goes_through_maintenance(page):
         await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.ADMIN])
         await submit(page, "Set name", Name="<b>top")
         await submit(page, "Start maintenance", Reason="firmware")
-        await expect(page.get_by_label("Maintenance of switch <b>top of fabric A")).to_contain_text("184 of 184 paths")
+        await expect(page.get_by_label("Maintenance of switch <b>top of fabric A")).to_contain_text("92 of 92 paths")
         await submit(page, "Extend window", Hours="5.5")
         (window,) = (await live.look(served.store)).fabric.windows
         assert 5.5 * 3600 <= window.until - window.start < 5.6 * 3600

@@ -36,7 +36,7 @@ def take_down(node, fabric, portal):
     without_alerts_until(node, lambda: {fabric, "code"} & {*node.run("ls /run/work").split()})
     assert fabric in node.run("ls /run/work").split(), node.run("cat /run/work/log")
     node.drop(portal)
-    without_alerts_until(node, lambda: node.until("maintenance list")[0]["paths-back"] == 2)
+    without_alerts_until(node, lambda: node.until("maintenance list")[0]["paths-back"] == 0)
 
 
 def result(node):

@@ -73,6 +73,7 @@ class Collector:
         self._kernel = Kernel(self._sysfs, kernel_paths=kernel_paths, settle_seconds=settle_seconds)
         self._baseline = baseline
         self._known = known or KnownMaps()
+        self.boot = self._known.boot
         self._without_map = WithoutMap(self._sysfs)
         directory = baseline.directory if baseline else None
         self._nvme = NvmeSource(Namespaces(self._sysfs), self._known.for_namespaces(), directory)

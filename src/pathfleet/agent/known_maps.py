@@ -88,6 +88,11 @@ class KnownMaps:
         self._written: tuple[Collection[str], Reports, Reports, float] | None = None
         self._read()
 
+    @property
+    def boot(self) -> tuple[str, bool]:
+        """The kernel's boot id, and whether the agent before this one had another."""
+        return self._boot, self._is_new_boot
+
     def for_namespaces(self) -> KnownMaps:
         """Return the same for NVMe namespaces. They have their own file, because release 0.2 would miss them."""
         return KnownMaps(self._directory, clock=self._clock, boot_id=lambda: self._boot, of_namespaces=True)

@@ -20,6 +20,7 @@ from pathfleet.agent.collect import Collector, Snapshot
 from pathfleet.agent.publish import Publisher
 from pathfleet.core.paths.health import rank
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.traffic.document import INTERVAL
@@ -85,7 +86,6 @@ class Agent:
     ) -> None:
         self._store = store
         self._collector = collector
-        self._publisher = Publisher(store)
         self._uevents = uevents
         self._notifier = notifier
         self._on_store = on_store
@@ -97,6 +97,8 @@ class Agent:
         #: The last reading, None before the first one and while the store fails.
         self.snapshot: Snapshot | None = None
         self._start = int(time.time())
+        boot_id, is_new = collector.boot
+        self._publisher = Publisher(store, booted=Boot(boot_id, self._start, is_new))
         self._wake = asyncio.Event()
         self._looking = asyncio.Lock()
         self._looked = asyncio.Event()

@@ -5,10 +5,12 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 
 from pathfleet.cluster.node_values import NodeValues
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import node, nvme, proxmox, report
+from pathfleet.core.report import boot, node, nvme, proxmox, report
+from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import Details, detail_of
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.snapshot import Snapshot, contents
@@ -33,7 +35,9 @@ class Publisher:
         *,
         clock: Callable[[], float] = time.monotonic,
         wall_clock: Callable[[], float] = time.time,
+        booted: Boot | None = None,
     ) -> None:
+        self._boot = booted and boot.encode(booted)
         self._store = store
         self._values = NodeValues(store, clock=clock, wall_clock=wall_clock)
         self._key = report.KEY
@@ -50,6 +54,7 @@ class Publisher:
             return False
         self._values.recovered("reading")
         self._values.check(stored)
+        await self._tell_boot(stored)
         if snapshot is not self._snapshot:
             self._snapshot, self._contents = snapshot, contents(snapshot, self._key, self._details_of)
         wanted: dict[str, Content | None] = {**self._contents, node.KEY: node.content(info)}
@@ -65,6 +70,12 @@ class Publisher:
             if waits or not await self._values.write(key, content):
                 unwritten.append(key)
         return not unwritten
+
+    async def _tell_boot(self, stored: Mapping[str, bytes]) -> None:
+        """Write the boot id first: without it, readers take a restart of the agent for a reboot."""
+        if self._boot and stored.get(boot.KEY) != self._boot:
+            with suppress(Exception):  # the next value reports the error of the store
+                await self._store.put(boot.KEY, self._boot)
 
     @property
     def rejection(self) -> StoreError | None:

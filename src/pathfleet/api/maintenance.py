@@ -24,13 +24,17 @@ class WindowsQuery(Struct, frozen=True):
     all: bool = False
 
 
-class NewWindow(Struct, frozen=True, forbid_unknown_fields=True):
-    """The parts to take out, by id or name, for this number of `seconds`. `force`: even if that is not safe."""
+class NewWindow(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
+    """The parts to take out, by id or name, for this number of `seconds`. `force`: even if that is not safe.
+
+    `no-guests`: only if each node among them reports that no guest runs there.
+    """
 
     components: Annotated[list[str], Meta(min_length=1, max_length=100)]
     seconds: _Seconds
     reason: Annotated[str, Meta(min_length=1, max_length=REASON_LIMIT)]
     force: bool = False
+    no_guests: bool = False
 
 
 class LongerWindow(Struct, frozen=True, forbid_unknown_fields=True):
@@ -40,12 +44,16 @@ class LongerWindow(Struct, frozen=True, forbid_unknown_fields=True):
     seconds: _Seconds
 
 
-class EndedWindow(Struct, frozen=True, forbid_unknown_fields=True):
-    """A window whose paths must have been back for `steady` seconds, unless `force` is set."""
+class EndedWindow(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
+    """A window whose paths must have been back for `steady` seconds, unless `force` is set.
+
+    `expect-outage`: its parts must have been down too.
+    """
 
     id: int
     force: bool = False
     steady: Annotated[int, Meta(ge=0)] = STEADY_SECONDS
+    expect_outage: bool = False
 
 
 @operation("GET", _PATH, needs=Role.AUDITOR, summary="Maintenance windows and their progress", tag="cluster")
@@ -63,10 +71,10 @@ async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
     service.live.fabric.impact(body.components)  # rejects unknown parts before the whole store is read
     reason = maintenance.reason_of(body.reason)
     found = await maintenance.start(
-        service.store, service.live, body.components, body.seconds, reason, force=body.force
+        service.store, service.live, body.components, body.seconds, reason, force=body.force, no_guests=body.no_guests
     )
     if found.window is None:
-        raise Busy(f"cannot start the maintenance: {found.impact.reason}")
+        raise Busy(f"cannot start the maintenance: {found.refusal(force=body.force, no_guests=body.no_guests)}")
     return found.window
 
 
@@ -79,10 +87,17 @@ async def extend_maintenance(call: Call, body: LongerWindow) -> MaintenanceWindo
 
 @operation("POST", f"{_PATH}/end", needs=Role.OPERATOR, summary="End a maintenance window", tag="cluster")
 async def end_maintenance(call: Call, body: EndedWindow) -> MaintenanceWindow:
-    """End a window. The status is 409 until every path that worked before is back and steady."""
+    """End a window. The status is 409 until every expected path of its parts is back and steady."""
     service = call.service
     ready(service.live)
-    return await maintenance.end(service.store, service.live, body.id, force=body.force, steady_seconds=body.steady)
+    return await maintenance.end(
+        service.store,
+        service.live,
+        body.id,
+        force=body.force,
+        steady_seconds=body.steady,
+        expect_outage=body.expect_outage,
+    )
 
 
 OPERATIONS = (maintenance_windows, start_maintenance, extend_maintenance, end_maintenance)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import math
 import time
 from collections.abc import Callable
 from typing import Final, TypeVar
 
 import click
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cli import causes, confirm, impact, local, render
 from pathfleet.cli.arguments import Duration
@@ -18,20 +18,22 @@ from pathfleet.cluster import maintenance as windows
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import Started
 from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
-from pathfleet.errors import StoreError
+from pathfleet.core.fabric.naming import listed
+from pathfleet.errors import Busy, StoreError
 from pathfleet.store import Store
 
 F = TypeVar("F", bound=Callable[..., None])
 
 #: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
 _NODES: Final = 16
+_PORTS_NAMED: Final = 24
 
 _for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
 _window_argument = click.argument("window", required=False, shell_complete=impact.complete_component)
 
 
 class _Patience(Struct, frozen=True):
-    timeout: int
+    timeout: float
     steady: int
     expect_outage: bool
 
@@ -64,6 +66,7 @@ def maintenance() -> None:
 @_for_option
 @click.option("--reason", required=True, help="Tell other admins why.")
 @click.option("--force", is_flag=True, help="Start even if it is not safe.")
+@click.option("--no-guests", is_flag=True, help="Start only if no guest runs on the node.")
 @confirm.yes_option
 @confirm.dry_run_option
 @render.output_option()
@@ -75,6 +78,7 @@ def start(
     length: str,
     reason: str,
     force: bool,
+    no_guests: bool = False,
     yes: bool,
     dry_run: bool,
     output: str,
@@ -83,27 +87,36 @@ def start(
 
     From now on they count as gone for other checks, and their loss sends no warning. No path is changed.
 
-    Exit code: 0 started; 2 not safe; 3 cannot tell; 69 a part is unknown or has a window.
+    Exit code: 0 started; 2 not safe, or guests may run; 3 cannot tell; 69 a part is unknown or has a window.
     """
     seconds, reason, current = windows.seconds_of(length), windows.reason_of(reason), local.settings(ctx)
     san = asyncio.run(causes.fabric(current))
-    found = Started(san.impact(parts))
+    found = told = windows.preview(san, parts, seconds)
     if output == "table":
         render.print_lines(impact.lines(impact.with_use(found.impact, san, current), san))
+        covers = f"covers {listed(found.ports, _PORTS_NAMED)}" if found.ports else "covers no known port"
+        render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
+    _warn(*(() if no_guests else found.guests), *found.warnings)
 
     async def work(store: Store) -> Started:
-        return await windows.start(store, Live(store), parts, seconds, reason, force=force)
+        return await windows.start(store, Live(store), parts, seconds, reason, force=force, no_guests=no_guests)
 
-    if (found.impact.is_safe or force) and not dry_run:
+    if not (found.refusal(force=force, no_guests=no_guests) or dry_run):
         confirm.ask("Start the maintenance?", yes=yes, output=output)
         found = local.in_store(ctx, work)
-    is_refused = not (found.impact.is_safe or force)
+    refusal = found.refusal(force=force, no_guests=no_guests)
     if new := found.window:
+        _warn(*(each for each in found.guests if each not in told.guests))
         text = f"started window {new.id} for {new.subject}, until {render.moment(new.until)}"
     else:
-        text = f"not started: {found.impact.reason if is_refused else 'this is a dry run'}"
+        text = f"not started: {refusal or 'this is a dry run'}"
     render.show(found, output, lambda: render.print_line(text))
-    ctx.exit(impact.EXIT[found.impact.answer] if is_refused else 0)
+    ctx.exit(impact.EXIT["no" if no_guests and found.guests else found.impact.answer] if refusal else 0)
+
+
+def _warn(*texts: str) -> None:
+    for text in texts:
+        click.echo(render.clean(f"warning: {text}"), err=True)
 
 
 @maintenance.command("list")
@@ -157,7 +170,7 @@ def extend(ctx: click.Context, window: str | None, length: str, output: str) -> 
 def wait(
     ctx: click.Context, *, window: str | None, timeout: int, steady: int, expect_outage: bool, output: str
 ) -> None:
-    """Wait until every path that worked before is back and steady.
+    """Wait until every expected path of the part is back and steady.
 
     WINDOW is its number or one of its parts. Without it, the only open window is meant.
 
@@ -174,24 +187,54 @@ def wait(
 @_window_argument
 @_waiting_options
 @click.option("--force", is_flag=True, help="End now. Missing paths become ordinary problems.")
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
 def end(
-    ctx: click.Context, *, window: str | None, timeout: int, steady: int, expect_outage: bool, force: bool, output: str
+    ctx: click.Context,
+    *,
+    window: str | None,
+    timeout: int,
+    steady: int,
+    expect_outage: bool,
+    force: bool,
+    yes: bool = False,
+    output: str,
 ) -> None:
     """Wait until all paths are back and steady, then end the window.
 
-    WINDOW is its number or one of its parts. Without it, the only open window is meant.
+    WINDOW is its number or one of its parts. Without it, the only open window is meant. If the part was never down,
+    the command asks on a terminal, and warns elsewhere.
 
     Exit code: 0 ended; 2 paths are not back, and the window stays open; 3 a node does not report.
     """
+    deadline = time.monotonic() + timeout
 
     async def work(store: Store) -> tuple[MaintenanceWindow, str | None]:
         seen = await live.look(store)
-        found, why = windows.find(seen.fabric, window), None
-        if not force:
-            found, why = await _waited(seen, window, _Patience(timeout, steady, expect_outage))
-        return found if why else await windows.end(store, seen, found.id, force=force, steady_seconds=steady), why
+        found, why, is_told = windows.find(seen.fabric, window), None, False
+        while True:
+            if not force:
+                patience = _Patience(deadline - time.monotonic(), steady, expect_outage and not found.was_down)
+                found, why = await _waited(seen, str(found.id), patience)
+            if why or found.ended is not None:
+                return found, why
+            if not (found.was_down or is_told):
+                is_told = True
+                _warn(f"{found.no_outage}; if its work is still to come, nothing keeps others from the spare part")
+                if confirm.asks(yes=yes, output=output):
+                    confirm.ask("End the maintenance?")
+                    await seen.read()
+            try:
+                ended = await windows.end(
+                    store, seen, found.id, force=force, steady_seconds=steady, was_down=found.was_down
+                )
+            except Busy:  # a path failed at the last moment
+                if force or time.monotonic() >= deadline:
+                    raise
+                await _read_again(seen, deadline)
+            else:
+                return ended, None
 
     _conclude(ctx, *local.in_store(ctx, work), output)
 
@@ -199,22 +242,18 @@ def end(
 async def _waited(seen: Live, text: str | None, patience: _Patience) -> tuple[MaintenanceWindow, str | None]:
     """Return a window once its paths are steady, or after the timeout with what it still waits for."""
     number, deadline = str(windows.find(seen.fabric, text).id), time.monotonic() + patience.timeout
-    # reports tell when connections returned, but not when single paths did
-    missed, was_down, told = -math.inf, not patience.expect_outage, ""
+    down, told = set[str](), ""
     while True:
-        found, now = windows.find(seen.fabric, number), time.monotonic()
-        was_down |= found.was_down
+        found = windows.find(seen.fabric, number)
+        if found.ended is None or found.never_down or found.was_down:
+            down |= {*found.components} - {*found.never_down}
+        if down:
+            rest = tuple(part for part in found.components if part not in down)
+            found = replace(found, never_down=rest, was_down=not rest)
         if found.ended is not None:
-            return found, "it was ended with paths missing" if found.abandoned else None
-        if found.missing:
-            missed, why = now, found.summary
-        elif not was_down:
-            why = f"{found.subject} has not been down yet"
-        elif now - missed < patience.steady or not found.is_steady(int(time.time()), patience.steady):
-            why = f"all paths are back, but for less than {patience.steady} s"
-        else:
-            return found, None
-        if now >= deadline:
+            return found, windows.outcome(seen.fabric, found, expect_outage=patience.expect_outage)
+        why = windows.awaited(seen.fabric, found, patience.steady, expect_outage=patience.expect_outage)
+        if why is None or time.monotonic() >= deadline:
             return found, why
         if why != told:
             click.echo(render.clean(f"waiting: {why}"), err=True)
@@ -235,11 +274,24 @@ async def _read_again(seen: Live, deadline: float) -> None:
 
 def _conclude(ctx: click.Context, found: MaintenanceWindow, why: str | None, output: str) -> None:
     state = "is still open" if found.ended is None else "has ended"
-    outcome = why or ("paths are missing" if found.abandoned else "all paths are back")
+    fine = f"all paths work, but {found.no_outage}" if found.never_down else "all paths are back"
+    outcome = why or ("paths are missing" if found.abandoned else fine)
     texts = [
         f"window {found.id} for {found.subject} {state}: {outcome}",
         *(f"  {each.text}" for each in found.missing),
+        *([_way_out(found, why)] if why else []),
     ]
     render.show(found, output, lambda: render.print_lines([(text, "")] for text in texts))
-    is_unknown = found.missing and not any(each.initiator for each in found.missing)
+    is_unknown = found.missing and not any(each.initiator or each.paths for each in found.missing)
     ctx.exit(0 if why is None else impact.EXIT["cannot-tell" if is_unknown else "no"])
+
+
+def _way_out(found: MaintenanceWindow, why: str) -> str:
+    command = f"pathfleet maintenance end {found.id}"
+    if found.ended is not None:
+        return "Check `pathfleet status`. For further work, start a new window."
+    if found.missing:
+        return f"See `pathfleet doctor` for the repair, then run this again. `{command} --force` ends it as it is."
+    if why == found.no_outage:
+        return f"If the work is done, and the hosts did not see an outage, run `{command}` without `--expect-outage`."
+    return f"Run this again, with a `--timeout` that is longer than `--steady`. `{command} --force` ends it now."

@@ -22,6 +22,7 @@ from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.wire import STALE
 from pathfleet.errors import BadRequest, BadValue, Busy, NotFound, PathfleetError
 from pathfleet.store import Store, change_file
 
@@ -31,10 +32,23 @@ _EXPIRY_SECONDS: Final = 5.0
 
 
 class Started(Struct, frozen=True):
-    """The impact of the parts, and their new window. It is null if none was started."""
+    """The impact of the parts, and their new window. It is null if none was started.
+
+    `ports`: those that the window covers. `guests`: in words, which run or may run on its nodes. `warnings`: what
+    else to know before the work.
+    """
 
     impact: Impact
     window: MaintenanceWindow | None = None
+    ports: tuple[str, ...] = ()
+    guests: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+
+    def refusal(self, *, force: bool, no_guests: bool) -> str | None:
+        """Return why no window can start with these options, None if one can."""
+        if no_guests and self.guests:
+            return f"{'; '.join(self.guests)}; move or stop the guests, or go on without the check for guests"
+        return None if self.impact.is_safe or force else self.impact.reason
 
 
 def seconds_of(text: str) -> int:
@@ -50,28 +64,45 @@ def reason_of(text: str) -> str:
     return typed.line(text, "reason", windows.REASON_LIMIT)
 
 
+def preview(san: Fabric, components: Sequence[str], seconds: int) -> Started:
+    """Return what a window of this length would mean. Raises NotFound."""
+    impact = san.impact(components)
+    ports, warnings = san.outlook(impact.components, seconds, int(time.time()))
+    return Started(impact, None, ports, san.guests(impact.components), warnings)
+
+
 async def start(
-    store: Store, live: Live, components: Sequence[str], seconds: int, reason: str, *, force: bool = False
+    store: Store,
+    live: Live,
+    components: Sequence[str],
+    seconds: int,
+    reason: str,
+    *,
+    force: bool = False,
+    no_guests: bool = False,
 ) -> Started:
-    """Open a window if that is safe or forced. Raises Busy if a part has one, NotFound, StoreError, Malformed."""
+    """Open a window unless there is a `refusal`. Raises Busy if a part has one, NotFound, StoreError, Malformed."""
     results: list[Started] = []
 
     def opened(san: Fabric, now: int) -> list[Window]:
-        impact = san.impact(components)
+        found = preview(san, components, seconds)
+        impact = found.impact
         for other in san.planned.windows:
             if same := [san.names.labeled(name) for name in impact.components if name in other.components]:
                 raise Busy(
                     f"{listed(same)} is in maintenance already: {other.purpose}; for more time, run"
                     f" `pathfleet maintenance extend {other.id} --for 1h`"
                 )
-        if not (impact.is_safe or force):
-            results.append(Started(impact))
+        if found.refusal(force=force, no_guests=no_guests):
+            results.append(found)
             return []
         number = max((each.id for each in san.windows), default=0) + 1
         times = now, now + seconds
         new = san.completed(Window(number, impact.components, "", *times, reason, author().name, not impact.is_safe))
-        results.append(Started(impact, san.under((*san.windows, new), now).planned.windows[-1]))
-        return [new]
+        shown = san.under((*san.windows, new), now).planned.windows[-1]
+        shown = replace(shown, ports=found.ports, warnings=(*found.guests, *found.warnings))
+        results.append(replace(found, window=shown))
+        return [maintenance.with_outages(new, shown)]
 
     await live.read()
     if live.fabric.has_new_ids:
@@ -80,31 +111,72 @@ async def start(
     return results[-1]
 
 
+def _lasting(window: Window, now: int, seconds: int) -> Window:
+    """Return a window that expires this long from now. Its start is in the future if the clock was set back."""
+    return replace(window, start=min(window.start, now), until=now + seconds)
+
+
 async def extend(store: Store, live: Live, number: int, seconds: int) -> MaintenanceWindow:
     """Make an open window expire this long from now. Raises NotFound, StoreError, Malformed."""
 
     def extended(san: Fabric, now: int) -> list[Window]:
         if find(san, str(number)).ended is not None:
             raise NotFound(f"maintenance window {number} has ended: start a new one")
-        return [replace(each, until=now + seconds) for each in san.windows if each.id == number]
+        return [_lasting(each, now, seconds) for each in san.windows if each.id == number]
 
     await _change(store, live, extended)
     return find(live.fabric, str(number))
 
 
+def awaited(san: Fabric, found: MaintenanceWindow, steady_seconds: int, *, expect_outage: bool) -> str | None:
+    """Return what an open window waits for, None if it can end."""
+    quiet = san.quiet_seconds(found, time.time(), time.monotonic())
+    if san.trouble and not all(part.startswith("node:") for part in found.components):
+        return san.trouble  # the ids may mean other parts
+    if found.missing:
+        return found.summary
+    if expect_outage and not found.was_down:
+        return found.no_outage
+    return f"all paths are back, but for less than {steady_seconds} s" if quiet < steady_seconds else None
+
+
+def outcome(san: Fabric, found: MaintenanceWindow, *, expect_outage: bool) -> str | None:
+    """Return why an ended window is no evidence that its work is done, None if it is."""
+    if found.abandoned:
+        return "it was ended with paths missing"
+    if expect_outage and not found.was_down:
+        return found.no_outage
+    with suppress(NotFound):  # a replaced part has another id
+        if (again := san.as_if_open(found.components, 1, int(time.time()))).missing:
+            return f"by now, {again.progress}"
+    return None
+
+
 async def end(
-    store: Store, live: Live, number: int, *, force: bool = False, steady_seconds: int = STEADY_SECONDS
+    store: Store,
+    live: Live,
+    number: int,
+    *,
+    force: bool = False,
+    steady_seconds: int = STEADY_SECONDS,
+    expect_outage: bool = False,
+    was_down: bool = False,
 ) -> MaintenanceWindow:
-    """End a window. Raises Busy unless its paths are back and steady or it is forced, NotFound, StoreError."""
+    """End a window. `was_down`: the caller saw its outage. Raises NotFound, StoreError.
+
+    Unless it is forced, raises Busy while something is `awaited`.
+    """
 
     def ended(san: Fabric, now: int) -> list[Window]:
         found = find(san, str(number))
         if found.ended is not None:
+            if expect_outage and not force and (why := outcome(san, found, expect_outage=not was_down)):
+                raise Busy(f"window {number} has ended: {why}; for further work, start a new one")
             return []
-        if not (force or found.is_steady(now, steady_seconds)):
-            why = found.progress if found.missing else f"its paths have been back for less than {steady_seconds} s"
-            raise Busy(f"cannot end the maintenance of {found.subject}: {why}")
-        own = (each for each in san.windows if each.id == number)
+        found = replace(found, was_down=True, never_down=()) if was_down else found
+        if not force and (why := awaited(san, found, steady_seconds, expect_outage=expect_outage)):
+            raise Busy(f"cannot end the maintenance of {found.subject}: {found.progress if found.missing else why}")
+        own = (maintenance.with_outages(each, found) for each in san.windows if each.id == number)
         return [maintenance.closed(each, now, author().name, abandoned=bool(found.missing)) for each in own]
 
     await _change(store, live, ended)
@@ -129,22 +201,53 @@ def find(san: Fabric, text: str | None) -> MaintenanceWindow:
 
 
 async def end_expired(store: Store, live: Live) -> None:
-    """End the expired windows whose paths are back, until cancelled. An error is logged once."""
-    logged = ""
+    """Store outages, and end the expired windows whose work is done, until cancelled. An error is logged once."""
+    logged, keeper = "", _Keeper()
     while True:
         await asyncio.sleep(_EXPIRY_SECONDS)
-        if live.ready and not live.outage and _expired(live.fabric, int(time.time())):
+        if live.ready and not live.outage and keeper.changed(live.fabric, int(time.time())):
             try:
-                await _change(store, live, _expired)
+                await _change(store, live, keeper.changed)
             except PathfleetError as error:
                 if str(error) != logged:
                     log.warning("maintenance-not-ended error=%s", error)
                 logged = str(error)
 
 
-def _expired(san: Fabric, now: int) -> list[Window]:
-    done = {each.id for each in san.planned.windows if now >= each.until and each.is_steady(now)}
-    return [maintenance.closed(each, now, None) for each in san.windows if each.id in done]
+class _Keeper:
+    """Measures the length of windows in monotonic time, so that no jump of the clock ends or prolongs one."""
+
+    def __init__(self) -> None:
+        self._deadlines: dict[tuple[int, int], float] = {}
+
+    def changed(self, san: Fabric, now: int) -> list[Window]:
+        """Return the windows that must be stored anew."""
+        ticks, stored = time.monotonic(), {each.id: each for each in san.windows}
+        shown = [each for each in san.planned.windows if each.id in stored]
+        self._deadlines = {
+            (each.id, each.until): self._deadlines.get((each.id, each.until), ticks + _left(each, now))
+            for each in shown
+        }
+        changed = []
+        for found in shown:
+            old = stored[found.id]
+            new = maintenance.with_outages(old, found)
+            is_done = awaited(san, found, STEADY_SECONDS, expect_outage=True) is None
+            if ticks >= self._deadlines[found.id, found.until]:
+                if is_done:
+                    new = maintenance.closed(new, now, None)
+                elif old.until > now + STALE:
+                    new = _lasting(new, now, 0)
+            if new != replace(old, down=old.down or ()):
+                changed.append(new)
+        return changed
+
+
+def _left(window: MaintenanceWindow, now: int) -> int:
+    """Return the seconds left of a window at first sight. If the clock is outside of it, all of them may be."""
+    if window.start <= now <= window.until:
+        return window.until - now
+    return min(window.until - window.start, windows.LONGEST_DAYS * 86400)
 
 
 async def _change(store: Store, live: Live, edit: Callable[[Fabric, int], list[Window]]) -> None:

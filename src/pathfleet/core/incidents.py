@@ -56,6 +56,7 @@ def _paired(changes: Iterable[Entry]) -> list[Entry]:
 
 def _of_window(window: MaintenanceWindow) -> Entry:
     notes = ["started by force"] * window.forced + ["ended with paths missing"] * window.abandoned
+    notes += ["ended without an outage"] * bool(window.ended and window.never_down)
     text = "; ".join((f"{window.subject}: {window.purpose}", *notes))
     seconds = None if window.ended is None else max(window.ended - window.start, 0)
     return Entry("maintenance", text, after=window.state, time=window.start, first=window.start, seconds=seconds)

@@ -4,35 +4,45 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from types import MappingProxyType
 from typing import Final, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.evidence import Evidence
+from pathfleet.core.fabric import downtime
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.downtime import Span
 from pathfleet.core.fabric.effects import Cells
-from pathfleet.core.fabric.graph import Graph, Outage, Part, members, union
+from pathfleet.core.fabric.graph import Graph, LunGroup, Outage, Part, members, union
+from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import needing
 from pathfleet.core.fabric.naming import UNPLACED, Names, count, listed, part_name
-from pathfleet.core.fabric.report import GONE, NO_ROOM, UP, portal_of
-from pathfleet.core.fabric.windows import Ends, Window
+from pathfleet.core.fabric.report import DOWN, GONE, NO_ROOM, UNNAMED, UNTOLD, UP, portal_of
+from pathfleet.core.fabric.windows import LONGEST_DAYS, Ends, Window
+from pathfleet.core.paths.health import Flag
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.typed import in_order, natural
+from pathfleet.core.wire import STALE
 
 #: Paths are steady once their connections have worked for this time.
 STEADY_SECONDS: Final = 30
 #: Begins the title of a cause that a window explains.
 PLANNED: Final = "Maintenance: "
 _MISSING_NAMED: Final = 3
+_NO_HOSTS: Final[Mapping[str, Host]] = MappingProxyType({})
 _RECONNECT: Final = "; NVMe paths need a new `nvme connect`, see `pathfleet doctor`"
 
 
 class MissingPaths(Struct, frozen=True):
-    """The paths over one connection that worked before a window, and do not now. `text` says this in words.
+    """The expected paths over one connection of a window that do not work. `text` says this in words.
 
-    Without a `target`, an interface has no link. Without an `initiator` too, the node does not report its paths.
+    Without a `target`, an interface has no link. Without an `initiator` too, the `paths` have no named connection, or
+    the node does not report them.
     `reconnect`: the kernel gave up the NVMe controller, so that waiting does not help.
     """
 
@@ -47,9 +57,10 @@ class MissingPaths(Struct, frozen=True):
 class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     """Planned work on `components`, which `subject` names in words. Times are epoch seconds.
 
-    It is `overdue` if something is `missing` after `until`. `paths` worked at its start. `steady-since`: when the last
-    connection returned, null while one is missing. `was-down`: a component failed since the start. `forced`: the start
-    was not safe. `abandoned`: it was ended with paths missing.
+    It is `overdue` after `until` if something is `missing` or has not been down. `paths` are expected through its
+    components. `steady-since`: when the last connection returned, null while one is missing. `was-down`: each
+    component has had an outage; `never-down` has those without one. `forced`: the start was not safe. `abandoned`: it
+    was ended with paths missing. Only the answer to a start has the `ports` that it covers, and `warnings`.
     """
 
     id: int
@@ -69,6 +80,16 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     missing: tuple[MissingPaths, ...] = ()
     steady_since: int | None = None
     was_down: bool = False
+    never_down: tuple[str, ...] = ()
+    ports: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+
+    @property
+    def no_outage(self) -> str:
+        """The words for a window whose components have not all been down."""
+        is_all = len(self.never_down) in (0, len(self.components))
+        subject = self.subject if is_all else listed(self.never_down)
+        return f"{subject} has not been down yet" if self.ended is None else f"{subject} was never seen down"
 
     @property
     def purpose(self) -> str:
@@ -102,8 +123,8 @@ class Planned(Struct, frozen=True):
     nodes: frozenset[str] = frozenset()
 
 
-def with_paths(window: Window, graph: Graph, parts: Sequence[Part]) -> Window:
-    """Return a new window with the connections that it takes, and all paths that work now."""
+def with_paths(window: Window, graph: Graph, parts: Sequence[Part], hosts: Mapping[str, Host] = _NO_HOSTS) -> Window:
+    """Return a new window with the connections that it takes, all paths that work now, and what is past."""
     works: dict[str, int] = defaultdict(int)
     for group in graph.luns:
         for wwid in group.luns:
@@ -112,12 +133,17 @@ def with_paths(window: Window, graph: Graph, parts: Sequence[Part]) -> Window:
     for wwid, over in works.items():
         alike[over].append(wwid)
     taken = needing(graph, parts) | union(part.maybe for part in parts if part.kind == "array-port")
+    links, nodes = _links(graph), {*window.nodes, *(part.node for part in parts if part.node)}
     return replace(
         window,
         connections=tuple(_ends(graph)),
         taken=f"{taken:x}",
         worked=tuple((f"{over:x}", tuple(luns)) for over, luns in alike.items() if over),
-        links=tuple(sorted({each for part in parts for each in part.interfaces if _links(graph).get(each) == UP})),
+        links=tuple(sorted({each for part in parts for each in part.interfaces if links.get(each)})),
+        past=downtime.past_of(graph, taken | union(part.maybe for part in parts)),
+        boots=downtime.boots_of(hosts[node] for node in in_order(nodes) if node in hosts),
+        unnamed=tuple(in_order(_unnamed(graph, parts))),
+        down=(),
     )
 
 
@@ -126,7 +152,12 @@ def closed(window: Window, now: int, author: str | None, *, abandoned: bool = Fa
     bits = int(window.taken, 16)
     taken = tuple(ends for place, ends in enumerate(window.connections) if bits >> place & 1)
     window = replace(window, connections=taken, taken=f"{(1 << len(taken)) - 1:x}", worked=(), links=())
-    return replace(window, ended=now, ended_by=author, abandoned=abandoned)
+    return replace(window, past=None, boots=(), unnamed=(), ended=now, ended_by=author, abandoned=abandoned)
+
+
+def with_outages(window: Window, found: MaintenanceWindow) -> Window:
+    """Return a window that keeps which parts were down, because reports forget that."""
+    return replace(window, down=tuple(part for part in window.parts if part not in found.never_down))
 
 
 def entry(window: Window) -> MaintenanceWindow:
@@ -135,8 +166,17 @@ def entry(window: Window) -> MaintenanceWindow:
     return MaintenanceWindow(
         state="active" if window.ended is None else "ended",
         components=window.parts,
+        was_down={*window.parts} <= {*(window.down or ())},
+        never_down=() if window.down is None else tuple(part for part in window.parts if part not in window.down),
         **{field: getattr(window, field) for field in shared},
     )
+
+
+def _unnamed(graph: Graph, parts: Sequence[Part]) -> set[str]:
+    """Return the nodes with paths without a named connection, which may run through these parts."""
+    nodes = {gap.node for gap in graph.gaps if gap.reason == UNNAMED}
+    nodes |= {group.node for group in graph.luns if not group.paths}
+    return {node for node in nodes if any(part.node in (None, node) for part in parts)}
 
 
 def _ends(graph: Graph) -> list[Ends]:
@@ -157,10 +197,27 @@ class _Placed:
         self.parts = [graph.parts[name] for name in window.parts if name in graph.parts]
         self.bits = [present.get(ends, 0) for ends in window.connections]
         self.own = {*self.places(window.taken)}
-        former = self.over(window.taken)
+        former = self.former = self.over(window.taken)
+        self.vanished = {window.connections[place][0] for place in self.own if not self.bits[place]}
         if window.ended is None:
             self._follow_replacements(graph, present)
         self.taken = former | self.over(window.taken) | union(map(graph.of_node, window.nodes))
+
+    @cached_property
+    def through(self) -> int:
+        """The connections that need the parts."""
+        through = union(part.through for part in self.parts)
+        return through | self.taken & ~union(part.maybe for part in self.parts)
+
+    @cached_property
+    def near(self) -> int:
+        """The connections that may need the parts."""
+        return self.taken | union(part.through | part.maybe for part in self.parts)
+
+    @cached_property
+    def worked(self) -> int:
+        """The connections that had a working path at the start."""
+        return self.over(f"{union(int(places, 16) for places, _ in self.window.worked):x}")
 
     def _follow_replacements(self, graph: Graph, present: dict[Ends, int]) -> None:
         """Put new connections in the place of lost ones, because a new adapter or array port has another name."""
@@ -189,17 +246,29 @@ class _Placed:
 
 
 class Maintenance:
-    """All windows in one graph. It holds `until` the next one expires."""
+    """All windows in one graph. It holds from `now` `until` the next one expires."""
 
     def __init__(self, windows: Sequence[Window], graph: Graph, now: float) -> None:
         present = {ends: 1 << number for number, ends in enumerate(_ends(graph))} if windows else {}
-        self._graph = graph
+        self._graph, self._now = graph, now
         self._all = [_Placed(each, graph, present) for each in windows if each.ended is None or each.connections]
         self._open = [each for each in self._all if each.window.ended is None]
-        self._active = [each for each in self._open if now < each.window.until]
+        # no window lasts longer, unless it was started while the clock was ahead
+        self._active = [each for each in self._open if 0 < each.window.until - now <= LONGEST_DAYS * 86400 + STALE]
         self._taken = union(each.taken for each in self._active)
         self._nodes = {node: each for each in self._active for node in each.window.nodes}
         self.until = min((each.window.until for each in self._active), default=math.inf)
+
+    def holds_at(self, now: float) -> bool:
+        """Return whether no window has expired since, and the clock was not set back while one is open."""
+        return now < self.until and (not self._open or now > self._now - 1)
+
+    def returns(self, number: int) -> frozenset[float]:
+        """Return the times at which connections or nodes of an open window returned, each by its node's clock."""
+        (placed,) = (each for each in self._open if each.window.id == number)
+        ends = (each.end for each in downtime.since_start(placed.window, self._graph, placed.near))
+        restarts = (self._graph.watched.get(node, (0,))[0] for node in placed.window.nodes)
+        return frozenset((*ends, *(time for time in restarts if time > placed.window.start))) - {math.inf}
 
     def applied(self) -> Graph:
         """Return the graph in which the parts of open windows count as gone, and planned losses do not count."""
@@ -226,9 +295,13 @@ class Maintenance:
         if outage.over & ~planned:
             yield replace(outage, over=outage.over & ~planned)
 
-    def marked(self, found: CauseEntry, cause: Cause | None) -> CauseEntry:
-        """Return a cause as maintenance if active windows explain all of it. `cause` is None for a node's own."""
-        placed = self._explaining(found, cause) if self._active else None
+    def marked(self, found: CauseEntry, cause: Cause | None, cut_off: Collection[str] = ()) -> CauseEntry:
+        """Return a cause as maintenance if active windows explain all of it. `cause` is None for a node's own.
+
+        `cut_off`: silent nodes whose guests may have no path, so that their silence is not harmless.
+        """
+        is_cut_off = cause is None and any(node in cut_off for node in found.nodes)
+        placed = self._explaining(found, cause) if self._active and not is_cut_off else None
         if placed is None:
             window = next((each.window for each in self._active if cause and cause.part in each.parts), None)
             if window and found.severity == "error":
@@ -253,10 +326,16 @@ class Maintenance:
             return None
         return next((each for each in self._active if each.explains(cause)), None)
 
-    def planned(self, names: Names, nodes: Collection[str], unknown: Collection[str]) -> Planned:
+    def planned(
+        self,
+        names: Names,
+        nodes: Collection[str],
+        unknown: Collection[str],
+        hosts: Mapping[str, Host] = _NO_HOSTS,
+    ) -> Planned:
         """Return the open windows with their progress. Of all `nodes`, the `unknown` ones do not report."""
         silent = {*unknown, *(gap.node for gap in self._graph.gaps if gap.reason in (UNPLACED, NO_ROOM))}
-        windows = tuple(self._progress(each, names, nodes, silent) for each in self._open)
+        windows = tuple(self._progress(each, names, nodes, silent, hosts) for each in self._open)
         return Planned(windows, tuple(self._cells()) if self._active else (), frozenset(self._nodes))
 
     def _cells(self) -> Iterator[Cells]:
@@ -267,56 +346,145 @@ class Maintenance:
             if lacks and not lacks & ~self._taken and not group.marginal and (works or group.node in self._nodes):
                 yield Cells("fewer-paths" if works else "no-path", (group.node,), group.luns)
 
-    def _progress(self, placed: _Placed, names: Names, nodes: Collection[str], silent: set[str]) -> MaintenanceWindow:
+    def _progress(
+        self, placed: _Placed, names: Names, nodes: Collection[str], silent: set[str], hosts: Mapping[str, Host]
+    ) -> MaintenanceWindow:
         graph, window = self._graph, placed.window
-        paths, lost, awaited = 0, defaultdict[int, list[str]](list), 0
-        for place, luns, is_back in self._paths(placed, nodes, silent):
+        paths, lost = 0, defaultdict[tuple[Ends, int], list[str]](list)
+        for ends, bit, luns, is_back in self._paths(placed, nodes, silent):
             paths += len(luns)
-            awaited |= placed.bits[place]
             if not is_back:
-                lost[place] += luns
-        missing = tuple(self._missing(placed, lost, names, silent))
-        outages = [each for each in graph.outages if each.end >= window.start]
-        restarts = [time for node in window.nodes if (time := graph.watched.get(node, (0,))[0]) > window.start]
-        returns = [each.end for each in outages if each.over & awaited and each.end != math.inf]
+                lost[ends, bit] += luns
+        counted = [*self._counted(placed, names, {n: host for n, host in hosts.items() if n not in silent})]
+        lacking = [each for _, each in counted if each.paths]
+        missing = [*self._missing(placed, lost, names, silent), *lacking] or [*self._dependent(placed, names)]
+        paths += sum(total for total, _ in counted)
+        outage = Evidence.of(window.parts, "no outage of").seeing(self._down(placed, silent, hosts))
         subjects = [part_name(part, graph, names) for part in placed.parts]
+        is_expired = placed not in self._active
+        is_due = missing or not outage.is_complete() or window.until > self._now
         return replace(
             entry(window),
             subject=listed(subjects) if len(subjects) == len(window.parts) else window.subject,
-            state="overdue" if missing and placed not in self._active else "active",
+            state="overdue" if is_expired and is_due else "active",
             paths=paths,
-            paths_back=paths - sum(map(len, lost.values())),
-            missing=missing,
-            steady_since=None if missing else int(max([0, *restarts, *returns])),
-            was_down=bool(restarts)
-            or not silent.isdisjoint(window.nodes)
-            or any(each.over & placed.taken and each.start >= window.start for each in outages)
-            or any(window.connections[place][0] not in silent for place in placed.own & lost.keys()),
+            paths_back=paths - sum(map(len, lost.values())) - sum(each.paths for each in lacking),
+            missing=tuple(sorted(missing, key=lambda each: natural(each.node))),
+            steady_since=None if missing else int(min(max(self.returns(window.id), default=0), self._now)),
+            was_down=outage.is_complete(),
+            never_down=outage.missing(),
         )
+
+    def _down(self, placed: _Placed, silent: set[str], hosts: Mapping[str, Host]) -> Iterator[str]:
+        """Yield the parts that have had an outage: all their connections were down at one time, or their node was."""
+        graph, window = self._graph, placed.window
+        for name in window.parts:
+            part = graph.parts.get(name)
+            node = name.removeprefix("node:") if name.startswith("node:") else part.node if part else None
+            if name in (window.down or ()) or (node and node in hosts and downtime.has_rebooted(window, hosts[node])):
+                yield name
+            elif over := self._telling(part.through & placed.former if part else self._rest(placed)):
+                # the work on a port cannot be told from a wider outage at the same time
+                is_port = bool(node) or name.startswith("array-port:")
+                away, others = [] if node else [*self._away(placed)], [] if is_port else [*self._others(placed)]
+                if downtime.were_down_together(over, graph, window, worked=placed.worked, away=away, others=others):
+                    yield name
+            elif part and part.interfaces and not part.through:
+                if all(_links(graph).get(each) == DOWN and each[0] not in silent for each in part.interfaces):
+                    yield name
+            elif any(each in hosts and node in (None, each) for each in placed.vanished - silent):
+                yield name  # the part was replaced, and its connections with it
+
+    def _rest(self, placed: _Placed) -> int:
+        """Return the connections of the parts that have another id by now."""
+        return placed.former & ~union(part.through | part.maybe for part in placed.parts)
+
+    def _telling(self, over: int) -> int:
+        """Return those connections that show an outage: by their session, or else by their paths."""
+        graph = self._graph
+        idle = over & ~union(group.paths for group in (*graph.luns, *graph.last_luns))
+        return over & ~union(1 << each for each in members(idle) if graph.connections[each].session == UNTOLD)
+
+    def _away(self, placed: _Placed) -> Iterator[Span]:
+        """Yield when nodes could not watch, because they were in maintenance or gone before the window."""
+        graph = self._graph
+        spans = [(node, float(each.window.start)) for each in self._all for node in each.window.nodes]
+        spans += [(node, -math.inf) for node in graph.watched if not graph.of_node(node) & placed.worked]
+        for node, start in spans:
+            over, (first, last) = graph.of_node(node), graph.watched.get(node, (-math.inf, -math.inf))
+            if not over & graph.current and (start == -math.inf or node in self._held_nodes):
+                yield Span(over, max(start, last), math.inf)
+            if first > placed.window.start:
+                yield Span(over, start, first)
+
+    @cached_property
+    def _held_nodes(self) -> frozenset[str]:
+        return frozenset(node for each in self._open for node in each.window.nodes)
+
+    def _others(self, placed: _Placed) -> Iterator[Span]:
+        """Yield the connections of the other windows."""
+        for each in self._all:
+            if each is not placed and each.taken & placed.taken:
+                yield Span(each.taken, each.window.start, each.window.ended or math.inf)
+
+    def _dependent(self, placed: _Placed, names: Names) -> Iterator[MissingPaths]:
+        """Yield the nodes that must not get their guests back yet, because other windows take the last path."""
+        graph, others = self._graph, [each for each in self._open if each is not placed]
+        held = union(each.through & ~union(map(graph.of_node, each.window.nodes)) for each in others)
+        for node in placed.window.nodes:
+            works = ((each, each.usable & ~graph.down) for each in graph.luns if each.node == node)
+            if luns := [wwid for each, over in works if over and not over & ~held for wwid in each.luns]:
+                text = (
+                    f"{node} reaches {_some(luns, names)} only through parts in another window, which must end first"
+                )
+                yield MissingPaths(node, text, paths=len(luns))
 
     def _paths(
         self, placed: _Placed, nodes: Collection[str], silent: set[str]
-    ) -> Iterator[tuple[int, Collection[str], bool]]:
-        """Yield the paths that worked before: a connection of the window, LUNs, and whether they work now.
+    ) -> Iterator[tuple[Ends, int, Collection[str], bool]]:
+        """Yield the expected paths of the parts: a connection with its bit, LUNs, and whether they work now.
 
-        Nodes and LUNs that were removed on purpose are left out, and so is what only other windows take.
+        Those that worked at the start are expected even if their node has forgotten them. Nodes and LUNs that were
+        removed on purpose are left out.
         """
-        graph, groups = self._graph, defaultdict(list)
-        for group in graph.luns:
-            groups[group.node].append(group)
-        others = union(each.taken for each in self._open) & ~placed.taken
+        graph, ends, expected = self._graph, _ends(self._graph), placed.through
+        left_out = union(each.taken for each in self._open) & ~placed.taken & ~expected
+        groups: dict[str, list[tuple[LunGroup, int]]] = defaultdict(list)
+        for group in (*graph.luns, *graph.last_luns):
+            works = 0 if group.node in silent else group.usable & ~graph.down & ~(group.marginal & placed.worked)
+            groups[group.node].append((group, works))
+            for number in members(group.paths & expected):
+                yield ends[number], 1 << number, group.luns, bool(works >> number & 1)
         for places, wwids in placed.window.worked:
-            by_node, luns = defaultdict[str, list[int]](list), frozenset(wwids)
+            by_node, luns = defaultdict[str, list[tuple[Ends, int]]](list), frozenset(wwids)
             for place in placed.places(places):
-                if not placed.bits[place] & others:
-                    by_node[placed.window.connections[place][0]].append(place)
+                bit, former = placed.bits[place], placed.window.connections[place]
+                if (place in placed.own or bit & placed.near) and not bit & left_out:
+                    by_node[former[0]].append((ends[bit.bit_length() - 1] if bit else former, bit))
             for node, own in by_node.items():
-                if node in silent or (node in nodes and not groups[node]):
-                    yield from ((place, luns, False) for place in own)
-                    continue
-                for group in groups[node]:
-                    works, shared = group.usable & ~graph.down & ~group.marginal, luns.intersection(group.luns)
-                    yield from ((place, shared, bool(placed.bits[place] & works)) for place in own if shared)
+                if node in nodes and not groups[node]:
+                    yield from ((*each, luns, False) for each in own)
+                for group, works in groups[node]:
+                    rest = [each for each in own if not each[1] & group.paths & expected]
+                    if rest and (shared := luns.intersection(group.luns)):
+                        yield from ((*each, shared, bool(each[1] & works)) for each in rest)
+
+    def _counted(self, placed: _Placed, names: Names, hosts: Mapping[str, Host]) -> Iterator[tuple[int, MissingPaths]]:
+        """Yield for nodes the number of paths without a named connection, and those that their maps lack."""
+        unnamed = {*placed.window.unnamed, *_unnamed(self._graph, placed.parts)}
+        for node in in_order(unnamed.union(placed.window.nodes).intersection(hosts)):
+            host, total, lacks = hosts[node], 0, dict[str, int]()
+            for group in (each for each in self._graph.luns if each.node == node):
+                named, failing = group.paths.bit_count(), (group.paths & ~group.usable).bit_count()
+                for wwid in group.luns if node in unnamed or not failing else ():
+                    found, detail = host.maps.get(wwid), host.details.get(wwid)
+                    is_short = found is None or (detail is not None and Flag.BELOW_EXPECTED in detail.flags)
+                    failed = found.paths_total - found.paths_active - failing if found else 0
+                    if lacking := max(failed, 0) + (is_short and not failing):
+                        lacks[wwid] = lacking
+                    total += lacking + (max(found.paths_active - named + failing, 0) if found else 0)
+            text = f"{node} has fewer paths than expected for {_some(lacks, names)}" if lacks else ""
+            yield total, MissingPaths(node, text, paths=sum(lacks.values()))
 
     def _far_end(self, portal: str, names: Names) -> str:
         """Return a target port in words. Its id has only one of the targets at a portal, maybe not that of the LUN."""
@@ -328,20 +496,22 @@ class Maintenance:
         return self._graph.initiators[found.node, found.initiator].transport in ("nvme-tcp", "nvme-rdma")
 
     def _missing(
-        self, placed: _Placed, lost: dict[int, list[str]], names: Names, silent: set[str]
+        self, placed: _Placed, lost: Mapping[tuple[Ends, int], list[str]], names: Names, silent: set[str]
     ) -> Iterable[MissingPaths]:
         window = placed.window
-        unheard = silent & {*window.nodes, *(window.connections[place][0] for place in lost)}
+        unheard = silent & {*window.nodes, *window.unnamed, *(ends[0] for ends, _ in lost)}
         found = [MissingPaths(node, f"{node} does not report all its paths") for node in in_order(unheard)]
-        for place, luns in lost.items():
-            node, near, far = window.connections[place]
+        for ((node, near, far), bit), luns in lost.items():
             if node not in silent:
                 ends = f"from {names.host_port(node, near)} to {self._far_end(far, names)}"
-                some = names.luns(luns) if len(luns) <= _MISSING_NAMED else count(len(luns), "LUN")
-                text = f"{node} lacks the path {ends} for {some}"
-                found.append(MissingPaths(node, text, near, far, len(luns), self._is_given_up(placed.bits[place])))
+                text = f"{node} lacks the path {ends} for {_some(luns, names)}"
+                found.append(MissingPaths(node, text, near, far, len(luns), self._is_given_up(bit)))
         links, named = _links(self._graph), {each.node for each in found}
         for node, name in window.links:
             if node not in named and (node in silent or links.get((node, name), UP) != UP):
                 found.append(MissingPaths(node, f"{node} reports no link on {name}", name))
-        return sorted(found, key=lambda each: natural(each.node))
+        return found
+
+
+def _some(luns: Collection[str], names: Names) -> str:
+    return names.luns([*luns]) if len(luns) <= _MISSING_NAMED else count(len(luns), "LUN")

@@ -7,10 +7,12 @@ from copy import copy
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import components, document, maintenance, notes, watch, windows
+from pathfleet.core.fabric import components, document, maintenance, notes, outlook, watch, windows
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTrouble, StoreTrouble
+from pathfleet.core.fabric.downtime import Stopwatch
 from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, build, members, union
+from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
 from pathfleet.core.fabric.lookup import find
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
@@ -18,11 +20,14 @@ from pathfleet.core.fabric.naming import UNPLACED, Names, listed, part_name
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.redundancy import Weakness, weaknesses
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
+from pathfleet.core.fabric.residents import Silent, guests_on
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report import users
+from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
@@ -52,6 +57,8 @@ class Fabric:
         self._placed: tuple[Window, ...] = ()
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
+        self._made_hosts: tuple[Mapping[str, Column], Mapping[str, Host]] = {}, {}
+        self._stopwatch = Stopwatch()
         self._causes: tuple[object, CausesDocument] = None, CausesDocument((), ())
         self._weaknesses: tuple[object, tuple[Weakness, ...]] = None, ()
 
@@ -80,16 +87,53 @@ class Fabric:
         """Return a new window with its subject and its paths."""
         parts = [part for name in window.parts for part in self.named(name)]
         subject = listed(part_name(part, self._graph, self.names) for part in parts)
-        return maintenance.with_paths(replace(window, subject=subject), self._graph, parts)
+        return maintenance.with_paths(replace(window, subject=subject), self._graph, parts, self._hosts)
+
+    def quiet_seconds(self, found: MaintenanceWindow, now: float, ticks: float) -> float:
+        """Return for how long the paths of an open window have been back, as `Stopwatch.quiet` does."""
+        (window,) = (each for each in self._placed if each.id == found.id)
+        return self._stopwatch.quiet(window, found.steady_since, self._maintenance.returns(found.id), now, ticks)
+
+    def guests(self, components: Iterable[str]) -> tuple[str, ...]:
+        """Return in words which guests run or may run on the nodes among these parts, which are ids."""
+        nodes = (name.removeprefix("node:") for name in components if name.startswith("node:"))
+        return tuple(text for node in nodes if node in self._columns and (text := guests_on(self._hosts[node])))
+
+    def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
+        """Return the progress that a new window for these parts would have. Raises NotFound."""
+        window = self.completed(Window(0, tuple(components), "", now, now + seconds, ""))
+        return self.under((*self.windows, window), now).planned.windows[-1]
+
+    def outlook(self, components: Iterable[str], seconds: int, now: int) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Return the ports that a window for these parts covers, and the warnings before its start."""
+        found = self.as_if_open(components, seconds, now)
+        parts = [part for name in found.components for part in self.named(name)]
+        warnings = outlook.warnings(found, parts, self._graph, self._hosts)
+        return outlook.ports(parts, self._graph, self.names), tuple(warnings)
+
+    @property
+    def _hosts(self) -> Mapping[str, Host]:
+        made, before = self._made_hosts
+        if made is not self._columns:
+            hosts = {
+                name: before[name] if made.get(name) is each else _host(each) for name, each in self._columns.items()
+            }
+            self._made_hosts = self._columns, hosts
+        return self._made_hosts[1]
+
+    def _silent(self) -> Silent:
+        held = dict.fromkeys(part.name for _, part in self._graph.held if part.kind == "node")
+        hosts = (self._hosts[node] for node in held if node in self._columns and not self._tells(node))
+        return Silent(self._graph, hosts, self._seen.causes if self._seen else ())
 
     @property
     def planned(self) -> Planned:
         """The open maintenance windows with their progress."""
         if all(each.ended is not None for each in self._placed):
             return Planned()
-        key = self._maintenance, self.unknown, [*self._columns]
+        key = self._maintenance, self.unknown, (hosts := self._hosts)
         if key != self._planned[0]:
-            self._planned = key, self._maintenance.planned(self.names, self._columns, self.unknown)
+            self._planned = key, self._maintenance.planned(self.names, self._columns, self.unknown, hosts)
         return self._planned[1]
 
     @property
@@ -139,7 +183,7 @@ class Fabric:
         troubles = tuple(_troubles(columns.values(), is_store_lost=is_store_lost))
         self._columns = dict(columns)
         is_as_before = (troubles, self._notes) == (self._troubles, self._built_with) and _same(known, self._known)
-        is_as_planned = self.windows == self._placed and now < self._maintenance.until
+        is_as_planned = self.windows == self._placed and self._maintenance.holds_at(now)
         if self._seen and is_as_before and is_as_planned and now < self._seen.until:
             return (), ()
         self._known, self._troubles, before = known, troubles, self._titles
@@ -187,7 +231,8 @@ class Fabric:
         others = [_entry(trouble, seen.since.get(trouble.id)) for trouble in self._troubles]
         found = document.entries(seen, self._graph, self.names, now)
         by_id = {cause.id: cause for cause in seen.causes}
-        marked = (self._maintenance.marked(each, by_id.get(each.id)) for each in (*found, *others))
+        cut_off = self._silent().cut_off()
+        marked = (self._maintenance.marked(each, by_id.get(each.id), cut_off) for each in (*found, *others))
         order = ("error", "warning", "info")
         return CausesDocument(tuple(sorted(marked, key=lambda cause: order.index(cause.severity))), self.unknown)
 
@@ -201,10 +246,11 @@ class Fabric:
         found = components.fabric(self._graph, seen.causes, self.names, self.unknown)
         if not with_answers:
             return found
-        parts = (part for part in self._graph.parts.values() if part.kind not in ("connection", "access"))
+        parts = [part for part in self._graph.parts.values() if part.kind not in ("connection", "access")]
         told = answers(self._graph, parts, seen.causes, found.unknown)
-        if self.windows_trouble:
-            told = {part: "no" if word == "no" else "cannot-tell" for part, word in told.items()}
+        doubted = {*told} if self.windows_trouble else self._silent().endangering(parts)
+        doubted |= {part.id for part in parts if self.trouble and not part.node}
+        told |= {part: "cannot-tell" for part in doubted if told[part] != "no"}
         return replace(found, answers=told)
 
     def listing(self) -> list[tuple[str, ...]]:
@@ -215,9 +261,11 @@ class Fabric:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
-        found = with_users(found, self.names.users)
+        found = self._silent().doubted(with_users(found, self.names.users), parts)
         if self.windows_trouble and found.is_safe:
             found = replace(found, answer="cannot-tell", reason=self.windows_trouble)
+        if self.trouble and found.is_safe and not all(part.node for part in parts):  # ids may mean other parts
+            found = replace(found, answer="cannot-tell", reason=self.trouble)
         return replace(found, limits=(*found.limits, f"pathfleet {self.trouble}")) if self.trouble else found
 
     def named(self, name: str) -> list[Part]:
@@ -263,6 +311,23 @@ class Fabric:
 
 
 _STOPPED = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
+
+
+def _host(column: Column) -> Host:
+    told = column.published
+    start, bare = told.info.start if told.info else None, told.fabric.bare if told.fabric else ()
+    known = column.maps, column.details, start, told.boot, _last_users(column), bare, told.examination
+    return Host(column.node, column.doubt is not None, *known)
+
+
+def _last_users(column: Column) -> Users | None:
+    """Return the users that a node reported last. Without multipathd, its agent finds no maps and so no users."""
+    told = column.published
+    is_blind = column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING) and not column.is_nvme_only
+    if is_blind or column.by_proxmox or told.info is None or told.trouble:
+        return None
+    found = reported_users([replace(column, doubt=None)]).get(column.node)
+    return found or (None if users.KEY in told.values else Users())  # who never had users does not write the key
 
 
 def _lacks(column: Column, report: FabricReport, wwids: tuple[str, ...]) -> str | None:

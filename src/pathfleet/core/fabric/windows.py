@@ -38,7 +38,11 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """Work on `parts` (ids). It is open until it has `ended`, even after `until`.
 
     `connections`: all at its start, of which it has `taken` some. `worked`: LUNs by the connections of their usable
-    paths. `links`: its network interfaces that had link, each with its node. `abandoned`: it ended with paths missing.
+    paths. `links`: its network interfaces, each with its node. `abandoned`: it ended with paths missing.
+
+    Release 0.3 neither writes nor keeps the further fields. `past`: the end times of the outages before it. `boots`:
+    the boot ids of its nodes. `unnamed`: nodes that had paths without a named connection. `down`: the parts that were
+    seen down, null if nobody looked.
     """
 
     id: int
@@ -56,6 +60,10 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     taken: Places = "0"
     worked: tuple[tuple[Places, tuple[str, ...]], ...] = ()
     links: tuple[tuple[str, str], ...] = ()
+    past: tuple[Time, ...] | None = None
+    boots: tuple[tuple[str, str], ...] = ()
+    unnamed: tuple[str, ...] = ()
+    down: tuple[str, ...] | None = None
 
     @property
     def nodes(self) -> tuple[str, ...]:

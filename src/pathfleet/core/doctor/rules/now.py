@@ -159,6 +159,8 @@ def _windows(examined: Examined, state: str, verb: str) -> Iterator[Match]:
     for window in examined.planned.windows:
         if window.state == state:
             progress = window.progress if state == "overdue" else window.summary
+            if state == "overdue" and not window.missing:
+                progress = "it was started while the clock was ahead" if window.was_down else window.no_outage
             title = f"Maintenance of {window.subject} {verb}"
             found = Match("cluster", f"window-{window.id}", f"{window.subject}: {progress}", detail=progress)
             yield replace(found, title=title, names={"WINDOW": str(window.id)}, note=window.purpose)
@@ -167,9 +169,10 @@ def _windows(examined: Examined, state: str, verb: str) -> Iterator[Match]:
 @rule(
     "maintenance-overdue",
     "warning",
-    "A maintenance window has expired, and paths that worked before it are not back.",
-    "Repair the paths. If the work goes on, run `pathfleet maintenance extend WINDOW --for 1h`.",
-    action="repair the paths, or extend it",
+    "A maintenance window has expired, and paths of its parts are not back, or the parts were never down.",
+    "Repair the paths, then run `pathfleet maintenance end WINDOW`. If the work goes on, run "
+    "`pathfleet maintenance extend WINDOW --for 1h`.",
+    action="end it, or extend it",
     delay=0,
 )
 def maintenance_overdue(examined: Examined) -> Iterator[Match]:

@@ -1,0 +1,28 @@
+"""What maintenance windows need to know of a node, beside its connections."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.report import BareDisk
+from pathfleet.core.report.boot import Boot
+from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import Examination
+from pathfleet.core.report.report import MapReport
+from pathfleet.core.report.users import Users
+
+
+class Host(Struct, frozen=True):
+    """A node as it last reported. `start` is that of its agent. `users` is None if they are unknown."""
+
+    node: str
+    is_silent: bool
+    maps: Mapping[str, MapReport]
+    details: Mapping[str, MapDetail]
+    start: int | None
+    boot: Boot | None
+    users: Users | None
+    bare: tuple[BareDisk, ...]
+    examination: Examination | None

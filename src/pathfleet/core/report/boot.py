@@ -1,0 +1,35 @@
+"""The node key `pathfleet-boot`, which tells a reboot from a restart of the agent. Each agent writes it once."""
+
+from __future__ import annotations
+
+from typing import Annotated, Final
+
+import msgspec
+from msgspec import Meta, Struct
+
+from pathfleet.core import wire
+from pathfleet.core.wire import Time
+
+KEY: Final = "pathfleet-boot"
+
+
+class Boot(Struct, frozen=True):
+    """The kernel's boot `id`, from the agent with this `start` time. `new`: the agent before it had another one."""
+
+    id: Annotated[str, Meta(max_length=64)]
+    start: Time
+    new: bool = False
+    version: int = 1
+
+
+_decoder = msgspec.json.Decoder(Boot)
+
+
+def encode(boot: Boot) -> bytes:
+    """Return the value."""
+    return msgspec.json.encode(boot)
+
+
+def decode(value: bytes) -> Boot:
+    """Decode the value. Raises Malformed."""
+    return wire.read(_decoder, value, KEY)
