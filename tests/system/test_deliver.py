@@ -31,6 +31,12 @@ class Server:
         self.mails: list[EmailMessage] = []
         self.port = 0
 
+    async def handle_RCPT(self, _: object, __: object, envelope: Envelope, address: str, ___: object) -> str:  # noqa: N802
+        if address.startswith("nobody@"):
+            return "550 5.1.1 unknown user"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
+
     async def handle_DATA(self, _: object, __: object, envelope: Envelope) -> str:  # noqa: N802 - aiosmtpd's name
         if self.refuses:
             return self.refuses
@@ -80,6 +86,14 @@ async def test_the_reason_of_a_failure_contains_no_secret(server: Server) -> Non
     refused = await here("json://127.0.0.1:9/s3cret-token")
     assert refused is not None
     assert "s3cret" not in refused
+
+
+async def test_a_refused_receiver_fails_a_test_but_does_not_repeat_an_alert(server: Server) -> None:
+    url = f"{server.route.url},nobody@example.com"
+    error = await here(url, replace(MESSAGE, event="test"))
+    assert error == "the server refused 1 of 2 receivers: 550 5.1.1 unknown user"
+    assert await here(url) is None
+    assert len(server.mails) == 2
 
 
 async def test_a_mail_server_that_is_down_is_named() -> None:

@@ -72,14 +72,14 @@ def _by_apprise(letter: Letter) -> str | None:
         if service is None:
             return f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}"
         if isinstance(service, NotifyEmail) and message:
-            _by_mail(message, service)
-        elif message and not send(url, service, message):
+            return _by_mail(message, service)
+        if message and not send(url, service, message):
             return log.getvalue().strip().rpartition("\n")[2] or "the service did not accept the message"
     return None
 
 
-def _by_mail(message: Message, route: NotifyEmail) -> None:
-    """Send a mail with the settings that Apprise read from the URL.
+def _by_mail(message: Message, route: NotifyEmail) -> str | None:
+    """Send a mail with the settings that Apprise read from the URL. Return why a test did not reach all receivers.
 
     Apprise itself creates a new Message-ID for each attempt, and does not return the reason of a failure.
     """
@@ -99,8 +99,13 @@ def _by_mail(message: Message, route: NotifyEmail) -> None:
             server.starttls(context=context)
         if route.user and route.password:
             server.login(route.user, route.password)
-        # If the server accepts some receivers, the message is sent: a repetition would reach them again.
-        server.send_message(mail, sender, [*(address for _, address in to), *route.cc, *route.bcc])
+        receivers = [*(address for _, address in to), *route.cc, *route.bcc]
+        refused = server.send_message(mail, sender, receivers)
+    # If the server accepts some receivers, an alert is sent: a repetition would reach them again.
+    if not refused or message.event != "test":
+        return None
+    code, reply = next(iter(refused.values()))
+    return f"the server refused {len(refused)} of {len(receivers)} receivers: {code} {reply.decode(errors='replace')}"
 
 
 def _server(host: str, port: int, tls: ssl.SSLContext | None = None) -> smtplib.SMTP:
