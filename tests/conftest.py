@@ -52,6 +52,7 @@ _SLOW = (
     "test_demo.py",
     "truth/test_accept.py",
     "truth/test_remedies.py",
+    "truth/test_unseen.py",
     "cli/test_cluster.py",
     "cli/test_config_effect.py",
     "cluster/test_holders.py",

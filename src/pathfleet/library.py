@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.agent.baseline import Baseline
 from pathfleet.agent.collect import Collector
@@ -17,7 +20,8 @@ from pathfleet.agent.traffic import Traffic
 from pathfleet.api.client import Client
 from pathfleet.cluster import live
 from pathfleet.cluster.live import Live
-from pathfleet.core.paths.listing import Answer
+from pathfleet.core.matrix.column import UNREAD_STATE
+from pathfleet.core.paths.listing import Answer, with_other_luns
 from pathfleet.core.view import Status
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
@@ -39,7 +43,7 @@ _AGENT_SECONDS: Final = 3.0
 
 def read_node(settings: File | None = None) -> Answer:
     """Return the maps and NVMe namespaces of this node, as `pathfleet maps` does. Raises PathfleetError."""
-    return asyncio.run(collector(_loaded(settings)).collect()).answer()
+    return asyncio.run(maps_of(_loaded(settings)))
 
 
 def read_cluster(settings: File | None = None) -> Status:
@@ -79,6 +83,27 @@ def _names(given: File | Iterable[File]) -> list[str]:
 def _loaded(settings: File | None) -> Settings:
     file = settings or os.environ.get("PATHFLEET_CONFIG")
     return load(Path(file) if file else None)
+
+
+class _Examined(Struct, frozen=True, rename="kebab"):
+    """What only the agent knows of a map."""
+
+    wwid: str
+    other_lun: bool = False
+
+
+async def maps_of(current: Settings, paths_expected: Mapping[str, int] | None = None) -> Answer:
+    """Return the current maps of this node, with what its agent found by asking the disks, if it has an agent."""
+    snapshot = await collector(current).collect()
+    found, unchecked = snapshot.answer(paths_expected), [f"{UNREAD_STATE}: {why}" for why in snapshot.unread_state]
+    if found.maps and os.path.exists(current.api_socket_file):  # noqa: PTH110, ASYNC240 - Path raises without access
+        client = Client(current.api_socket_file, deadline_seconds=_AGENT_SECONDS)
+        try:
+            rows = await client.get(("nodes", current.node, "disks", "multipath"), list[_Examined])
+            found = with_other_luns(found, {row.wwid for row in rows if row.other_lun}.__contains__)
+        except PathfleetError as error:
+            unchecked.append(f"paths to another LUN may not be shown: {error}")
+    return replace(found, unchecked=tuple(unchecked))
 
 
 async def seen(current: Settings, name: str, kind: type[T], of_store: Callable[[Live], T]) -> T:

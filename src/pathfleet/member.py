@@ -32,11 +32,12 @@ from pathfleet.cluster.scaled_live import NoView, ScaledLive
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
-from pathfleet.core.paths.listing import Answer
+from pathfleet.core.paths.listing import Answer, with_other_luns
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report import examination
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.tasks import Examine
-from pathfleet.errors import PathfleetError, Unreachable
+from pathfleet.errors import Malformed, PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.large import LargeStore
@@ -76,6 +77,8 @@ class Member:
         recorder = Recorder(Path(settings.state_directory), live)
         self._settings = settings
         self._live = live
+        #: The last examination of this node that the store had.
+        self._examined: bytes | None = None
         self._examiner = Examiner(store, self._facts, lambda: context(live.files, live.expectations))
         alerts = Alerts(
             store,
@@ -156,6 +159,7 @@ class Member:
         return await self.agent.accept(wwids)
 
     def _check(self, stored: Mapping[str, bytes]) -> None:
+        self._examined = stored.get(examination.KEY)
         self.agent.check(stored)
 
     def _misled(self) -> frozenset[str]:
@@ -176,4 +180,8 @@ class Member:
     def _maps(self) -> Answer:
         """Return the maps that the agent read last."""
         snapshot = self.agent.snapshot or Snapshot(Daemon.NOT_RESPONDING, NOT_COLLECTING)
-        return snapshot.answer(paths_expected(self._live.expectations))
+        found = snapshot.answer(paths_expected(self._live.expectations))
+        with contextlib.suppress(Malformed):
+            if self._examined and (misled := examination.decode(self._examined).misled):
+                return with_other_luns(found, lambda wwid: examination.mark(wwid) in misled)
+        return found

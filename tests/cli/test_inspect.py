@@ -76,6 +76,7 @@ def test_json_has_everything_about_a_map(saved: Path) -> None:
         "device": "dm-0",
         "vendor": "ACME",
         "product": "X",
+        "other-lun": False,
     }
     assert [group["state"] for group in groups] == ["active"]
     assert groups[0]["paths"][1] == {

@@ -64,4 +64,4 @@ async def test_offline_nodes_are_left_out() -> None:
         goes_down(store.memory, "b")
         found = await discover(store, san, told)
     assert (found.nodes, found.offline) == (("a", "c"), ("b",))
-    assert Step("b", "is offline, and finds new LUNs when it starts") in told.steps
+    assert any(step.node == "b" and step.what.startswith("is not scanned") for step in told.steps)

@@ -52,6 +52,7 @@ ALIVE_SECONDS: Final = 600.0
 _AGAIN: Final = 6
 _DEADLINE_SECONDS: Final = 10.0
 _COPYING: Final = "changes are missing while this node copies the history from another; try again in a moment"
+_HELD: Final = "the latest changes are not in this list yet; try again in a minute"
 _DAMAGED: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 
 #: Returns a page of another node's history after a time. Raises PathfleetError.
@@ -123,8 +124,9 @@ class Recorder:
     async def find(self, query: Query) -> History:
         """Return recorded changes. Raises StoreError."""
         now, copying = int(self._clock()), _COPYING if self._is_copying else None
+        held = (_HELD,) if _changed(self._changes) else ()
         entries, since = await self._do(lambda: self._file.read(lambda db: tables.find(db, query, now)))
-        return History(entries=entries, since=since, trouble=self._trouble or copying or self._moved)
+        return History(entries=entries, since=since, trouble=self._trouble or copying or self._moved, unseen=held)
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""

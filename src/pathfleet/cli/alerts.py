@@ -66,9 +66,11 @@ def list_(ctx: click.Context, output: str) -> None:
 def test_(ctx: click.Context, name: str | None) -> None:
     """Send a test message to a route. Without NAME, test all routes.
 
-    The agent on this node sends it. Exit code: 0 the server accepted every message; 69 one was not accepted.
+    The agent on this node sends it.
+
+    Exit code: 0 the server accepted every message; 69 one was not accepted, or not for all receivers.
     """
-    names = [name] if name else [route.name for route in _overview(ctx).routes]
+    names = [name] if name else [route.name for route in _routes(ctx)]
     client = Client(local.settings(ctx).api_socket_file)
     failed = not names
     for each in names:
@@ -90,10 +92,7 @@ def test_(ctx: click.Context, name: str | None) -> None:
 def routes_(ctx: click.Context, output: str) -> None:
     """Show all routes with their last result, or change them."""
     if ctx.invoked_subcommand is None:
-        overview = _overview(ctx)
-        found = overview.routes
-        if not found and (overview.trouble or "").startswith(UNREAD):
-            raise StoreError(overview.trouble or "")
+        found = _routes(ctx)
         columns = ("NAME", "TARGET", "SENDS", "STATE")
         render.show(found, output, lambda: render.print_table(None, columns, map(_row, found)))
 
@@ -139,6 +138,20 @@ def _overview(ctx: click.Context) -> Overview:
     return asyncio.run(Client(local.settings(ctx).api_socket_file).get(_PATH, Overview))
 
 
+def _routes(ctx: click.Context) -> Sequence[RouteEntry]:
+    """Return the routes, and warn if they are only the last known ones. Raises StoreError if they are unknown."""
+    found = _overview(ctx)
+    if not found.routes and _is_unread(found):
+        raise StoreError(found.trouble or "")
+    if found.trouble:
+        click.echo(f"warning: the routes may be out of date: {render.clean(found.trouble)}", err=True)
+    return found.routes
+
+
+def _is_unread(found: Overview) -> bool:
+    return (found.trouble or "").startswith(UNREAD)
+
+
 def _problems(ctx: click.Context, found: Overview) -> Sequence[Problem]:
     """Return the problems, which have the short ids and actions of alerts."""
     if found.alerts:
@@ -156,7 +169,7 @@ def _lines(found: Overview, problems: Sequence[Problem], width: int | None) -> I
         yield [("no alerts" + (" as far as is known" if found.trouble else ""), "")]
     if found.rollout:
         yield [(f"rollout: {found.rollout}", "")]
-    if not found.routes:
+    if not found.routes and not _is_unread(found):
         yield [("not sent  ", "magenta"), ("there are no routes; add one with `pathfleet alerts routes add NAME`", "")]
     for route in found.routes:
         if route.failing:

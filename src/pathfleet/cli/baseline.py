@@ -63,12 +63,19 @@ def show(ctx: click.Context, node: str | None, output: str) -> None:
     found = asyncio.run(_expected(ctx, node))
     paths = {lun.wwid: lun.paths_expected for lun in found}
     render.show({"luns": found, "paths": paths}, output, lambda: _print(found))
-    current = local.settings(ctx)
-    with suppress(PathfleetError):  # the list above does not need the store
-        for row in asyncio.run(Client(current.api_socket_file).get(("nodes",), list[NodeRow])):
-            for warning in row.warnings if row.node == (node or current.node) else ():
-                if warning.startswith(UNREAD_STATE):
-                    click.echo(f"pathfleet: {render.clean(warning)}", err=True)
+    for text in asyncio.run(_unread(local.settings(ctx), node)):
+        click.echo(f"pathfleet: {render.clean(text)}", err=True)
+
+
+async def _unread(current: Settings, node: str | None) -> list[str]:
+    """Return the errors of the files in which a node keeps what it had."""
+    with suppress(PathfleetError):  # the list of LUNs does not need the store
+        if _is_without_agent(current, node):
+            return [f"{UNREAD_STATE}: {why}" for why in (await _read_here(current))[1].unread_state]
+        rows = {row.node: row for row in await Client(current.api_socket_file).get(("nodes",), list[NodeRow])}
+        if row := rows.get(typed.node(node or current.node, rows)):
+            return [warning for warning in row.warnings if warning.startswith(UNREAD_STATE)]
+    return []
 
 
 def _complete(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -113,7 +120,9 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
             if any(lun.is_thinned for lun in chosen):
                 click.echo(f"also accepted: {FOLLOWS}", err=True)
         elif not chosen:
-            click.echo("nothing to accept: every expected LUN has all its paths", err=True)
+            unread = "; ".join(asyncio.run(_unread(local.settings(ctx), node)))
+            why = f", but {unread}" if unread else ": no expected LUN or path is gone"
+            click.echo(f"nothing to accept{render.clean(why)}", err=True)
         else:
             click.echo("nothing changed; to accept LUNs, name them or use --all", err=True)
 

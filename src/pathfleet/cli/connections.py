@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterator
 
+import click
+
 from pathfleet.cli import render
 from pathfleet.cluster import live
 from pathfleet.core import typed
@@ -28,11 +30,15 @@ _GROUP_SOURCE = "group: /sys/block/*/device/vpd_pg83"
 
 def show(current: Settings, name: str, output: str) -> None:
     """Print the connections of a node. Raises NotFound, StoreError."""
-    found, node, notes = asyncio.run(_published(current, name))
-    render.show(found, output, lambda: _print(found, node, notes))
+    found, node, notes, doubt = asyncio.run(_published(current, name))
+    render.show(found, output, lambda: _print(found, node, notes, is_current=doubt is None))
+    if doubt:
+        text = f"this is the last report of {node}, whose state is unknown now: {doubt}"
+        click.echo(f"pathfleet: {render.clean(text)}", err=True)
 
 
-async def _published(current: Settings, name: str) -> tuple[FabricReport, str, Notes]:
+async def _published(current: Settings, name: str) -> tuple[FabricReport, str, Notes, str | None]:
+    """Return the report, the node, the names of parts, and why the report is not current."""
     async with open_store(current.store_url) as store:
         seen = await live.look(store)
     columns = seen.columns
@@ -42,7 +48,8 @@ async def _published(current: Settings, name: str) -> tuple[FabricReport, str, N
     found = columns[name].published.fabric
     if found is None:
         raise NotFound(f"{name} does not publish its connections: its pathfleet is older, or its agent does not run")
-    return found, name, seen.fabric.stored_notes
+    doubt = columns[name].doubt or "its connections do not match its maps yet"
+    return found, name, seen.fabric.stored_notes, doubt if name in seen.fabric.unknown else None
 
 
 def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
@@ -51,7 +58,7 @@ def unknown_node(name: str, nodes: Collection[str]) -> NotFound:
     return NotFound(f"no node {name!r} in the store{typed.hint(name, nodes)}; its nodes: {known}")
 
 
-def _print(found: FabricReport, node: str, notes: Notes) -> None:
+def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) -> None:
     rows = []
     for each in connections_of(found):
         near, far = each.initiator, each.target
@@ -61,7 +68,7 @@ def _print(found: FabricReport, node: str, notes: Notes) -> None:
             near.fabric or "-", near.adapter or "-",
             labeled(far.name, notes.target_name(far.name)),
             far.node or "-", _word(far.group), _word(far.switch), each.session,
-            f"{each.luns_usable}/{each.luns}",
+            f"{each.luns_usable}/{each.luns}" if is_current else "?",
         ))  # fmt: skip
     heads = (
         "INITIATOR",

@@ -9,7 +9,7 @@ from collections.abc import Callable
 import click
 
 from pathfleet.cli import causes, local, render
-from pathfleet.cli.impact import complete_component
+from pathfleet.cli.impact import complete_component, warn_unknown
 from pathfleet.cluster import fabric_notes, live
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.components import FabricDocument
@@ -29,8 +29,10 @@ def fabric() -> None:
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
     """Show fabrics with their WWN or network, and arrays."""
-    found = asyncio.run(causes.fabric(local.settings(ctx))).document()
+    san = asyncio.run(causes.fabric(local.settings(ctx)))
+    found = san.document()
     render.show({"fabrics": found.fabrics, "arrays": found.arrays}, output, lambda: _print(found))
+    warn_unknown(san)
 
 
 @fabric.command("letter")
@@ -80,6 +82,7 @@ def replaced(ctx: click.Context, component: str) -> None:
     for cause in after.causes(time.time()).causes:
         if cause.state == "unsteady":
             render.print_line(f"still reported: {cause.title}")
+    warn_unknown(after)
 
 
 def change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:

@@ -88,8 +88,8 @@ def history(
         render.put(_csv(found, (*_COLUMNS, "seconds") if incidents else _COLUMNS).rstrip("\n"))
     else:
         render.show(found, output, lambda: render.print_lines(lines(found, since)))
-    if found.trouble:
-        click.echo(f"warning: {render.clean(found.trouble)}", err=True)
+    for text in filter(None, (found.trouble, *found.unseen)):
+        click.echo(f"warning: {render.clean(text)}", err=True)
 
 
 def lines(found: History, since: int) -> Iterator[Line]:

@@ -13,6 +13,7 @@ from pathfleet.cli import local, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.causes import fabric
 from pathfleet.cli.render import Line
+from pathfleet.core.evidence import Evidence
 from pathfleet.core.fabric.impact import Impact
 from pathfleet.core.fabric.naming import Names, count, disk_use, listed
 from pathfleet.core.fabric.san import Fabric
@@ -77,6 +78,14 @@ def print_parts(found: Fabric, output: str) -> None:
     heads = ("KIND", "COMPONENT", *(("STATE", "FABRIC", "KNOWN AS") if render.terminal_width() else ()))
     rows = (row[: len(heads)] for row in found.listing())
     render.show(found.document(), output, lambda: render.print_table(None, heads, rows))
+    warn_unknown(found)
+
+
+def warn_unknown(found: Fabric) -> None:
+    """Name the nodes that the states of parts do not cover."""
+    if found.unknown:
+        text = Evidence.of(found.unknown, "no report of the connections of").text()
+        click.echo(f"pathfleet: {render.clean(text)}", err=True)
 
 
 def lines(found: Impact, san: Fabric) -> Iterator[Line]:

@@ -13,6 +13,7 @@ from pathfleet import library
 from pathfleet.cli import local, render
 from pathfleet.core import typed
 from pathfleet.core.fabric.notes import labeled
+from pathfleet.core.matrix.cells import OTHER_LUN
 from pathfleet.core.paths import glossary
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.listing import Answer, MapRow, PathRow
@@ -66,21 +67,28 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     """Show the multipath maps and NVMe namespaces of this node. The worst come first.
 
     With a WWID or an alias, show that map with its path groups and paths, what their states mean, and what to do.
-    Reads multipathd and the kernel directly, without the agent and without root.
+    Reads multipathd and the kernel directly, without root. Only an agent knows whether a path leads to another LUN.
 
     The flag below-expected compares with the paths that this node had. `paths-expected` in the cluster configuration
     counts only in `pathfleet status` and `pathfleet node`. The latter also shows the names that you gave to ports.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
-    found = asyncio.run(library.collector(local.settings(ctx)).collect()).answer()
+    found = asyncio.run(library.maps_of(local.settings(ctx)))
     if wwid is None or not found.maps:
         render.show(found, output, lambda: print_maps(found))
     else:
         row = _named(found, wwid)
         render.show(row, output, lambda: print_map(row))
+    warn_unchecked(found)
     if found.answer != "maps" and (wwid is None or not found.maps):
         ctx.exit(exit_code(found))
+
+
+def warn_unchecked(found: Answer) -> None:
+    """Print what can be wrong although no map shows it."""
+    for text in found.unchecked:
+        click.echo(f"pathfleet: {render.clean(text)}", err=True)
 
 
 def _named(found: Answer, name: str) -> MapRow:
@@ -107,7 +115,8 @@ def _paths(row: MapRow) -> str:
 
 def _flags(row: MapRow) -> str:
     countdown = f" ({row.queueing})" if row.queueing != "on" else ""
-    return ", ".join(flag.value + (countdown if flag is Flag.QUEUEING else "") for flag in row.flags)
+    words = (flag.value + (countdown if flag is Flag.QUEUEING else "") for flag in row.flags)
+    return ", ".join((*[OTHER_LUN] * row.other_lun, *words))
 
 
 def print_maps(found: Answer) -> None:
@@ -161,6 +170,8 @@ def _cell(path: PathRow, field: str) -> str:
 
 
 def _advice(row: MapRow) -> Iterable[str]:
+    if row.other_lun:
+        yield f"{OTHER_LUN}: {glossary.OTHER_LUN}"
     meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, glossary.HEALTH[row.health])]
     meanings += [(flag.value, glossary.FLAGS[flag]) for flag in row.flags]
     if row.nvme:

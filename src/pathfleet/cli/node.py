@@ -14,7 +14,7 @@ from pathfleet import library
 from pathfleet.cli import connections, local, render
 from pathfleet.cli.causes import lines as cause_lines
 from pathfleet.cli.client import Client
-from pathfleet.cli.maps import print_map, print_maps
+from pathfleet.cli.maps import print_map, print_maps, warn_unchecked
 from pathfleet.cli.remarks import daemon_of, number, short
 from pathfleet.core import typed
 from pathfleet.core.fabric.document import CauseEntry
@@ -24,7 +24,8 @@ from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell, NodeRow, State
 from pathfleet.core.path_names import named_map
 from pathfleet.core.paths.health import Health
-from pathfleet.core.paths.listing import Answer, MapRow
+from pathfleet.core.paths.listing import Answer, MapRow, with_other_luns
+from pathfleet.core.report.examination import mark
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -71,6 +72,11 @@ class _Known(Struct, frozen=True):
     causes: list[CauseEntry] = []
     paths_expected: dict[str, int] = {}
     notes: Notes = NO_NOTES
+    misled: frozenset[str] = frozenset()
+
+    def marked(self, answer: Answer) -> Answer:
+        """Return an answer with the node's last examination, which a stopped or older agent does not add."""
+        return with_other_luns(answer, lambda wwid: mark(wwid) in self.misled) if self.misled else answer
 
     def without(self, answer: Answer) -> list[ReportedMap] | None:
         """Return the reported LUNs that are not in the answer, None if there are none."""
@@ -123,7 +129,7 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
 async def _found(current: Settings, name: str, known: _Known, trouble: str | None) -> NodeAnswer:
     name = typed.node(name, (current.node, *known.nodes))
     if name == current.node:
-        answer = (await library.collector(current).collect()).answer(known.paths_expected)
+        answer = known.marked(await library.maps_of(current, known.paths_expected))
         answer = replace(answer, maps=[named_map(row, name, known.notes) for row in answer.maps])
         if known.row is None and answer.answer not in ("maps", "no-maps"):
             raise StoreError(f"{trouble or _NO_REPORT}; and its maps cannot be read: {answer.reason}")
@@ -143,7 +149,7 @@ async def _found(current: Settings, name: str, known: _Known, trouble: str | Non
             failed_connections=known.failed_connections,
             causes=known.causes,
         )
-    answer = Answer("maps", None, maps) if maps else Answer("no-maps", "multipathd has no maps", [])
+    answer = known.marked(Answer("maps", None, maps)) if maps else Answer("no-maps", "multipathd has no maps", [])
     return NodeAnswer(known.row, "agent", trouble, answer, known.without(answer), causes=known.causes)
 
 
@@ -169,9 +175,8 @@ async def _known(current: Settings, name: str) -> _Known:
     published = found.columns[name].published.fabric
     failed = [each for each in connections_of(published) if each.fails] if published else []
     causes = [cause for cause in document.causes if name in cause.nodes]
-    return _Known(
-        rows[name], reported, failed, [*rows], causes, paths_expected(found.expectations), found.fabric.stored_notes
-    )
+    expected, notes = paths_expected(found.expectations), found.fabric.stored_notes
+    return _Known(rows[name], reported, failed, [*rows], causes, expected, notes, found.columns[name].misled)
 
 
 def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
@@ -189,9 +194,11 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
         _print_failed(found.failed_connections or [], name, notes)
         return
     print_maps(found.answer)
+    warn_unchecked(found.answer)
     if found.reported:
         render.put("")
-        render.print_line("expected on this node, but without a map:")
+        is_known = found.answer.answer in ("maps", "no-maps")
+        render.print_line("expected on this node, but without a map:" if is_known else "expected on this node:")
         _print_reported(found.reported, found.node)
     troubled = [row for row in found.answer.maps if row.health is not Health.OPTIMAL or row.flags]
     for row in found.answer.maps if paths else troubled[:_MAPS]:

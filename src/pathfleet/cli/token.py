@@ -79,7 +79,7 @@ def list_(ctx: click.Context, output: str) -> None:
 @confirm.yes_option
 @click.pass_context
 def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool = False) -> None:
-    """Remove a token. Every node rejects its secret within a second."""
+    """Remove a token. Every node rejects its secret within a second, or a minute if it cannot read the store."""
 
     async def remove(store: Store) -> None:
         async with noted(store, f"removed token {name}"):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from typing import Final
 
 from msgspec import Struct
 
@@ -11,6 +12,8 @@ from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, stop
 from pathfleet.core.storage.tasks import Discover, Discovered, SeenLun
 from pathfleet.errors import Malformed, PathfleetError, Refused
 from pathfleet.store import Store
+
+_NOT_SCANNED: Final = "is not scanned, because it is offline or its agent does not run; a boot finds new LUNs"
 
 
 class Found(Struct, frozen=True, rename="kebab"):
@@ -24,7 +27,7 @@ class Found(Struct, frozen=True, rename="kebab"):
 
 
 class Scanned(Struct, frozen=True, rename="kebab"):
-    """The new LUNs, and those that several nodes see without a map. `offline` nodes find them when they start.
+    """The new LUNs, and those that several nodes see without a map. `offline` nodes were not scanned.
 
     `warnings` has by node the paths that lead to another LUN, or why they were not checked.
     """
@@ -36,10 +39,11 @@ class Scanned(Struct, frozen=True, rename="kebab"):
 
 
 async def planned(store: Store, nodes: Nodes) -> list[Step]:
-    """Return the steps of a scan, with the errors of nodes that cannot do it. Raises StoreError."""
-    where, _ = await _members(store)
+    """Return the steps of a scan, with the errors of nodes that cannot do it. Raises Refused, StoreError."""
+    where, offline = await _members(store)
     answers, errors = await ask(nodes, where, Discover(dry_run=True))
     steps = [Step(node, f"scan {', '.join(each.adapters) or 'nothing: no adapter'}") for node, each in answers.items()]
+    steps += (Step(node, _NOT_SCANNED) for node in offline)
     return [*steps, *(Step(node, str(_told(error)), failed=True) for node, error in errors.items())]
 
 
@@ -58,7 +62,7 @@ async def discover(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
         elif not new:
             tell(Step(node, "found no new LUN"))
     for node in offline:
-        tell(Step(node, "is offline, and finds new LUNs when it starts"))
+        tell(Step(node, _NOT_SCANNED))
     if errors:
         raise stop("scanning", {node: _told(error) for node, error in errors.items()}, tell, has_without=False)
     allowed = (await config.read(store)).configuration.wwids
@@ -67,9 +71,11 @@ async def discover(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
 
 
 async def _members(store: Store) -> tuple[list[str], list[str]]:
-    """Return the nodes that may be online, and those that are offline."""
+    """Return the nodes that may be online, and those that are offline. Raises Refused if none can be scanned."""
     members = (await store.members()).nodes
     offline = {name for name, member in members.items() if member.online is False}
+    if offline == members.keys():
+        raise Refused("nothing was scanned, because no node is online; start `pathfleet agent` on each node")
     return sorted(members.keys() - offline), sorted(offline)
 
 

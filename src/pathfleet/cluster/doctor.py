@@ -39,6 +39,7 @@ log = logging.getLogger(__name__)
 Ask = Callable[[str], Awaitable[NodeFacts]]
 
 _UNEXAMINED_LIMIT = 50
+_NO_NODES = "no node has reported yet; start `pathfleet agent` on each, or run `pathfleet doctor --node`"
 REASON_LIMIT = 400
 
 
@@ -113,7 +114,7 @@ async def _stored(store: Store, seen: Live | None, now: Callable[[], float]) -> 
 
 async def _ask(ask: Ask, columns: Mapping[str, Column]) -> tuple[dict[str, NodeFacts], list[Unexamined]]:
     """Get the facts of every node that may be online. The name comes from the request, not from the reply."""
-    unexamined: list[Unexamined] = []
+    unexamined = [] if columns else [Unexamined("all nodes", _NO_NODES)]
     for node, each in columns.items():
         if each.online is False or each.spoke_at is None:
             why = each.doubt or "no report yet; start `pathfleet agent` there"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from pathlib import Path
@@ -58,8 +59,8 @@ class LunSeen(Struct, frozen=True, rename="kebab"):
 class LunsSeen(Struct, frozen=True, rename="kebab"):
     """All LUNs, those on the allowlist first, and all `nodes`.
 
-    `silent`: the errors of nodes whose disks are unknown. `unreported`: nodes without a complete report, which can
-    have other maps.
+    `silent`: the errors of nodes whose disks are unknown. `unreported`: nodes without a current, complete report,
+    which can have other maps.
     """
 
     nodes: list[str]
@@ -105,8 +106,13 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
     """Return the LUNs of the allowlist, of the storages, and of every node that responds. Raises StoreError."""
     allowed = (await config.read(store)).configuration.wwids
     storages = await config.users(store)
-    maps = {name: _reported(values) for name, values in (await store.all_values()).items()}
-    nodes = typed.in_order({*(await store.members()).nodes, *maps})
+    members, stored, now = (await store.members()).nodes, await store.all_values(), int(time.time())
+    online = {name: member.online for name, member in members.items()}
+    maps = {
+        name: _reported(column.judge(name, online.get(name, False), column.read(values), now))
+        for name, values in stored.items()
+    }
+    nodes = typed.in_order({*members, *maps})
 
     async def disks(node: str) -> dict[str, _Disks]:
         # summarized at once: all disks of 64 nodes with 4,000 paths each would need hundreds of megabytes
@@ -226,10 +232,10 @@ def map_names(values: Mapping[str, bytes]) -> dict[str, str]:
     return {wwid: details[wwid].name or wwid if wwid in details else wwid for wwid in maps}
 
 
-def _reported(values: Mapping[str, bytes]) -> _Maps:
-    last = column.read(values)
+def _reported(node: column.Column) -> _Maps:
+    last = node.published
     maps, native = _maps_in(last), last.nvme.report.maps if last.nvme and last.nvme.report else ()
-    return _Maps(maps.wwids.union(filter(_is_wwid, native)), maps.all)
+    return _Maps(maps.wwids.union(filter(_is_wwid, native)), maps.all and node.doubt is None)
 
 
 def _maps_in(last: column.Published) -> _Maps:

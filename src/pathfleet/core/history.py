@@ -63,6 +63,7 @@ class History(Struct, frozen=True, kw_only=True):
 
     `trouble`: why changes are missing, or are not recorded now. `names`: aliases of the LUNs by WWID.
     `unknown`: a sentence for each parameter whose name neither the cluster nor its history has.
+    `unseen`: which changes may be missing although the recording works.
     """
 
     entries: tuple[Entry, ...] = ()
@@ -70,6 +71,7 @@ class History(Struct, frozen=True, kw_only=True):
     trouble: str | None = None
     names: dict[str, str] = {}
     unknown: dict[str, str] = {}
+    unseen: tuple[str, ...] = ()
 
 
 class CopiedEntry(Struct, frozen=True):

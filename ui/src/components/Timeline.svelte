@@ -39,6 +39,7 @@
     </li>
   {/each}
 </ul>
+{#each found.unseen as text (text)}<p class="dim">{text}</p>{/each}
 <p class="dim">{t.since(moment(found.since))}</p>
 
 <style>

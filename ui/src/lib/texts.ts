@@ -605,7 +605,7 @@ export const texts = {
     lun: {
       back: "All LUNs",
       title: (name: string) => `Change ${name}`,
-      unseen: "No node has this LUN.",
+      unseen: "No node reports this LUN.",
       notAllowed: "This LUN is not on the allowlist.",
       typed: (name: string, value: string | null) => `Your change: ${name} ${value ?? "(unset)"}`,
       remove: "Remove from allowlist…",

@@ -77,6 +77,10 @@ FLAGS = {
     ),
 }
 
+OTHER_LUN = Meaning(
+    "a path leads to another LUN, so writes can destroy data", "stop the I/O of this map, and run `pathfleet doctor`"
+)
+
 #: The states of the path checker (multipath-tools, libmultipath/checkers.h).
 CHECKS = {
     "ready": Meaning("usable"),

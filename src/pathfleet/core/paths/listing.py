@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.paths import glossary
 from pathfleet.core.paths.health import (
@@ -68,7 +69,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     """A map with its health. `alias` is null if the name is the WWID. `size` is in bytes.
 
     `paths_expected` is null unless the map has fewer paths than expected. `nvme` is null unless it is an NVMe
-    namespace whose paths the kernel handles itself.
+    namespace whose paths the kernel handles itself. `other_lun`: the node found that a path leads to another LUN.
     """
 
     wwid: str
@@ -87,18 +88,21 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     path_groups: list[GroupRow]
     paths_expected: int | None = None
     nvme: NvmeRow | None = None
+    other_lun: bool = False
 
 
 class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """The maps with the worst first. `answer`: maps, no-maps, or a word of Daemon. `reason`: why there are none.
 
     NVMe namespaces are listed whatever the state of multipathd. Only then `multipathd` has its own `answer`.
+    `unchecked`: what can be wrong although no row shows it, and why.
     """
 
     answer: str
     reason: str | None
     maps: list[MapRow]
     multipathd: str | None = None
+    unchecked: tuple[str, ...] = ()
 
 
 def answer_of(daemon: Daemon, reason: str | None, verdicts: Sequence[Verdict], facts: Facts) -> Answer:
@@ -108,6 +112,15 @@ def answer_of(daemon: Daemon, reason: str | None, verdicts: Sequence[Verdict], f
     if not verdicts:
         return Answer("no-maps", "multipathd has no maps", [])
     return Answer("maps", None, worst_first(_map_row(verdict, facts) for verdict in verdicts))
+
+
+def with_other_luns(found: Answer, is_misled: Callable[[str], bool]) -> Answer:
+    """Return an answer in which the maps with a path to another LUN, by WWID, are marked and not optimal."""
+
+    def marked(row: MapRow) -> MapRow:
+        return replace(row, other_lun=True, health=Health.DEGRADED if row.health is Health.OPTIMAL else row.health)
+
+    return replace(found, maps=worst_first(marked(row) if is_misled(row.wwid) else row for row in found.maps))
 
 
 def worst_first(rows: Iterable[MapRow]) -> list[MapRow]:

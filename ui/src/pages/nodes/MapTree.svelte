@@ -20,6 +20,7 @@
     <span class="number paths">{map["paths-active"]}/{map["paths-expected"] ?? map["paths-total"]}</span>
     <strong>{map.alias ?? map.wwid}</strong>
     <span class="dim about">{about.join(" · ")}</span>
+    {#if map["other-lun"]}<span class="flags">other-lun</span>{/if}
     {#if map.flags.length}<span class="flags">{map.flags.join(", ")}</span>{/if}
   </summary>
   <div class="content">
