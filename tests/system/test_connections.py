@@ -71,6 +71,26 @@ def test_a_remote_port_that_the_kernel_gave_up_or_that_is_a_host_is_no_connectio
     assert found[0].initiator == Initiator("0x1", "fc", UP, host="host1")
 
 
+@pytest.mark.parametrize("word", ["live", "connecting"])
+@pytest.mark.parametrize("typed", ["0x200a", "0x000000000000200A"])
+def test_an_nvme_controller_over_fibre_channel_has_the_switch_of_its_remote_port(word, typed, tmp_path):
+    address = f"traddr=nn-0x2000:pn-{typed},host_traddr=nn-0x1000:pn-0x1"
+    for directory, files in {
+        "fc_host/host1": {"port_name": "0x1", "port_state": "Online", "port_id": "0x010100"},
+        "fc_remote_ports/rport-1:0-0": {
+            "port_name": "0x200a",
+            "port_state": "Online",
+            "port_id": "0x020100",
+            "roles": "NVMe Target",
+        },
+        "nvme/nvme0": {"transport": "fc", "state": word, "address": address, "subsysnqn": "nqn.box"},
+    }.items():
+        for name, text in files.items():
+            write(tmp_path, f"class/{directory}/{name}", text)
+    (found,) = Connections(Sysfs(tmp_path), interfaces=dict).read()
+    assert (found.initiator.switch, found.target.switch, found.target.node) == (1, 2, "nqn.box")
+
+
 def test_an_address_that_changes_is_read_again_after_a_minute(tmp_path: Path) -> None:
     now = 0.0
     write(tmp_path, "class/fc_host/host1/port_name", "0x1")

@@ -13,7 +13,7 @@ from pathfleet.capture.model import Capture
 from pathfleet.capture.volumes import UNNAMED
 from pathfleet.core.config.keywords import KEYWORDS
 from pathfleet.core.fabric.observation import Session, Unmapped
-from pathfleet.core.fabric.report import Initiator
+from pathfleet.core.fabric.report import Detour, Initiator, PhysicalPort
 from pathfleet.core.facts import HIDDEN, ConfFile, Disk, Holder, Lvm, LvmDevice, LvmGroup, MapFacts, NodeFacts
 from pathfleet.core.paths.maps import Map, Path, known
 from pathfleet.core.paths.nvme import Controller, Namespace, SubsystemFacts, is_namespace
@@ -223,9 +223,20 @@ class Anonymizer:
         return replace(of, initiator=self._end(of.initiator), target=self._end(of.target))
 
     def _initiator(self, of: Initiator) -> Initiator:
-        physical = of.physical and tuple(replace(each, name=self._end(each.name)) for each in of.physical)
+        of = replace(
+            of,
+            physical=of.physical and self._cables(of.physical),
+            among=of.among and self._cables(of.among),
+            detours=of.detours and tuple(map(self._detour, of.detours)),
+        )
         slot = of.slot and self._name("slot", of.slot)  # a location code has the serial number of the machine
-        return replace(of, name=self._end(of.name), fabric=self._end(of.fabric), physical=physical, slot=slot)
+        return replace(of, name=self._end(of.name), fabric=self._end(of.fabric), slot=slot)
+
+    def _cables(self, of: tuple[PhysicalPort, ...]) -> tuple[PhysicalPort, ...]:
+        return tuple(replace(each, name=self._end(each.name)) for each in of)
+
+    def _detour(self, of: Detour) -> Detour:
+        return Detour(self._end(of.interface), tuple(map(self._end, of.portals)), self._cables(of.physical))
 
     def _session(self, of: Session) -> Session:
         far = replace(of.target, name=self._end(of.target.name), node=self._end(of.target.node))

@@ -68,7 +68,9 @@ def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -
     capture = with_kernel(capture, tree, status, mounts)
     if not (daemon or "maps" in outputs or capture.namespaces or capture.trouble):
         return replace(capture, trouble="it has no output of `multipath -ll`, and no NVMe over fabrics")
-    lacks = _lacks(capture, outputs, has_disks=any(tree.real_path(f"block/{n}") for n in tree.names("block") or ()))
+    lacks = _lacks(
+        capture, outputs, tree, has_disks=any(tree.real_path(f"block/{n}") for n in tree.names("block") or ())
+    )
     capture = replace(
         capture,
         lacks=(*lacks, *(["settings"] if capture.maps and not config else [])),
@@ -158,17 +160,18 @@ def _mounts(text: str) -> tuple[Mounts, str | None]:
     return found, "the mounts are unknown" if "unreadable" in found else None
 
 
-def _lacks(capture: Capture, outputs: Outputs, *, has_disks: bool) -> list[str]:
+def _lacks(capture: Capture, outputs: Outputs, tree: Tree, *, has_disks: bool) -> list[str]:
     is_script = "daemon" in outputs
     ends = {(initiator_of(path, capture.ports), target_of(path, capture.ports)) for path in paths(*capture.luns)}
     named = {pair for pair in ends if all(pair)}
+    unlisted = (each.initiator for each in capture.sessions if not (each.initiator.fabric and tree.names("class/net")))
     lacks = {
         "maps": not is_script and "maps" not in outputs,
         "daemon": capture.rounded,
         "sizes": any(lun.sysfs not in capture.sizes for lun in capture.luns),
         "ports": ends - named,
         "links": not is_script and named - {session.pair for session in capture.sessions},
-        "cables": any(each.initiator.link is None and ip_address(each.initiator.name) for each in capture.sessions),
+        "cables": any(each.link is None and ip_address(each.name) for each in unlisted),
         "controllers": not is_script and named and capture.maps,
         "disks": not has_disks or any(disk.omitted for disk in capture.unmapped),
         "nvme": not (is_script or "nvme" in outputs or capture.namespaces),

@@ -11,7 +11,7 @@ from typing import Final
 from pathfleet.capture.model import Output
 from pathfleet.capture.tree import Tree
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.addresses import Interface
+from pathfleet.system.addresses import Interface, Route
 from pathfleet.system.ports import endpoint, ip_address
 
 _LINE_LIMIT: Final = 1024
@@ -32,9 +32,20 @@ def _script(output: Output, tree: Tree) -> None:
         kind, path, value, *_ = (*line.split(" ", 2), "", "")
         if kind == "link":
             tree.link(path, value)
+        elif kind == "route":
+            _route(path, value[:_LINE_LIMIT], tree)
         else:
             with suppress(ValueError):
                 tree.add(path, bytes.fromhex(value) if kind == "page" else value.encode())
+
+
+def _route(target: str, text: str, tree: Tree) -> None:
+    """Read the local address and the interface that were asked for, and the output of `ip route get`."""
+    if found := re.match(r"(\S+) (\S+) .*? dev (\S+)(?:.*? src (\S+))?", text):
+        source, bound = ip_address(found[1]), None if found[2] == "-" else found[2]
+        tree.routes[ip_address(target), source, bound] = Route(
+            found[3], source or ip_address(found[4]), " via " in text
+        )
 
 
 def _disks(output: Output, tree: Tree) -> None:
@@ -83,6 +94,8 @@ def _session(told: Mapping[str, str], link: str, tree: Tree) -> None:
     tree.link(f"class/iscsi_session/session{number}", link)
     tree.write(f"class/iscsi_session/session{number}", state=state, targetname=told.get("Target", ""))
     tree.write(f"class/iscsi_host/{host[1]}", ipaddress=ip_address(told.get("Iface IPaddress", "").strip("[]")) or "")
+    for key, name in (("Iface Netdev", "netdev"), ("Iface HWaddress", "hwaddress")):
+        tree.write(f"class/iscsi_host/{host[1]}", **{name: told.get(key, "").replace("<empty>", "")})
     for key, prefix in (("Current Portal", ""), ("Persistent Portal", "persistent_")):
         address, _, port = told.get(key, "").partition(",")[0].rpartition(":")
         files = {f"{prefix}address": address.strip("[]"), f"{prefix}port": port}
@@ -112,10 +125,20 @@ def _interface(head: re.Match[str], tree: Tree) -> None:
     tree.write(f"class/net/{name}", carrier=str(int("LOWER_UP" in flags)))
     if master := re.search(r" master (\S+)", head.string):
         tree.add(f"class/net/{master[1]}/lower_{name}")
-    if below and not re.match(r"veth|fw(ln|pr)", name):  # a veth names its peer
+    if below and re.fullmatch(r"if[0-9]+", below):  # its peer is in another network namespace
+        tree.write(f"class/net/{name}", iflink=below[2:])
+    elif below and not re.match(r"veth|fw(ln|pr)", name):  # a veth names its peer
         tree.add(f"class/net/{name}/lower_{below}")
-    elif re.match(r"e[nm]|eth|ib|nic|p[0-9]", name):
+    elif re.match(r"e[nm]|eth|ib|nic|p[0-9]", name) or _has_queue(head):
         tree.add(f"class/net/{name}/device")
+    elif "POINTOPOINT" in flags:
+        tree.write(f"class/net/{name}", type="none")
+
+
+def _has_queue(head: re.Match[str]) -> bool:
+    """Return whether an interface queues packets, as hardware with any name does. So do those of guests."""
+    is_virtual = head[2] or "POINTOPOINT" in head[3] or re.match(r"tap|vnet|vif|ifb", head[1])
+    return not is_virtual and bool(re.search(r" qdisc (?:mq|fq|pfifo_fast)", head.string))
 
 
 #: By subject, in the order in which they must run.

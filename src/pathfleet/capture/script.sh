@@ -60,6 +60,37 @@ other_names() {
     done
 }
 
+# route TARGET SOURCE INTERFACE: ask the kernel once for each. This sends no packet.
+route() {
+    case $asked in *" $1/$2/$3 "*) return ;; esac
+    asked="$asked$1/$2/$3 "
+    echo route "$1" "${2:--}" "${3:--}" $(ip route get "$1" ${2:+from "$2"} ${3:+oif "$3"})
+}
+
+# field NAME: of the address of an NVMe controller
+field() {
+    value=,$address,
+    case $value in *,"$1"=*) value=${value#*,"$1"=} value=${value%%,*} ;; *) value= ;; esac
+}
+
+routes() {
+    asked=' '
+    for controller in class/nvme/*; do
+        read -r address <"$controller/address" || continue
+        case $address in traddr=nn-*) continue ;; traddr=*) ;; *) continue ;; esac
+        field traddr; far=$value
+        field host_traddr; near=$value
+        field src_addr; near=${near:-$value}
+        field host_iface; route "$far" "$near" "$value"
+    done
+    for session in class/iscsi_session/*; do
+        resolve "$session" >/dev/null || continue
+        host=${real%%/session*}
+        read -r near <"class/iscsi_host/${host##*/}/ipaddress" &&
+            read -r far <"class/iscsi_connection/connection${session##*/session}:0/address" && route "$far" "$near" ''
+    done
+}
+
 sysfs() {
     targets=' '
     for disk in block/*; do
@@ -87,7 +118,7 @@ sysfs() {
     class sas_device sas_address
     class sas_phy sas_address
     class scsi_host sgid dgid
-    class net carrier operstate
+    class net carrier operstate ifindex iflink type
     class nvme state transport address cntrltype subsysnqn hostnqn hostid model ctrl_loss_tmo fast_io_fail_tmo
     class nvme-subsystem iopolicy
     names class/net/*/lower_* class/net/*/device class/srp_host/*/* class/iscsi_host/*/../../../net/*
@@ -95,6 +126,7 @@ sysfs() {
     for path in class/nvme/*/nvme*c*n*; do
         values "$path" ana_state ana_grpid wwid size nsid ro
     done
+    routes
 }
 
 # Print a file of multipath without its comments and reservation keys. Its lines keep their numbers.

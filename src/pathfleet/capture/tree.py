@@ -11,8 +11,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.addresses import Interface
-from pathfleet.system.ports import ip_address
+from pathfleet.system.addresses import Interface, Route
+from pathfleet.system.ports import host_of
 from pathfleet.system.sysfs import Sysfs
 
 _PATH_LIMIT: Final = 512
@@ -36,7 +36,7 @@ class Unwatched(Sysfs):
 
     def facing(self, target: str | None) -> str | None:
         """Return the node's address in the network of a target port, if it has exactly one."""
-        far = ip_address((target or "").rpartition("@")[2].rpartition(":")[0].strip("[]"))
+        far = host_of(target)
         near = [
             address
             for address, interface in self.interfaces.items()
@@ -55,6 +55,12 @@ class Tree(Unwatched):
         self._names = defaultdict[str, set[str]](set)
         #: The WWIDs of disks, if they are known from elsewhere.
         self.wwids: dict[str, str] = {}
+        #: By target, local address and bound interface.
+        self.routes: dict[tuple[str | None, ...], Route] = {}
+
+    def route(self, target: str, source: str | None = None, interface: str | None = None) -> Route | None:
+        """Return the route to an IP address, if the source has it."""
+        return self.routes.get((target, source, interface))
 
     def wwid(self, disk: str) -> str | None:
         """Return the WWID of a disk as udev names it."""

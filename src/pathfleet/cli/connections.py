@@ -96,6 +96,10 @@ def _further(found: FabricReport) -> Iterator[str]:
     for port in found.initiators:
         if port.physical:
             yield f"{port.name} uses " + ", ".join(f"{each.name} (link {each.link or '?'})" for each in port.physical)
+        if port.among is not None:
+            yield f"{port.name} may use {', '.join(each.name for each in port.among) or 'any interface'}"
+        for detour in port.detours or ():
+            yield f"{port.name} reaches {listed(detour.portals)} through {detour.interface}"
     for disk in found.bare:
         near, far, _ = found.nexuses[disk.over]
         users = ", ".join(disk.users) or "an unknown program"

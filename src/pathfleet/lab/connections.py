@@ -11,6 +11,7 @@ from pathfleet.core.paths.ports import Port
 from pathfleet.lab import identity
 from pathfleet.lab.devices import Path
 from pathfleet.lab.fabric import Access, Fabric, Nexus
+from pathfleet.lab.fabric import interface_name as interface_name  # noqa: PLC0414 - importable from here too
 from pathfleet.lab.kernel import Kernel
 
 
@@ -99,11 +100,6 @@ def initiator_of(fabric: Fabric, nexus: Nexus) -> Initiator:
     )
     network = port.switch or port.to if port.iscsi == "tcp" else None
     return Initiator(name, nexus.transport, link, network, adapter=adapter, physical=physical)
-
-
-def interface_name(nexus: Nexus, component: str) -> str:
-    """Return the name of a network interface on its host."""
-    return component.removeprefix(f"{nexus.host}-")
 
 
 def initiator_name(nexus: Nexus) -> str:

@@ -313,3 +313,8 @@ def _zoned(topology: Topology, initiator: set[str], target: set[str]) -> bool:
     return not topology.zones or any(
         not initiator.isdisjoint(zone.members) and not target.isdisjoint(zone.members) for zone in topology.zones
     )
+
+
+def interface_name(nexus: Nexus, component: str) -> str:
+    """Return the name of a network interface on its host."""
+    return component.removeprefix(f"{nexus.host}-")

@@ -14,7 +14,7 @@ from msgspec import Struct
 from pathfleet.core.paths.nvme import SERVING
 from pathfleet.lab import identity
 from pathfleet.lab.clock import Clock
-from pathfleet.lab.fabric import Access, Change, Fabric, LiveLun, Nexus
+from pathfleet.lab.fabric import Access, Change, Fabric, LiveLun, Nexus, interface_name
 from pathfleet.system.uevents import Uevent
 
 _ANA = {Access.STANDBY: "inaccessible", Access.UNAVAILABLE: "persistent-loss"}
@@ -181,7 +181,8 @@ def _of_namespace(lun: LiveLun, head: Head) -> dict[str, str]:
 def _of_controller(nexus: Nexus, controller: _Controller) -> dict[str, str]:
     address, _, port = nexus.target.address.rpartition(":")
     array, is_live = nexus.array, controller.lost_at is None
-    source = f",src_addr={nexus.initiator.address}" if is_live else ""
+    source = f",host_iface={interface_name(nexus, nexus.initiator.name)}"
+    source += f",src_addr={nexus.initiator.address}" if is_live else ""
     return {
         "transport": "tcp",
         "cntrltype": "io",

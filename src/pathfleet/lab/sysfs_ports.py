@@ -1,7 +1,7 @@
 """What sysfs has of a simulated host's ports and sessions.
 
 Names and values follow Linux 6.1: scsi_transport_{fc,sas,iscsi}.c, lpfc, iscsi_tcp.c, be2iscsi, iscsi_iser.c, and
-net/core. A file that the kernel answers with an error is empty here.
+net/core. A file that the kernel answers with an error is empty here. Each TCP connection is bound to its interface.
 """
 
 from __future__ import annotations
@@ -84,6 +84,7 @@ def write_session(tree: Entries, nexus: Nexus, session: Session) -> None:
     else:
         address, port = _split(nexus.target.address)
         told = f"traddr={address},trsvcid={port},host_traddr={nexus.initiator.address}"
+        told += f",host_iface={interface_name(nexus, nexus.initiator.name)}"
         state = "live" if is_up else "connecting"
         _class(tree, remote, "nvme", transport="tcp", address=told, subsysnqn=nexus.node, state=state)
 
@@ -93,7 +94,8 @@ def _write_addresses(tree: Entries, nexus: Nexus, session: Session) -> None:
     is_up, near = session.state == UP, session.initiator.name
     host = f"{_host(nexus)}/iscsi_host/host{nexus.instance}"
     if nexus.initiator.iscsi == "tcp":
-        _class(tree, host, ipaddress=near if is_up else "", netdev="(null)", hwaddress="(null)")
+        bound = interface_name(nexus, nexus.initiator.name)
+        _class(tree, host, ipaddress=near if is_up else "", netdev=bound, hwaddress="(null)")
     elif nexus.initiator.iscsi == "iser":
         _class(tree, host, netdev=near if nexus.initiator.nics else "(null)", hwaddress="(null)")
     address, port = _split(nexus.target.address)

@@ -1,4 +1,4 @@
-"""The IP addresses of this node with their interfaces and networks, by netlink (rtnetlink(7)). Needs no privilege."""
+"""The IP addresses of this node with their interfaces and routes, by netlink (rtnetlink(7)). Needs no privilege."""
 
 from __future__ import annotations
 
@@ -16,6 +16,10 @@ _ATTRIBUTE = struct.Struct("=HH")  # rtattr
 _RTM_NEWADDR, _RTM_GETADDR, _NLMSG_DONE = 20, 22, 3
 _REQUEST_DUMP = 0x301
 _IFA_ADDRESS, _IFA_LOCAL = 1, 2
+_ROUTE = struct.Struct("=BBBBBBBBI")  # rtmsg
+_INDEX = struct.Struct("=I")
+_RTM_NEWROUTE, _RTM_GETROUTE, _REQUEST = 24, 26, 1
+_RTA_DST, _RTA_SRC, _RTA_OIF, _RTA_GATEWAY, _RTA_PREFSRC, _RTA_VIA = 1, 2, 4, 5, 7, 18
 
 
 class Interface(Struct, frozen=True):
@@ -25,12 +29,46 @@ class Interface(Struct, frozen=True):
     network: str
 
 
-def interfaces() -> dict[str, Interface]:
-    """Return the interface of each address. Raises OSError."""
+class Route(Struct, frozen=True):
+    """The interface through which packets leave, and the local address that the kernel chooses for them."""
+
+    interface: str
+    source: str | None = None
+    has_gateway: bool = False
+
+
+def route(target: str, source: str | None = None, interface: str | None = None) -> Route | None:
+    """Return the route as `ip route get` does, None without one. Sends no packet. Raises OSError, ValueError."""
+    far = ipaddress.ip_address(target)
+    family = socket.AF_INET if far.version == 4 else socket.AF_INET6
+    asked = {
+        _RTA_DST: far.packed,
+        _RTA_SRC: socket.inet_pton(family, source) if source else b"",
+        _RTA_OIF: _INDEX.pack(socket.if_nametoindex(interface)) if interface else b"",
+    }
+    body = _ROUTE.pack(family, far.max_prefixlen, far.max_prefixlen if source else 0, 0, 0, 0, 0, 0, 0)
+    body += b"".join(_ATTRIBUTE.pack(_ATTRIBUTE.size + len(data), kind) + data for kind, data in asked.items() if data)
+    with _asking(_RTM_GETROUTE, _REQUEST, body) as kernel:
+        kind, message = next(_messages(kernel.recv(1 << 16)))
+    told = dict(_attributes(message[_ROUTE.size :])) if kind == _RTM_NEWROUTE else {}
+    if _RTA_OIF not in told:
+        return None
+    chosen = socket.inet_ntop(family, told[_RTA_PREFSRC]) if _RTA_PREFSRC in told else None
+    name = socket.if_indextoname(*_INDEX.unpack(told[_RTA_OIF]))
+    return Route(name, source or chosen, _RTA_GATEWAY in told or _RTA_VIA in told)
+
+
+@contextlib.contextmanager
+def _asking(kind: int, flags: int, body: bytes) -> Iterator[socket.socket]:
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, socket.NETLINK_ROUTE) as kernel:
         kernel.settimeout(1.0)
-        body = _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)
-        kernel.send(_HEADER.pack(_HEADER.size + len(body), _RTM_GETADDR, _REQUEST_DUMP, 1, 0) + body)
+        kernel.send(_HEADER.pack(_HEADER.size + len(body), kind, flags, 1, 0) + body)
+        yield kernel
+
+
+def interfaces() -> dict[str, Interface]:
+    """Return the interface of each address. Raises OSError."""
+    with _asking(_RTM_GETADDR, _REQUEST_DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)) as kernel:
         found: dict[str, Interface] = {}
         while True:
             for kind, message in _messages(kernel.recv(1 << 16)):

@@ -8,17 +8,19 @@ from __future__ import annotations
 
 import re
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.observation import Session, Unmapped, distinct
-from pathfleet.core.fabric.report import DOWN, UNTOLD, UP, Initiator, PhysicalPort, Target
+from pathfleet.core.fabric.report import DOWN, UNTOLD, UP, Initiator, Target, portal_of
 from pathfleet.core.paths.nvme import CONTROLLER_STATES, LIVE
 from pathfleet.system import addresses
 from pathfleet.system.addresses import Interface
-from pathfleet.system.ports import ip_address, pci_function, port_group
+from pathfleet.system.cables import Cables, Flow, are_down
+from pathfleet.system.ports import nvme_fields, pci_function, port_group
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.unmapped import UnmappedDisks
 
@@ -31,10 +33,11 @@ _FC_SESSION: Final = {"Online": UP, "Marginal": UP, "Blocked": DOWN, "Offline": 
 _FC_DIRECT: Final = {"Point-To-Point": True, "LPort": True, "NPort": False, "NLPort": False, "NPIV": False}
 _OFFLOAD_LINK: Final = {"LINK UP": UP, "LINK DOWN": DOWN}
 _DISCOVERY: Final = "nqn.2014-08.org.nvmexpress.discovery"
-#: The kernel stacks network interfaces no deeper (MAX_NEST_DEV).
-_DEPTH: Final = 8
 #: Classes of sysfs, and the attribute with the state of each member.
 _STATES: Final = {"fc_host": "port_state", "fc_remote_ports": "port_state", "iscsi_session": "state", "nvme": "state"}
+
+#: The TCP connections by their local address. RDMA uses the device that has the address, whatever the routes are.
+_Flows = dict[str, set[Flow]]
 
 
 class Connections:
@@ -49,10 +52,8 @@ class Connections:
     ) -> None:
         self._sysfs = sysfs
         self._clock = clock
-        self._read_interfaces = interfaces
-        self._interfaces: dict[str, Interface] = {}
+        self._cables = Cables(sysfs, interfaces, self._adapter)
         self._kept: dict[str, str | None] = {}
-        self._below: dict[str, list[str]] = {}
         self._states: dict[str, dict[str, str]] = {kind: {} for kind in _STATES}
         self._read_again = 0.0
         self._slots: dict[str | None, str] = {}
@@ -67,20 +68,22 @@ class Connections:
         if states != self._states or self._clock() >= self._read_again:
             self.forget()
         self._states = states
-        return distinct((*self._fc(), *self._iscsi(), *self._nvme()))
+        flows: _Flows = defaultdict(set)
+        sessions = distinct((*self._fc(), *self._iscsi(flows), *self._nvme(flows)))
+        ports = {each.initiator for each in sessions if each.initiator.name in flows}
+        routed = {port: found for port in ports if (found := self._cables.routed(port, flows[port.name])) is not port}
+        if not routed:
+            return sessions
+        return tuple(replace(each, initiator=routed.get(each.initiator, each.initiator)) for each in sessions)
 
     def forget(self) -> None:
         """Read everything again the next time: a port may have another address now."""
         self._kept.clear()
-        self._below.clear()
+        self._cables.forget()
         slots = self._sysfs.names("bus/pci/slots") or ()
         self._slots = {self._sysfs.text(f"bus/pci/slots/{each}/address"): each for each in slots}
         self._sysfs.forget_closed()
         self._read_again = self._clock() + _KEEP_SECONDS
-        try:
-            self._interfaces = self._read_interfaces()
-        except OSError:
-            self._interfaces = {}
 
     def port_group(self, device: str) -> int | None:
         """Return the target port group over which a path device reaches its LUN."""
@@ -89,9 +92,9 @@ class Connections:
     def current(self, port: Initiator) -> Initiator:
         """Return what can be read now of a port that has no session."""
         found = self._initiator(port.name, port.transport)
-        if found.link is None and port.physical:  # an interface that is down can lose its address
-            physical = tuple(replace(each, link=self._carrier(each.name)) for each in port.physical)
-            return replace(found, link=DOWN if _are_down(physical) else None, physical=physical)
+        if found.link is None and port.physical and not found.fabric:  # an interface that is down can lose its address
+            physical = self._cables.relinked(port.physical)
+            return replace(found, link=DOWN if are_down(physical) else None, physical=physical, among=None)
         if found.link is None and port.transport == "iscsi":  # an offloading card keeps its host
             for host in self._listed("iscsi_host"):
                 if port.name in (self._slow("iscsi_host", host, name) for name in ("hwaddress", "ipaddress")):
@@ -146,7 +149,7 @@ class Connections:
             name, "fc", link, self._slow("fc_host", host, "fabric_name"), domain, adapter, direct, host=host, slot=slot
         )
 
-    def _iscsi(self) -> Iterator[Session]:
+    def _iscsi(self, flows: _Flows) -> Iterator[Session]:
         ports: dict[str, Initiator] = {}
         for session, word in self._states["iscsi_session"].items():
             host = re.search(r"/(host[0-9]+)/", self._link(f"class/iscsi_session/{session}") or "")
@@ -154,7 +157,14 @@ class Connections:
             far = self._keep(f"{session}/far", self._sysfs.iscsi_portal, session)
             if host and near and far:
                 port = ports[near] = ports.get(near) or self._iscsi_port(near, host[1])
+                # iscsid tells the kernel by which of these it bound the socket, and the address follows from that
+                if self._keep(f"{session}/bound", self._binding, host[1]) == "":
+                    flows[near].add(Flow(portal_of(far)))
                 yield Session(port, Target(far, far.rpartition("@")[0]), UP if word == "LOGGED_IN" else DOWN)
+
+    def _binding(self, host: str) -> str:
+        told = (self._sysfs.attribute("iscsi_host", host, name) for name in ("netdev", "hwaddress"))
+        return next((each for each in told if each and each != "default"), "")
 
     def _iscsi_port(self, name: str, host: str) -> Initiator:
         port = self._initiator(name, "iscsi")
@@ -163,9 +173,11 @@ class Connections:
         link = _OFFLOAD_LINK.get(self._sysfs.attribute("iscsi_host", host, "port_state") or "")
         card = self._adapter(f"class/iscsi_host/{host}")  # software has a host for each session
         adapter = port.adapter or card
+        if card and not port.fabric:  # the card has the address
+            port = replace(port, among=None)
         return replace(port, link=link, adapter=adapter, host=card and host, slot=self._slot_name(adapter))
 
-    def _nvme(self) -> Iterator[Session]:
+    def _nvme(self, flows: _Flows) -> Iterator[Session]:
         for controller, word in self._states["nvme"].items():
             subsystem = self._slow("nvme", controller, "subsysnqn")
             if subsystem == _DISCOVERY or self._slow("nvme", controller, "cntrltype") == "discovery":
@@ -173,6 +185,9 @@ class Connections:
             port = self._sysfs.nvme_ports(f"class/nvme/{controller}")
             if port.initiator and port.target and port.transport:
                 near = self._initiator(port.initiator, port.transport)
+                if port.transport == "nvme-tcp":
+                    fields = nvme_fields(self._slow("nvme", controller, "address") or "")
+                    flows[near.name].add(Flow(port.target, fields.get("host_iface"), "host_traddr" in fields))
                 state = UP if word == LIVE else DOWN if word in CONTROLLER_STATES else UNTOLD
                 yield Session(near, Target(port.target, subsystem), state)
 
@@ -181,36 +196,8 @@ class Connections:
         if transport.endswith("fc"):
             hosts = (host for host in map(self._fc_host, self._states["fc_host"]) if host and host.name == name)
             return replace(next(hosts, Initiator(name, transport)), transport=transport)
-        interface = self._interfaces.get(ip_address(name) or "")
-        top = interface.name if interface else name
-        if top not in self._below:
-            self._below[top] = sorted({*self._physical(top, _DEPTH)})
-        physical = tuple(
-            PhysicalPort(each, self._carrier(each), self._adapter(f"class/net/{each}")) for each in self._below[top]
-        )
-        # a bridge keeps its carrier while a guest is attached
-        link = DOWN if _are_down(physical) else self._carrier(top)
-        adapters = {each.adapter for each in physical}
-        adapter = adapters.pop() if len(adapters) == 1 else None
-        network = interface.network if interface else None
-        slot = self._slot_name(adapter)
-        return Initiator(name, transport, link, network, adapter=adapter, physical=physical or None, slot=slot)
-
-    def _physical(self, interface: str, depth: int) -> Iterator[str]:
-        """Yield the interfaces with hardware below a VLAN, a bond or a bridge, or the interface itself."""
-        entries = self._sysfs.names(f"class/net/{interface}") or ()
-        lower = [entry.removeprefix("lower_") for entry in entries if entry.startswith("lower_")]
-        if not lower and "device" in entries:
-            yield interface
-        for each in lower if depth else ():
-            yield from self._physical(each, depth - 1)
-
-    def _carrier(self, interface: str) -> str | None:
-        # `carrier` cannot be read while the interface is turned off
-        word = self._sysfs.attribute("net", interface, "carrier") or self._sysfs.attribute(
-            "net", interface, "operstate"
-        )
-        return {"1": UP, "0": DOWN, "down": DOWN}.get(word or "")
+        port = self._cables.port(name, transport)
+        return replace(port, slot=self._slot_name(port.adapter))
 
     def _adapter(self, path: str) -> str | None:
         return _slot(self._link(path))
@@ -232,10 +219,6 @@ class Connections:
 
     def _listed(self, kind: str) -> tuple[str, ...]:
         return self._sysfs.names(f"class/{kind}") or ()
-
-
-def _are_down(physical: tuple[PhysicalPort, ...]) -> bool:
-    return {each.link for each in physical} == {DOWN}
 
 
 def _slot(path: str | None) -> str | None:

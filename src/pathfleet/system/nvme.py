@@ -142,6 +142,8 @@ class Namespaces:
         ends = [fields.get(key, "") for key in ("traddr", "trsvcid", "host_traddr", "host_iface")]
         association = Association(transport, nqn, *[*ends, text("hostnqn"), text("hostid")])
         port, before = nvme_port(transport, address), self._listed.get(name)
+        if not port.initiator:
+            port = self._sysfs.nvme_ports(f"class/nvme/{name}")
         if before and before.controller.association == association:
             port = completed(port, before.port)  # `src_addr` is missing while the controller reconnects
         entries = self._sysfs.names(f"class/nvme/{name}")

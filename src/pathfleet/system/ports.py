@@ -48,11 +48,21 @@ def nvme_port(transport_word: str | None, address: str) -> Port:
         return Port(transport)
     if transport == "nvme-pcie":
         return Port(transport, None, address or None)
-    fields = dict(field.strip().partition("=")[::2] for field in address.split(","))
+    fields = nvme_fields(address)
     initiator, target = fields.get("host_traddr") or fields.get("src_addr"), fields.get("traddr")
     if transport == "nvme-fc":
         return Port(transport, _wwpn(initiator), _wwpn(target))
     return Port(transport, initiator or None, endpoint(target, fields.get("trsvcid")) if target else None)
+
+
+def nvme_fields(address: str) -> dict[str, str]:
+    """Return the fields in the address of an NVMe controller."""
+    return dict(field.strip().partition("=")[::2] for field in address.split(","))
+
+
+def host_of(target: str | None) -> str | None:
+    """Return the IP address in the name of a target port."""
+    return ip_address((target or "").rpartition("@")[2].rpartition(":")[0].strip("[]"))
 
 
 def endpoint(address: str, port: str | None) -> str:
@@ -99,4 +109,4 @@ def is_complete(port: Port) -> bool:
 
 def _wwpn(address: str | None) -> str | None:
     match = _WWPN.search(address or "")
-    return match[1] if match else None
+    return hex(int(match[1], 16)) if match else None  # the admin can type it in another form than sysfs has

@@ -8,17 +8,31 @@ from __future__ import annotations
 
 import os
 import re
+import socket
 import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from pathlib import Path
 
 from msgspec import Struct
 
 from pathfleet.core.paths.dmstatus import name_of, unmangled, wwid_of
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.ports import by_parent, completed, endpoint, ip_address, is_complete, nvme_port, pci_function
+from pathfleet.system import addresses
+from pathfleet.system.addresses import Route
+from pathfleet.system.ports import (
+    by_parent,
+    completed,
+    endpoint,
+    host_of,
+    ip_address,
+    is_complete,
+    nvme_fields,
+    nvme_port,
+    pci_function,
+)
 
 _SECTOR_BYTES = 512  # the unit of every `size` in sysfs, independent of the device's sectors
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK
@@ -67,6 +81,8 @@ class Sysfs:
         #: The last addresses of sessions and controllers by their directory, and how often one changed.
         self._addresses: dict[tuple[str, str], str] = {}
         self._moves = 0
+        #: The live controllers whose local address was taken from a route.
+        self._routed: set[tuple[str, str]] = set()
 
     def ports(self, devices: Iterable[str]) -> dict[str, Port]:
         """Return the port of each path device (`sda`, `nvme0n1`) that exists, and forget all others.
@@ -206,8 +222,37 @@ class Sysfs:
 
     def nvme_ports(self, controller: str) -> Port:
         """Return the ports of the NVMe controller in this directory."""
-        port = nvme_port(self.text(f"{controller}/transport"), self.text(f"{controller}/address") or "")
-        return Port(port.transport, self._last(controller, port.target or "", port.initiator), port.target)
+        address = self.text(f"{controller}/address") or ""
+        port = nvme_port(self.text(f"{controller}/transport"), address)
+        initiator = port.initiator
+        if not initiator and port.target and port.transport in ("nvme-rdma", "nvme-tcp"):
+            initiator = self._source((controller, port.target), nvme_fields(address))
+        return Port(port.transport, self._last(controller, port.target or "", initiator), port.target)
+
+    def _source(self, key: tuple[str, str], fields: dict[str, str]) -> str | None:
+        """Return a new local address of a controller that tells none: RDMA, and TCP before Linux 6.1.
+
+        A connection keeps the address that its route had. While it is down, the route may be only the default one.
+        """
+        is_live = self.text(f"{key[0]}/state") == "live"
+        if not is_live:
+            self._routed.discard(key)
+        if key in self._routed or (key in self._addresses and not is_live) or not (target := host_of(key[1])):
+            return None
+        route = self.route(target, None, fields.get("host_iface"))
+        if route and route.source and is_live:
+            self._routed.add(key)
+        return route.source if route and (is_live or not route.has_gateway) else None
+
+    def route(self, target: str, source: str | None = None, interface: str | None = None) -> Route | None:
+        """Return the route to an IP address. None: there is none, or this sysfs is of another network namespace."""
+        with suppress(OSError, ValueError):
+            found = addresses.route(target, source, interface)
+            if found and self.attribute("net", found.interface, "ifindex") == str(
+                socket.if_nametoindex(found.interface)
+            ):
+                return found
+        return None
 
     def iscsi_initiator(self, host: str, session: str) -> str | None:
         """Return the initiator port of an iSCSI session: its address, or its interface if the driver has none."""
@@ -250,6 +295,7 @@ class Sysfs:
         for key in [*self._addresses]:
             if not (self.root / key[0]).exists():
                 del self._addresses[key]
+                self._routed.discard(key)
 
     def _sas_initiator(self, parents: list[str]) -> str | None:
         # the initiator port is the first port below the host; its phys are next to the attached device

@@ -13,6 +13,8 @@ from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, LunGroup, Part, UsedDisk, members, union
 from pathfleet.core.fabric.naming import disk_use, gap_name, listed
 from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
+from pathfleet.core.fabric.report import portal_of
+from pathfleet.core.fabric.unseen import UnseenCables
 from pathfleet.core.fabric.users import LISTED, AffectedUser, Fate, affected_users, caveats, incomplete, sentences
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
@@ -25,6 +27,9 @@ _UNSEEN: Final = {
     "switch": "the remaining paths run between other switches, and may cross this one",
     "switch-link": "the remaining paths run between other switches, and may use this link",
 }
+_UNSEEN_CABLE: Final = (
+    "the remaining paths may use the same cable; Open vSwitch, a tunnel or an unknown route hides it"
+)
 
 
 Answer = Literal["yes", "without-spare", "no", "cannot-tell"]
@@ -179,6 +184,8 @@ class _Paths:
             for (node, name), port in graph.initiators.items()
             if port.physical
         ]
+        self._addresses += _detoured(graph)
+        self.unseen = UnseenCables(graph)
 
     def through(self, parts: Sequence[Part]) -> int:
         """Return the connections that need these parts, also those of other addresses on the same cables."""
@@ -202,6 +209,15 @@ class _Paths:
         return next((part.id for part in self._parts_of[next(members(paths))] if not paths & ~part.through), "")
 
 
+def _detoured(graph: Graph) -> Iterator[tuple[set[tuple[str, str]], int]]:
+    """Yield the interfaces through which connections of other ports leave, each with these connections."""
+    for (node, name), port in graph.initiators.items():
+        for detour in (each for each in port.detours or () if each.physical):
+            own = members(graph.parts[f"host-port:{node}/{name}"].through)
+            over = union(1 << each for each in own if portal_of(graph.connections[each].target) in detour.portals)
+            yield {(node, each.name) for each in carriers(detour)}, over
+
+
 class _Removal:
     """Parts that are taken out. `of` has groups of LUNs by what they lose, each with the part that they depend on."""
 
@@ -212,10 +228,12 @@ class _Removal:
         self._with_held = [*parts, *held]
         self.own = paths.through(parts)
         self.removed = paths.through(self._with_held) if held else self.own
-        self._at_worst = self.removed | union(part.maybe for part in self._with_held)
+        self._at_worst = (
+            self.removed | union(part.maybe for part in self._with_held) | paths.unseen.beside(self._with_held)
+        )
         # LUNs that only the maintenance concerns do not count, but two interfaces of a bond take it out together
         together = self.removed & ~paths.through(held) if held else 0
-        self._touched = self.own | together | union(part.maybe for part in parts)
+        self._touched = self.own | together | union(part.maybe for part in parts) | paths.unseen.beside(parts)
         self._absent = self._leaving | {part.name for _, part in graph.held if part.kind == "node"}.intersection(
             unknown
         )
@@ -249,8 +267,9 @@ class _Removal:
         elif works & self.removed and not left & sound:
             self.of["lost" if not left else "unsteady" if left & ~group.standby else "standby"].append((group, ""))
         elif works & self._at_worst and not sure:
-            self.doubts[next(_UNSEEN[part.kind] for part in self._with_held if part.maybe & left)].add(group.node)
-        elif (through := self._paths.shared(sure or left)) or not sure:
+            reasons = (_UNSEEN[part.kind] for part in self._with_held if part.maybe & left)
+            self.doubts[next(reasons, _UNSEEN_CABLE)].add(group.node)
+        elif (through := self._paths.shared(sure or left)) or not sure or self._paths.unseen.may_share(sure):
             self.of["single"].append((group, through))
         elif works & self.removed:
             self.of["reduced"].append((group, ""))

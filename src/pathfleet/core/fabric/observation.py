@@ -111,8 +111,10 @@ def distinct(sessions: Iterable[Session]) -> tuple[Session, ...]:
     """Return one session for each pair of ports, in their order. It is up if any of the pair's sessions is."""
     found: dict[Pair, Session] = {}
     for session in sessions:
-        if session.state == UP or session.pair not in found:
-            found[session.pair] = session
+        if (before := found.setdefault(session.pair, session)) is not session:
+            # only the remote port of an NVMe/FC controller has the switch
+            best, other = (session, before) if session.state == UP else (before, session)
+            found[session.pair] = replace(best, target=_completed(best.target, other.target))
     return tuple(found[pair] for pair in sorted(found))
 
 
@@ -252,18 +254,28 @@ def _known(
     targets = {name: before.targets.get(name) or Target(name) for _, name in states}
     for session in sessions:
         near, far = session.pair
-        initiators[near] = _completed(session.initiator, initiators[near])
+        initiators[near] = _followed(session.initiator, initiators[near])
         targets[far] = _completed(session.target, targets[far])
     for port in ports:
         if last := initiators.get(port.name):
-            initiators[port.name] = _completed(replace(port, transport=last.transport), last)
+            initiators[port.name] = _followed(replace(port, transport=last.transport), last)
     initiators |= {name: replace(port, fabric=None, switch=None) for name, port in initiators.items() if port.direct}
     return Known(initiators, targets, by_object(frozenset, {wwid: paths for wwid, paths in luns.items() if paths}))
 
 
 def _without_link(port: Initiator) -> Initiator:
-    physical = port.physical and tuple(replace(each, link=None) for each in port.physical)
-    return replace(port, link=None, physical=physical)
+    physical, among = (of and tuple(replace(each, link=None) for each in of) for of in (port.physical, port.among))
+    return replace(port, link=None, physical=physical, among=among, detours=None)
+
+
+def _followed(now: Initiator, before: Initiator) -> Initiator:
+    """Return a port with what was known of it. It keeps its former cables only while it has lost its interface."""
+    found = _completed(now, before)
+    if now.fabric or now.physical or now.among:
+        cables = now.physical, now.among
+    else:
+        cables = found.physical, before.among if before.fabric or before.physical else found.among
+    return found if cables == (found.physical, found.among) else replace(found, physical=cables[0], among=cables[1])
 
 
 def _completed(now: AnyPort, before: AnyPort) -> AnyPort:

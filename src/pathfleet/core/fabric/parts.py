@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.fabric.membership import DIRECT
-from pathfleet.core.fabric.report import DOWN, Initiator, PhysicalPort, Target, portal_of
+from pathfleet.core.fabric.report import DOWN, Detour, Initiator, PhysicalPort, Target, portal_of
 
 #: From the likeliest to break to the least likely.
 KINDS: Final = (
@@ -75,7 +75,7 @@ class Part(Struct, frozen=True):
         return (self.of or self.name) if self.kind in (*AT_NODE, "connection", "access") else None
 
 
-def carriers(port: Initiator) -> Sequence[PhysicalPort]:
+def carriers(port: Initiator | Detour) -> Sequence[PhysicalPort]:
     """Return the network interfaces of which an address needs one: those with link, or else all."""
     return [each for each in port.physical or () if each.link != DOWN] or port.physical or ()
 
@@ -102,7 +102,9 @@ def parts_of(
             first[key] |= bit
         group = target.group if len(groups[array]) > 1 else None
         far = (*_far(connection, array), *_behind(target, group, array), *_switches(port, target, letter))
-        for key in {*near, *far}:
+        detours = (each for each in port.detours or () if portal_of(target.name) in each.portals)
+        beside = [key for each in detours for key in _below(connection.node, each) if key in shared]
+        for key in {*near, *far, *beside}:
             through[key] |= bit
         if group is None:
             unseen["controller", array] |= bit
@@ -136,11 +138,12 @@ def _near(node: str, port: Initiator, letter: str) -> Iterator[_Key]:
         yield "switch", str(port.switch), letter
 
 
-def _below(node: str, port: Initiator) -> Iterator[_Key]:
+def _below(node: str, port: Initiator | Detour) -> Iterator[_Key]:
     """Yield the interface and the adapter without which a port cannot work now. If a bond is down, all of its own."""
     needed = carriers(port)
     yield from (("interface", each.name, node) for each in needed if len(needed) == 1 or each.link == DOWN)
-    adapters = {each.adapter or port.adapter for each in needed} or {port.adapter}
+    own = port.adapter if isinstance(port, Initiator) else None
+    adapters = {each.adapter or own for each in needed} or {own}
     if len(adapters) == 1 and (adapter := adapters.pop()):
         yield "adapter", adapter, node
 
@@ -179,6 +182,7 @@ def _shared(initiators: Mapping[OfNode, Initiator]) -> set[_Key]:
         keys |= {("interface", each.name, node) for each in physical}
         shared |= keys if len(physical) > 1 else keys & seen
         seen |= keys
+        shared.update(key for each in port.detours or () for key in _below(node, each))
     return shared
 
 
@@ -188,6 +192,9 @@ def _interfaces(initiators: Mapping[OfNode, Initiator], fabrics: Mapping[str, st
         for each in port.physical or ():
             below = ("interface", each.name, node), ("adapter", each.adapter or "", node)
             for key in (*_near(node, port, fabrics[f"{node}/{name}"]), *below):
+                found[key].add((node, each.name))
+        for each in (one for detour in port.detours or () for one in detour.physical):
+            for key in (("interface", each.name, node), ("adapter", each.adapter or "", node)):
                 found[key].add((node, each.name))
     return found
 

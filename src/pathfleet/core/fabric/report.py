@@ -69,6 +69,14 @@ class PhysicalPort(Struct, frozen=True, omit_defaults=True):
     adapter: _Name | None = None
 
 
+class Detour(Struct, frozen=True, omit_defaults=True):
+    """Packets to these portals leave through `interface`, which does not have their local address."""
+
+    interface: _Name
+    portals: Annotated[tuple[_Name, ...], Meta(max_length=TARGETS)]
+    physical: Annotated[tuple[PhysicalPort, ...], Meta(max_length=INITIATORS)] = ()
+
+
 class Initiator(Struct, frozen=True, omit_defaults=True):
     """A port of the node.
 
@@ -76,6 +84,7 @@ class Initiator(Struct, frozen=True, omit_defaults=True):
     `switch`: the domain in the Fibre Channel address. `adapter`: the PCI slot. `direct`: its cable ends at the array.
     `physical`: the interfaces below an IP address. VLANs share one, and a bond works while one of its own has link.
     `host`: the `hostN` of a Fibre Channel port or an iSCSI card. `slot`: the firmware's name for the adapter's slot.
+    `among`: the node does not show which of these further interfaces the address uses; if empty, it can be any.
     """
 
     name: _Name
@@ -88,6 +97,8 @@ class Initiator(Struct, frozen=True, omit_defaults=True):
     physical: Annotated[tuple[PhysicalPort, ...], Meta(max_length=INITIATORS)] | None = None
     host: _Name | None = None
     slot: _Name | None = None
+    among: Annotated[tuple[PhysicalPort, ...], Meta(max_length=INITIATORS)] | None = None
+    detours: Annotated[tuple[Detour, ...], Meta(max_length=INITIATORS)] | None = None
 
 
 class Target(Struct, frozen=True, omit_defaults=True):

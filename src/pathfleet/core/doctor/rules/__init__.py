@@ -5,7 +5,19 @@ from __future__ import annotations
 from types import ModuleType
 
 from pathfleet.core.doctor.findings import Rule
-from pathfleet.core.doctor.rules import captures, compared, files, identity, luns, lvm, nodes, now, nvme, settings
+from pathfleet.core.doctor.rules import (
+    captures,
+    compared,
+    files,
+    identity,
+    luns,
+    lvm,
+    network,
+    nodes,
+    now,
+    nvme,
+    settings,
+)
 
 
 def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
@@ -20,6 +32,7 @@ RULES = _rules(
     luns,
     settings,
     nvme,
+    network,
     nodes,
     files,
     captures,
