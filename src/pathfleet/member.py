@@ -34,10 +34,10 @@ from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.paths.listing import Answer, with_other_luns
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import examination
+from pathfleet.core.report.examination import Examination, mark
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.tasks import Examine
-from pathfleet.errors import Malformed, PathfleetError, Unreachable
+from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.large import LargeStore
@@ -49,6 +49,17 @@ from pathfleet.system.notify import Notifier
 from pathfleet.system.state_file import StateFile
 from pathfleet.system.supervise import Body
 from pathfleet.system.users import LunUsers
+
+
+class _Examiner(Examiner):
+    """`misled`: the marks of this node's LUNs with a path to another LUN, also on a node without the view."""
+
+    misled: frozenset[str] = frozenset()
+
+    async def once(self) -> Examination:
+        found = await super().once()
+        self.misled = found.misled
+        return found
 
 
 class Member:
@@ -77,9 +88,7 @@ class Member:
         recorder = Recorder(Path(settings.state_directory), live)
         self._settings = settings
         self._live = live
-        #: The last examination of this node that the store had.
-        self._examined: bytes | None = None
-        self._examiner = Examiner(store, self._facts, lambda: context(live.files, live.expectations))
+        self._examiner = _Examiner(store, self._facts, lambda: context(live.files, live.expectations))
         alerts = Alerts(
             store,
             live,
@@ -159,7 +168,6 @@ class Member:
         return await self.agent.accept(wwids)
 
     def _check(self, stored: Mapping[str, bytes]) -> None:
-        self._examined = stored.get(examination.KEY)
         self.agent.check(stored)
 
     def _misled(self) -> frozenset[str]:
@@ -180,8 +188,5 @@ class Member:
     def _maps(self) -> Answer:
         """Return the maps that the agent read last."""
         snapshot = self.agent.snapshot or Snapshot(Daemon.NOT_RESPONDING, NOT_COLLECTING)
-        found = snapshot.answer(paths_expected(self._live.expectations))
-        with contextlib.suppress(Malformed):
-            if self._examined and (misled := examination.decode(self._examined).misled):
-                return with_other_luns(found, lambda wwid: examination.mark(wwid) in misled)
-        return found
+        found, misled = snapshot.answer(paths_expected(self._live.expectations)), self._examiner.misled
+        return with_other_luns(found, lambda wwid: mark(wwid) in misled) if misled else found

@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 
 from pathfleet.core.alerts import routes
-from pathfleet.lab.faults import inflict
+from pathfleet.lab.faults import inflict, relieve
 from pathfleet.settings import load
 from pathfleet.store import open_store
 from tests.cli.commands import run
@@ -33,6 +33,12 @@ async def test_a_map_with_a_path_to_another_lun_is_not_optimal_in_any_list(clust
     for words in (("maps",), ("node", "pve1"), ("node", "pve2")):
         assert await healths(cluster, *words) == marked
         assert "other-lun" in (await cluster.command(*words)).out
+    assert "degraded" in (await cluster.command("storage", "content", "luns")).out
+    inflict(cluster.san, "store", "store")
+    await asyncio.sleep(45)
+    assert await healths(cluster, "maps") == marked
+    relieve(cluster.san, "store", "store")
+    await cluster.after(45)
     one = await cluster.command("maps", "db")
     assert (one.code, one.err, "other-lun: a path leads to another LUN" in one.out) == (0, "", True)
     inflict(cluster.san, "agent", "pve1")

@@ -80,7 +80,7 @@ async def _status(store: Store, current: Settings, each: Storage) -> StatusRow:
 
 async def _maps(current: Settings) -> list[MapRow]:
     """Return this node's maps. Raises CannotTell."""
-    found = (await library.collector(current).collect()).answer()
+    found = await library.maps_of(current)
     if found.answer not in ("maps", "no-maps"):
         raise CannotTell(f"the maps of node {current.node} are unknown: {found.reason or found.answer}")
     return found.maps
