@@ -447,6 +447,21 @@ class TestLock:
         async with a.lock("multipath.cfg", wait_seconds=engine.lease_seconds + BUSY_SECONDS):
             pass
 
+    async def test_of_a_file_ends_with_its_holder_if_that_is_known(self, engine: Cluster, a: Store) -> None:
+        code = engine.source("c") + (
+            "import asyncio, os\n"
+            "async def hold():\n"
+            "    async with store, store.lock('multipath.cfg'), store.lock('storage-a.cfg'):\n"
+            "        os._exit(7)\n"
+            "asyncio.run(hold())\n"
+        )
+        assert await (await asyncio.create_subprocess_exec(sys.executable, "-c", code)).wait() == 7
+        with pytest.raises(LockBusy):  # its task can still run on a node
+            await a.lock("storage-a.cfg", wait_seconds=0).__aenter__()
+        if engine.names_holders:
+            async with a.lock("multipath.cfg", wait_seconds=0):
+                pass
+
     @pytest.mark.usefixtures("hurried")
     async def test_is_not_held_longer_than_its_lease(self, engine: Cluster, a: Store, b: Store) -> None:
         async with asyncio.timeout(engine.lease_seconds + BUSY_SECONDS):

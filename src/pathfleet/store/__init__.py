@@ -153,7 +153,7 @@ class Store(Protocol):
     def lock(self, name: str, *, wait_seconds: float = 10.0) -> AbstractAsyncContextManager[None]:
         """Hold a cluster-wide lock for the body, up to LEASE_SECONDS. Raises LockBusy after `wait_seconds`.
 
-        If the holder crashes, the lock expires.
+        If the holder crashes, the lock expires. That of a file is free at once if the engine can tell.
         """
 
     def changes(self) -> AsyncIterator[Change]:

@@ -30,6 +30,7 @@ from pathfleet.store.etcd_messages import (
     putting,
     reading,
 )
+from pathfleet.store.processes import is_abandoned, scope
 
 #: `lock` tries again after a random time in this range, so that waiting nodes do not all try at the same time.
 LOCK_POLL_SECONDS: Final = (0.05, 0.2)
@@ -38,6 +39,7 @@ LOCK_POLL_SECONDS: Final = (0.05, 0.2)
 class _Holder(Struct, frozen=True):
     node: str = "?"
     pid: int = 0
+    scope: str = ""
 
 
 def new_lease() -> int:
@@ -100,6 +102,9 @@ class Locks:
         while True:
             found = await self._gateway.ask("kv/range", at(key), Range, until=self._until())
             holder = next(iter(found.found.kvs), None)
+            if holder and is_abandoned(name, (who := _who(holder)).pid, who.scope):
+                await self._revoke(holder.lease)
+                holder = None
             if holder is None:
                 started = now()
                 leases.append(new_lease())
@@ -117,7 +122,7 @@ class Locks:
         await grant(self._gateway, lease, self._lease_seconds, until)
         question = {
             "compare": [last_written(key, "EQUAL", 0)],
-            "success": [putting(key, msgspec.json.encode(_Holder(node, os.getpid())), lease=lease)],
+            "success": [putting(key, msgspec.json.encode(_Holder(node, os.getpid(), scope())), lease=lease)],
             "failure": [reading(at(key))],
         }
         done = (await self._gateway.ask("kv/txn", question, Done, until=until)).found
@@ -141,9 +146,13 @@ class Locks:
         return asyncio.get_running_loop().time() + self._deadline_seconds
 
 
-def _named(holder: KeyValue) -> str:
+def _who(holder: KeyValue) -> _Holder:
     try:
-        who = msgspec.json.decode(holder.value, type=_Holder)
+        return msgspec.json.decode(holder.value, type=_Holder)
     except ValueError:
-        who = _Holder()
+        return _Holder()
+
+
+def _named(holder: KeyValue) -> str:
+    who = _who(holder)
     return f"node {who.node!r} (process {who.pid})"

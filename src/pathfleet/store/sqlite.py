@@ -24,6 +24,7 @@ from pathfleet.store import (
     checked_file,
     checked_key,
     checked_value,
+    processes,
     sqlite_tables,
     within_lease,
 )
@@ -158,7 +159,7 @@ class SQLiteStore:
 
     @asynccontextmanager
     async def lock(self, name: str, *, wait_seconds: float = 10.0) -> AsyncIterator[None]:
-        node, name, token = self._writer(), checked_file(name), secrets.token_hex(16)
+        node, name, token = self._writer(), checked_file(name), f"{secrets.token_hex(16)}@{processes.scope()}"
         try:
             await self._acquire(name, token, node, wait_seconds)
             # End the body before another node can take the lock.

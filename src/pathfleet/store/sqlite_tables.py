@@ -16,6 +16,7 @@ from typing import Final
 
 from pathfleet.errors import Busy
 from pathfleet.store import Change, File, Member, Members, conflict, not_a_member, still_online
+from pathfleet.store.processes import is_abandoned
 
 VERSION: Final = 1
 SCHEMA: Final = (
@@ -133,12 +134,12 @@ def swap(connection: Connection, name: str, content: bytes | None, revision: str
 
 
 def acquire(connection: Connection, name: str, token: str, node: str, lease_seconds: float) -> str | None:
-    """Take a lock and return None, or return a description of its holder."""
-    row = connection.execute("SELECT node, pid, boot, until FROM lock WHERE name = ?", (name,)).fetchone()
+    """Take a lock and return None, or return a description of its holder. A token ends with `@` and its scope."""
+    row = connection.execute("SELECT node, pid, boot, until, token FROM lock WHERE name = ?", (name,)).fetchone()
     now = _now()
     if row is not None:
-        holder, pid, boot, until = row
-        if boot == _boot() and now < until:
+        holder, pid, boot, until, theirs = row
+        if boot == _boot() and now < until and not is_abandoned(name, pid, theirs.partition("@")[2]):
             return f"node {holder!r} (process {pid}, expires in {until - now:.0f} s)"
     connection.execute(
         "INSERT OR REPLACE INTO lock VALUES (?, ?, ?, ?, ?, ?)",
