@@ -1,10 +1,15 @@
 """Files as editors save them, and files beyond the limits."""
 
+import os
+import subprocess
+import sys
 import tomllib
+from pathlib import Path
 
 import pytest
 
 from pathfleet import saved
+from pathfleet.errors import PathfleetError
 
 TEXT = 'node = "é"\n# note\n'
 
@@ -47,3 +52,41 @@ def test_dots_in_values_and_comments_are_not_parts_of_a_key():
     dots = "a." * 20
     text = f"# it's {dots}\na = \"\\\"{dots}\"\nb = '''\n'{dots}''''\nc = [{'1.5, ' * 20}]\n"
     assert saved.toml(text) == tomllib.loads(text)
+
+
+@pytest.mark.parametrize("link", [Path.symlink_to, Path.hardlink_to])
+def test_a_written_file_keeps_its_links_and_mode(tmp_path, link):
+    file, other = tmp_path / "file", tmp_path / "other"
+    saved.write(file, b"the first content")
+    file.chmod(0o640)
+    link(other, file)
+    saved.write(other, b"new")
+    assert (file.read_bytes(), file.stat().st_mode & 0o777, other.samefile(file)) == (b"new", 0o640, True)
+
+
+@pytest.mark.parametrize("link", [Path.symlink_to, Path.hardlink_to])
+def test_a_linked_file_is_unchanged_if_the_new_content_has_no_room(tmp_path, link):
+    (tmp_path / "file").write_bytes(b"old")
+    link(tmp_path / "other", tmp_path / "file")
+    code = (
+        "import pathlib, resource; from pathfleet import saved; resource.setrlimit(resource.RLIMIT_FSIZE, (9, 9));"
+        "saved.write(pathlib.Path('other'), bytes(99))"
+    )
+    ran = subprocess.run([sys.executable, "-B", "-c", code], cwd=tmp_path, capture_output=True, check=False)
+    assert (b"cannot write other" in ran.stderr, (tmp_path / "file").read_bytes()) == (True, b"old")
+
+
+def test_a_fifo_and_standard_output_are_written_into(tmp_path, capfd):
+    os.mkfifo(tmp_path / "fifo")
+    with os.fdopen(os.open(tmp_path / "fifo", os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+        saved.write(tmp_path / "fifo", b"piped")
+        assert reader.read() == b"piped"
+    saved.write(Path("/dev/stdout"), b"shown")
+    assert capfd.readouterr().out == "shown"
+
+
+def test_a_new_file_is_private_and_replaces_none(tmp_path):
+    saved.write(file := tmp_path / "file", b"first", new=True)
+    with pytest.raises(PathfleetError, match="File exists"):
+        saved.write(file, b"second", new=True)
+    assert (file.read_bytes(), file.stat().st_mode & 0o777, [*tmp_path.iterdir()]) == (b"first", 0o600, [file])

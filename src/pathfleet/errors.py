@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import errno
+
+#: The numbers of an OSError on a full disk.
+DISK_FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+
 
 class PathfleetError(Exception):
     """An error whose text tells an admin what failed, why, and what to do.

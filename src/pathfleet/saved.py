@@ -1,15 +1,19 @@
-"""Read files as editors and terminals save them, up to a limit."""
+"""Read files as editors and terminals save them, up to a limit, and write files whole or not at all."""
 
 from __future__ import annotations
 
 import codecs
+import errno
+import os
 import re
+import stat
 import sys
 import tomllib
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, BinaryIO, Final
 
-from pathfleet.errors import SettingsError
+from pathfleet.errors import DISK_FULL, PathfleetError, SettingsError
 
 #: tomllib needs quadratic memory for the parts of a key, and up to 1 KB for each table.
 KEY_PARTS_LIMIT: Final = 16
@@ -17,6 +21,8 @@ TABLES_LIMIT: Final = 200_000
 #: A token or URL on the standard input, in bytes.
 LINE_LIMIT: Final = 64 * 1024
 
+#: The user can write a file, but not its directory or its owner, or the file is a mount.
+_IRREPLACEABLE: Final = (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY, errno.EINVAL, errno.EOPNOTSUPP)
 #: The mark of UTF-32 LE starts with that of UTF-16 LE.
 _MARKS: Final = {
     (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE): "UTF-32",
@@ -71,6 +77,80 @@ def read_bytes(file: Path | str, limit: int, *, dash: bool = False) -> bytes:
 def read_text(file: Path | str, limit: int, *, dash: bool = False, errors: str = "strict") -> str:
     """Return the `decoded` text of a file of up to `limit` bytes. Raises Unreadable."""
     return decoded(read_bytes(file, limit, dash=dash), str(file), errors=errors)
+
+
+def write(file: Path, content: bytes, *, private: bool = False, new: bool = False) -> None:
+    """Write a file that the user has named. After an error, an earlier one is unchanged. Raises PathfleetError.
+
+    An earlier file keeps its owner, mode and links, and can be a device or a FIFO. A `private` one is replaced
+    instead, with the mode 0600. A `new` one is private, and must not exist.
+    """
+    try:
+        if private or new or not os.path.lexists(file):
+            _replace(file, content, 0o600 if private or new else 0o666, new=new)
+        else:  # the kernel decides whether this user can follow the link and write the file
+            with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT, 0o666), "wb") as stream:
+                _rewrite(Path(os.path.realpath(file)), stream, content)
+    except OSError as error:
+        raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
+
+
+def _replace(file: Path, content: bytes, mode: int, *, new: bool = False, like: os.stat_result | None = None) -> None:
+    fresh = file.parent / f".pathfleet-{os.urandom(6).hex()}.new"
+    descriptor = os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+    try:
+        with os.fdopen(descriptor, "wb") as stream:
+            if like:
+                os.fchown(descriptor, like.st_uid, like.st_gid)
+                os.fchmod(descriptor, stat.S_IMODE(like.st_mode))
+            stream.write(content)
+            stream.flush()
+            os.fsync(descriptor)
+        if new:
+            file.touch(mode, exist_ok=False)
+        fresh.replace(file)
+    finally:
+        fresh.unlink(missing_ok=True)
+    with suppress(OSError):  # the file is whole, also if the user cannot read its directory
+        directory = os.open(file.parent, os.O_RDONLY)
+        try:
+            os.fsync(directory)
+        finally:
+            os.close(directory)
+
+
+def _rewrite(real: Path, stream: BinaryIO, content: bytes) -> None:
+    """Replace an open file. If it must stay the same file, reserve the room first, and write into it."""
+    found = os.fstat(stream.fileno())
+    if not stat.S_ISREG(found.st_mode):
+        stream.write(content)
+        return
+    if found.st_nlink == 1 and os.path.samestat(found, real.lstat()) and not _is_output(found):
+        try:
+            _replace(real, content, 0o600, like=found)
+        except OSError as error:
+            if error.errno not in _IRREPLACEABLE:
+                raise
+        else:
+            return
+    try:
+        os.posix_fallocate(stream.fileno(), 0, len(content) or 1)
+    except OSError as error:
+        stream.truncate(found.st_size)
+        if error.errno in DISK_FULL:
+            raise
+    stream.write(content)
+    stream.truncate()
+    os.fsync(stream.fileno())
+
+
+def _is_output(found: os.stat_result) -> bool:
+    """Return whether standard output or standard error goes to a file."""
+    for descriptor in (1, 2):
+        with suppress(OSError):
+            if os.path.samestat(found, os.fstat(descriptor)):
+                return True
+    return False
 
 
 def read_line() -> str:

@@ -42,7 +42,14 @@ async def test_listing_the_commands_imports_none_of_them(
     )  # fmt: skip
     out, modules = await asyncio.wait_for(process.communicate(), 30)
     ours = {name for name in modules.decode().split() if name.startswith("pathfleet")}
-    assert ours == {"pathfleet", "pathfleet._version", "pathfleet.cli", "pathfleet.cli.apart", "pathfleet.errors"}
+    assert ours == {
+        "pathfleet",
+        "pathfleet._version",
+        "pathfleet.cli",
+        "pathfleet.cli.apart",
+        "pathfleet.cli.crash",
+        "pathfleet.errors",
+    }
     assert all(name in out.decode() for group in COMMANDS.values() for name in group)
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gzip
 import io
-import os
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -14,6 +13,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
+from pathfleet import saved
 from pathfleet._version import __version__
 from pathfleet.capture.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, paths
 from pathfleet.core.paths.maps import PathGroup
@@ -40,15 +40,7 @@ def write(captures: Sequence[Capture], file: Path) -> None:
             size += stream.write(line)
             if why := _excess(line, size):
                 raise PathfleetError(f"cannot write {file}: {why}")
-    is_created = False
-    try:
-        with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as output:
-            is_created = True
-            output.write(packed.getvalue())
-    except OSError as error:
-        if is_created:
-            file.unlink(missing_ok=True)
-        raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
+    saved.write(file, packed.getvalue(), new=True)
 
 
 def lines(captures: Sequence[Capture]) -> Iterator[bytes]:

@@ -2,13 +2,15 @@
 
 Exit codes of all commands: 0 done; 1 to 4 the result of a check (degraded, failed, unknown, multipathd not running);
 64 wrong usage; 69 not done, because something is missing or prevents it; 78 invalid setting (sysexits.h);
-130 interrupted; 141 output closed by its reader.
+130 interrupted; 141 output closed by its reader. After an unexpected error or on a full disk, `audit` and `--one-line`
+exit with 3, and all others with 69.
 """
 
 from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
 
@@ -16,11 +18,13 @@ import click
 from click.shell_completion import CompletionItem
 
 from pathfleet._version import __version__
-from pathfleet.cli import apart
+from pathfleet.cli import apart, crash
 from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError
 
+_EXIT_UNKNOWN = 3
 EXIT_USAGE = 64
 EXIT_UNAVAILABLE = 69
+_EXIT_CLOSED = 141
 
 #: All commands by purpose, as `pathfleet --help` lists them. `pathfleet NAME` is the function NAME in
 #: `pathfleet.cli.NAME`. Only the command that runs is imported, because imports take most of its time.
@@ -70,8 +74,29 @@ COMMANDS = {
 }
 
 
+class _Called:
+    """The command and its arguments, once they are known."""
+
+    words: Sequence[str] = ()
+
+    @property
+    def is_plugin(self) -> bool:
+        return [*self.words[:1]] == ["status"] and "--one-line" in self.words
+
+    @property
+    def crash_code(self) -> int:
+        """The exit code without a result. Monitoring knows only 0 to 3."""
+        return _EXIT_UNKNOWN if self.is_plugin or [*self.words[:1]] == ["audit"] else EXIT_UNAVAILABLE
+
+
 class _Commands(click.Group):
     """The group of `COMMANDS`. Lists and completes them without an import."""
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        ctx.ensure_object(_Called).words = tuple(args)
+        return super().resolve_command(ctx, args)
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's signature
         return [name for group in COMMANDS.values() for name in group]
@@ -124,11 +149,33 @@ def _is_on_pmxcfs(config_file: Path | None) -> bool:
 
 def main() -> None:
     """Run the command line. Print an error as one sentence and exit with the code of its kind."""
+    called = _Called()
     try:
-        status = pathfleet(prog_name="pathfleet", standalone_mode=False)
+        crash.buffer_output()
+        code = _run(called)
+        if sys.stdout:
+            sys.stdout.flush()
+    except BrokenPipeError:
+        code = _EXIT_CLOSED
+    except KeyboardInterrupt:
+        code = 130
+    except BaseException as error:  # noqa: BLE001 - Python would exit with 1, which is a mild result of many commands
+        crash.report(error, is_plugin=called.is_plugin)
+        code = called.crash_code
+    crash.drop_unwritten()
+    apart.end(code)
+    sys.exit(code)
+
+
+def _run(called: _Called) -> int:
+    """Run the command, print an expected error, and return the exit code."""
+    try:
+        status = pathfleet(prog_name="pathfleet", standalone_mode=False, obj=called)
     except click.exceptions.Exit as end:
         status = end.exit_code
-    except click.Abort:
+    except click.Abort as end:
+        if isinstance(end.__cause__, EOFError):  # click takes the end of any file for Ctrl-D
+            raise end.__cause__ from None
         status = 130
     except click.UsageError as error:
         error.show()
@@ -138,15 +185,13 @@ def main() -> None:
         status = error.exit_code
     except SystemExit as end:
         # Completion exits with 0. Click and rich exit with 1 if the reader closed the output.
-        status = 141 if end.code == 1 else end.code
+        status = _EXIT_CLOSED if end.code == 1 else end.code
     except PathfleetError as error:
         click.echo(f"pathfleet: {_clean(str(error))}", err=True)
-        status = _exit_code(error)
+        status = called.crash_code if crash.is_full_disk(error) else _exit_code(error)
     except UnicodeEncodeError as error:
         status = _not_text(error)
-    code = status if isinstance(status, int) else 0
-    apart.end(code)
-    sys.exit(code)
+    return status if isinstance(status, int) else 0
 
 
 def _not_text(error: UnicodeEncodeError) -> int:
@@ -164,7 +209,7 @@ def _not_text(error: UnicodeEncodeError) -> int:
 def _exit_code(error: PathfleetError) -> int:
     match error:
         case CannotTell():
-            return 3
+            return _EXIT_UNKNOWN
         case NotRunning():
             return 4
         case BadRequest(status=400):  # with another status the request is valid, but cannot run now

@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
+from pathfleet import saved
 from pathfleet.capture import bundle, html, sources, ssh
 from pathfleet.capture.anonymize import Anonymizer
 from pathfleet.capture.audit import Audit, Audited
@@ -19,7 +20,6 @@ from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.remarks import name_of, number, tally
 from pathfleet.cli.render import Line
 from pathfleet.core.fabric.naming import listed
-from pathfleet.errors import PathfleetError
 
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
 #: Without --all, each list ends after so many entries.
@@ -75,7 +75,7 @@ def audit(
     audited = Audited(captures, earlier)
     found, san = audited.document(parts), audited.view.fabric
     if report:
-        _write(report, html.page(found))
+        saved.write(report, html.page(found).encode())
     if lists_parts:
         impact.print_parts(san, output)
     elif answer := found.impact:
@@ -105,13 +105,6 @@ def _is_report(file: Path) -> bool:
             with file.open("rb") as stream:
                 return stream.read(len(html.START)) in (b"", html.START.encode())
     return False
-
-
-def _write(file: Path, page: str) -> None:
-    try:
-        file.write_text(page, "utf-8")
-    except OSError as error:
-        raise PathfleetError(f"cannot write {file}: {error.strerror}") from error
 
 
 def _page(found: Audit, most: int | None) -> Iterator[Line]:

@@ -158,9 +158,9 @@ def import_(ctx: click.Context, to: Path | None) -> None:
         click.echo(text, nl=False)
         return
     try:
-        to.write_text(text, "utf-8")
-    except OSError as error:
-        raise SettingsError(f"cannot write {to}: {error.strerror}") from error
+        saved.write(to, text.encode())
+    except PathfleetError as error:
+        raise SettingsError(str(error)) from error.__cause__
     start = f"`pathfleet demo --topology {shlex.quote(str(to))}`"
     click.echo(f"wrote {len(topology.luns)} LUNs; start the lab with {start}")
 
