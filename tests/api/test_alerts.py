@@ -11,11 +11,11 @@ from pathfleet.cluster import config
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.core import wire
-from pathfleet.core.alerts import record
+from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.config.configuration import FILE
 from pathfleet.errors import StoreError
-from pathfleet.store import change_file
+from pathfleet.store import aside_name, change_file
 from tests.api.site import LUN1, Site, Speech, site
 from tests.patience import until
 
@@ -134,3 +134,22 @@ async def test_damaged_routes_are_an_alert_for_the_last_known_routes(monkeypatch
         assert ([*alerts.routes], "store-file-damaged:cluster" in alerts.record.alerts) == (["ops"], True)
         await here.store.swap(name, whole.content, revision)
         await until(lambda: "store-file-damaged" not in {each.kind for each in alerts.conditions.current()})
+
+
+@pytest.mark.parametrize("content", [b"", b'{"alerts', b'{"alerts": 7}', b'{"version": 99}'])
+async def test_a_record_that_cannot_be_read_is_kept_and_silences_no_alert(content: bytes) -> None:
+    async with site({"a": Speech({LUN1: ("failed", 0, 2)})}) as here:
+        await here.store.swap(routes.FILE, routes.encode({"ops": routes.Route("json://x")}), None)
+        await here.store.swap(record.FILE, content, None)
+        now, sent = time.time(), []
+
+        async def deliver(_, message) -> None:
+            sent.extend(each.id for each in message.alerts)
+
+        alerts = Alerts(here.store, here.live, deliver, wall_clock=lambda: now)
+        for _ in range(8):
+            await alerts.step()
+            now += 20
+            here.live.file_changes += 1
+        kept = await here.store.read(record.FILE if b"version" in content else aside_name(record.FILE, content))
+        assert (sent.count(f"luns-failed:{LUN1}"), kept.content) == (1, content)

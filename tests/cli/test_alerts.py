@@ -78,3 +78,12 @@ async def test_the_url_of_a_new_route_comes_from_the_standard_input(tmp_path: Pa
     assert [each.url for each in routes.decode(file.content if file else None).values()] == ["mailto:root"]
     assert (await run_beside("alerts", "routes", "remove", "root", **place)).code == 0
     assert (await run_beside("alerts", "routes", "remove", "root", **place)).code == 69
+
+
+@pytest.mark.parametrize("content", [b"", b'{"routes', b'{"version": 99}'])
+async def test_routes_that_cannot_be_read_are_not_missing(tmp_path: Path, content: bytes) -> None:
+    async with site(directory=tmp_path) as here:
+        await here.store.swap(routes.FILE, content, None)
+        for command, code in (("routes", 69), ("list", 1), ("test", 69)):  # the site has a warning
+            ran = await run_beside("alerts", command, api_socket=str(here.settings.api_socket_file))
+            assert (ran.code, routes.FILE in ran.out + ran.err) == (code, True), command

@@ -16,6 +16,7 @@ from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.notes import Notes, labeled
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.errors import Malformed
 from pathfleet.store import Store
 
 
@@ -30,6 +31,8 @@ def fabric() -> None:
 def list_(ctx: click.Context, output: str) -> None:
     """Show fabrics with their WWN or network, and arrays."""
     san = asyncio.run(causes.fabric(local.settings(ctx)))
+    if san.trouble:
+        raise Malformed(san.trouble)
     found = san.document()
     render.show({"fabrics": found.fabrics, "arrays": found.arrays}, output, lambda: _print(found))
     warn_unknown(san)

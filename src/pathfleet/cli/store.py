@@ -21,9 +21,14 @@ from pathfleet.cluster.author import written_by
 from pathfleet.cluster.check import check
 from pathfleet.cluster.config_effects import Changed
 from pathfleet.core import typed
+from pathfleet.core.fabric import notes, windows
 from pathfleet.errors import NotFound, Refused
 from pathfleet.store import Store, checked_file, not_a_member, open_store, still_online
-from pathfleet.system.disk import Directory, Disk
+
+_AFTER_REPAIR = {
+    windows.FILE: "open maintenance windows are forgotten; start them again before anyone takes out another part",
+    notes.FILE: "fabrics may have other letters now, also in open maintenance windows; see `pathfleet fabric list`",
+}
 
 
 @click.group()
@@ -67,12 +72,13 @@ def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
     """
     taken = local.in_store(ctx, lambda opened: backup.take(opened, int(time.time())), writing=False)
     if str(file) == "-":
+        if not sys.stdout:
+            raise Refused("standard output is closed; name a file")
         click.echo(backup.encode(taken), nl=False)
     else:
         if os.path.lexists(file):
             _refuse_replacing(file, taken, force=force)
-        with Directory(Path(os.path.realpath(file.parent)), Disk()) as directory:
-            directory.replace(file.name, backup.encode(taken), mode=0o600)
+        saved.write(file, backup.encode(taken), private=True)
         subjects = [subject for name, subject in store_files.SUBJECTS.items() if taken.files[name]]
         render.print_line(f"saved to {file}: {', '.join(subjects) or 'nothing is configured in this store'}")
     for name in taken.damaged:
@@ -139,6 +145,10 @@ def repair_(ctx: click.Context) -> None:
     moved = local.in_store(ctx, store_files.repair)
     for name, copy in moved.items():
         render.print_line(f"moved {name} aside; `pathfleet store show {copy}` prints it")
+        if name in _AFTER_REPAIR:
+            warn(_AFTER_REPAIR[name])
+    if moved.keys() & store_files.LASTING:
+        warn("a new backup lacks what was moved aside; restore an earlier one before you replace it")
     if not moved:
         render.print_line("no file is damaged")
 

@@ -122,7 +122,11 @@ async def _files(store: Store) -> str:
     text = files[configuration.FILE].content.decode(errors="replace") if configuration.FILE in files else ""
     for problem in configuration.parse(text).problems:
         raise StoreError(f"{configuration.FILE}, line {problem.line}: {problem.message}; see `pathfleet config show`")
-    return f"files: {len(files)}" + ("" if has_private else ", without those that only root can read")
+    later = [name for name, file in files.items() if store_files.is_later(name, file.content)]
+    for name in later:
+        store_files.FORMS[name].read(files[name].content)
+    of_later = f", of a later release: {', '.join(later)}" if later else ""
+    return f"files: {len(files)}{of_later}" + ("" if has_private else ", without those that only root can read")
 
 
 async def _write(store: Store) -> str:

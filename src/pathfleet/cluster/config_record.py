@@ -141,6 +141,7 @@ async def _change(store: Store, edit: Callable[[Record, Files], Record]) -> Reco
 async def _readable(store: Store) -> tuple[File | None, Record]:
     """Return the file and its record. A damaged one must not prevent a change."""
     file = await store.read(record.FILE)
+    record.FORM.refuse_later(file.content if file else None)
     with suppress(Damaged):
         return file, record.decode(file.content if file else None)
     await _recover(store)

@@ -13,7 +13,7 @@ from pathfleet.core.fabric import notes
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.errors import Busy, PathfleetError
+from pathfleet.errors import Busy, Malformed, PathfleetError
 from pathfleet.store import Store, change_file
 
 log = logging.getLogger(__name__)
@@ -28,11 +28,33 @@ async def change(store: Store, fabric: Fabric, edit: Callable[[Graph], Notes] = 
     def changed(content: bytes | None) -> bytes:
         graph = fabric.graph(notes.decode(content))
         after = edit(graph)
-        if (after.letters, after.joined) != (graph.notes.letters, graph.notes.joined) and fabric.planned.windows:
-            raise Busy("ids cannot change while a maintenance window is open: see `pathfleet maintenance list`")
+        if _ids(after) != _ids(graph.notes):
+            if fabric.windows_trouble:
+                raise Malformed(fabric.windows_trouble)
+            if fabric.planned.windows:
+                raise Busy("ids cannot change while a maintenance window is open: see `pathfleet maintenance list`")
         return notes.encode(after)
 
     await change_file(store, notes.FILE, changed)
+
+
+def _ids(stored: Notes) -> object:
+    return stored.letters, stored.joined
+
+
+def moved(fabric: Fabric, other: Notes) -> list[str]:
+    """Return the ids in open maintenance windows that may stand for other connections with other notes."""
+    held = [part for window in fabric.windows if window.ended is None for part in window.parts]
+    if not held:
+        return []
+    before, after = fabric.graph(fabric.stored_notes), fabric.graph(other)
+
+    def is_same(part: str) -> bool:
+        if part not in before.parts:  # no node reports it now
+            return part.startswith("node:") or _ids(before.notes) == _ids(after.notes)
+        return part in after.parts and before.parts[part].through == after.parts[part].through
+
+    return [part for part in held if not is_same(part)]
 
 
 async def keep_ids(store: Store, live: Live, *, wait_seconds: float = _WAIT_SECONDS) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from time import gmtime, strftime
 from typing import Final
@@ -12,8 +12,9 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import access, config, config_record, config_write, store_files
+from pathfleet.cluster import access, config, config_record, config_write, fabric_notes, live, store_files
 from pathfleet.cluster.backup import Backup
+from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_effects import Changed, preview
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, Tell
@@ -21,8 +22,9 @@ from pathfleet.cluster.storage import removal
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, proxmox, record
 from pathfleet.core.doctor import mutes
+from pathfleet.core.fabric import notes
 from pathfleet.core.storage import storagecfg
-from pathfleet.errors import Conflict, Refused
+from pathfleet.errors import Busy, Conflict, Refused
 from pathfleet.store import File, Store, aside_name, checked_content, keep_aside
 
 _CONFIGURATION: Final = (configuration.FILE, configuration.OVERRIDES_FILE)
@@ -53,6 +55,12 @@ class Replacement(Struct, frozen=True):
         """The current content if it is damaged."""
         return self.before.content if self.before and store_files.is_damaged(self.name, self.before.content) else None
 
+    @property
+    def is_later(self) -> bool:
+        """Whether a later release wrote the file of the store or of the backup."""
+        contents = (self.before and self.before.content, self.after)
+        return any(store_files.is_later(self.name, each) for each in contents if each)
+
     def diff(self) -> Iterator[str]:
         """Yield the lines of the difference, without secrets."""
         contents = (self.before.content if self.before and self.damaged is None else None, self.after)
@@ -82,7 +90,7 @@ class Restoration(Struct, frozen=True):
 
 
 async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = False) -> Restoration:
-    """Return what a restore would write. Raises what `config.plan_files` and `preview` do."""
+    """Return what a restore would write. Raises Busy, and what `config.plan_files` and `preview` do."""
     current = await config.read(store)
     planned = Plan(current, current)
     if (files := _configuration(backup, current)) != current.files:
@@ -97,6 +105,10 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = Fals
             warnings.append(f"{name} is not restored: it was damaged when the backup was made")
         elif not _is_needed(each):
             continue
+        elif each.is_later:
+            warnings.append(
+                f"{name} is not restored: a later release wrote it; restore it on a node with that release"
+            )
         elif name == storagecfg.FILE and store.is_proxmox:
             warnings += _left_to_proxmox(each)
         else:
@@ -105,11 +117,25 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = Fals
                 warnings += await _removals(store, nodes, each)
             if each.damaged is not None:
                 warnings.append(f"{name} in the store is damaged; it is kept as {aside_name(name, each.damaged)}")
+    await _refuse_moving_windows(store, others)
+    # the preview of a configuration has the cautions already
+    warnings += await cautions(store) if others and not planned.changes else ()
     shown = await preview(store, nodes, planned)
     lines = [*shown.diff, *(line for each in others for line in each.diff())]
     return Restoration(
         backup.time, planned, tuple(others), replace(shown, diff=lines, warnings=(*shown.warnings, *warnings))
     )
+
+
+async def _refuse_moving_windows(store: Store, others: Sequence[Replacement]) -> None:
+    """Raise Busy if other ids would turn an open window to another part. Damaged ids can only get better."""
+    for each in others:
+        if each.name == notes.FILE and each.damaged is None:
+            for part in fabric_notes.moved((await live.look(store)).fabric, notes.decode(each.after)):
+                raise Busy(
+                    f"nothing was restored: in the backup, {part} is another part, and it has an open maintenance"
+                    " window; end that first: see `pathfleet maintenance list`"
+                )
 
 
 def _is_needed(each: Replacement) -> bool:
@@ -165,6 +191,7 @@ async def write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *,
     for each in planned.others:
         if await store.read(each.name) != each.before:
             raise Conflict(f"{each.name} has changed meanwhile, and nothing was restored; run the command again")
+    await _refuse_moving_windows(store, planned.others)  # one can have started since the plan
     others = {each.name: each for each in planned.others}
     if record.FILE in others:  # first, because the next steps add to it
         await _replace(store, others.pop(record.FILE))
@@ -173,11 +200,11 @@ async def write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *,
         await config_write.write(
             store, nodes, planned.configuration, review, tell, no_canary=no_canary, confirmed=review.renames
         )
-    for each in others.values():
-        await _replace(store, each)
-    if others:  # last: on Proxmox VE, agents read the private routes again only after another file has changed
+    if others:  # on Proxmox VE, the end of the entry also makes agents read the private routes again
         subjects = ", ".join(store_files.SUBJECTS.get(name, name) for name in others)
-        await config_record.note(store, f"{described(planned)}: {subjects}")
+        async with config_record.noted(store, f"{described(planned)}: {subjects}", rejections=()):
+            for each in others.values():
+                await _replace(store, each)
 
 
 def described(planned: Restoration) -> str:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import nullcontext
 from typing import Any, Final
 
-from pathfleet.cluster import access
+from pathfleet.cluster import access, config_record
 from pathfleet.core.alerts import record as alerts
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
@@ -58,7 +59,9 @@ async def damaged(store: Store) -> dict[str, File]:
 async def repair(store: Store) -> dict[str, str]:
     """Move each damaged file aside, and return its new name. Raises Conflict, StoreError."""
     moved = {}
-    for name, file in (await damaged(store)).items():
-        moved[name] = await keep_aside(store, name, file.content)
-        await store.swap(name, None, file.revision)
+    # the record first, because the others add to it
+    for name, file in sorted((await damaged(store)).items(), key=lambda each: each[0] != record.FILE):
+        async with nullcontext() if name == record.FILE else config_record.noted(store, f"moved damaged {name} aside"):
+            moved[name] = await keep_aside(store, name, file.content)
+            await store.swap(name, None, file.revision)
     return moved
