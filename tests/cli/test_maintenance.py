@@ -51,6 +51,16 @@ async def test_after_a_forced_end_the_loss_is_a_warning(cluster):
     assert (await cluster.ask("maintenance", "wait", "1")).code == 2
 
 
+async def test_the_end_of_a_window_without_an_outage_says_so(cluster):
+    assert "\ncovers " in (await cluster.ask("maintenance", "start", "fabric:A", *WORK)).out
+    early = await cluster.ask("maintenance", "end", "--expect-outage", "--timeout", "0")
+    assert (early.code, "`pathfleet maintenance end 1` without `--expect-outage`" in early.out) == (2, True)
+    ended = await cluster.ask("maintenance", "end")
+    assert (ended.code, ended.err.startswith("warning: fabric A has not been down yet")) == (0, True)
+    assert ended.out == "window 1 for fabric A has ended: all paths work, but fabric A was never seen down\n"
+    assert (await cluster.ask("maintenance", "end", "1", "--expect-outage")).code == 2
+
+
 async def test_impact_waits_for_the_repair(cluster, monkeypatch):
     await cluster.has(SWITCH)
     monkeypatch.setattr("time.sleep", lambda _: asyncio.run(cluster.has()))

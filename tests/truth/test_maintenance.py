@@ -9,11 +9,14 @@ import time
 from pathlib import Path
 
 import pytest
-from msgspec.structs import force_setattr
+from msgspec.structs import force_setattr, replace
 
 from pathfleet.cluster import fabric_notes, live, maintenance
 from pathfleet.cluster.alert_conditions import Conditions
-from pathfleet.core.fabric import edits, windows
+from pathfleet.core import wire
+from pathfleet.core.doctor import problems
+from pathfleet.core.fabric import edits, report, windows
+from pathfleet.core.report import node, users
 from pathfleet.errors import Busy, Malformed
 from pathfleet.lab import identity, san_file
 from pathfleet.lab.demo import Demo
@@ -240,6 +243,183 @@ async def test_nothing_changes_the_meaning_of_an_open_window(site):
     with pytest.raises(Malformed):
         await site.start("fabric:B")
     assert site.live.fabric.impact(["fabric:B"]).answer == "cannot-tell"
+
+
+async def waits(site, text, number=1):
+    with pytest.raises(Busy, match=text):
+        await site.end(number, expect_outage=True)
+
+
+async def restarts(site, name, fault="break"):
+    inflict(site.cluster.san, fault, name)
+    await site.passes(1, 10, 10)
+    relieve(site.cluster.san, fault, name)
+    await site.passes(1, 25, 35)
+
+
+async def jumps(site, seconds):
+    asyncio.get_running_loop().ahead += seconds
+    await site.passes(1, 61)
+
+
+async def has_guest(site, name):
+    """Publish a guest on all LUNs of a node."""
+    start = node.decode((await site.store.values(name))[node.KEY]).start
+    guest = users.User(users.GUEST, "VM 103", frozenset(site.live.columns[name].maps))
+    async with MemoryStore(name, site.store.memory) as store:
+        await store.put(users.KEY, users.encode([guest], start))
+    await site.passes(1)
+
+
+async def rewritten_by_0_3(site):
+    """Drop the fields that release 0.3 does not know."""
+    file = await site.store.read(windows.FILE)
+    old = (replace(each, past=None, boots=(), unnamed=(), down=None) for each in windows.decode(file.content))
+    await site.store.swap(windows.FILE, windows.encode(old, time.time()), file.revision)
+    await site.passes(1)
+
+
+@in_lab((FC,), (ISCSI,), (NVME,))
+async def test_an_outage_is_all_connections_at_one_time(site):
+    await restarts(site, "switch-a")
+    assert len((await site.start("fabric:A")).ports) == 5
+    for name in ("pve1-hba0", "pve2-hba0", "pve3-hba0"):
+        await restarts(site, name)
+    await waits(site, "fabric A has not been down yet")
+    await restarts(site, "switch-a")
+    assert (await site.end(expect_outage=True)).was_down
+
+
+@in_lab()
+async def test_a_restart_of_the_agent_is_no_reboot(site):
+    for number in (1, 2):
+        await site.start("pve3")
+        if number == 2:
+            await rewritten_by_0_3(site)
+        await restarts(site, "pve3", "agent")
+        await waits(site, "has not been down yet", number)
+        await restarts(site, "pve3")
+        assert (await site.end(number, expect_outage=True)).was_down
+
+
+@in_lab()
+async def test_a_switch_restarts_while_a_node_is_off_in_its_window(site):
+    await site.start("pve3")
+    await site.start("switch:A/1")
+    await site.breaks("pve3")
+    await restarts(site, "switch-a")
+    await waits(site, "pve3 does not report", 2)
+    await site.repairs("pve3")
+    assert [(await site.end(number, expect_outage=True)).was_down for number in (1, 2)] == [True, True]
+
+
+@in_lab((FC,), (ISCSI,))
+async def test_the_repair_of_a_dead_port_ends_its_window_beside_another_dead_one(site):
+    await site.breaks("pve2-hba0", "pve1-hba1")
+    (port,) = (each.id for each in site.live.document().causes if each.nodes == ("pve2",))
+    await site.start(port)
+    await waits(site, "0 of 4 paths work")
+    await site.repairs("pve2-hba0")
+    assert (await site.end(expect_outage=True)).was_down
+
+
+@in_lab()
+async def test_a_window_on_a_silent_node_awaits_all_its_paths(site):
+    await site.breaks("pve3")
+    assert (await site.start("pve3")).window.summary == "0 of 8 paths work, incomplete on pve3"
+    await site.breaks("pve3-hba0")
+    await site.repairs("pve3")
+    await waits(site, "4 of 8 paths work")
+
+
+@in_lab()
+async def test_a_silent_node_may_still_run_its_guests(site):
+    await has_guest(site, "pve3")
+    await site.breaks("pve3-hba1")
+    inflict(site.cluster.san, "agent", "pve3")
+    await site.passes(100, 100)
+    refused = await maintenance.start(site.store, site.live, ["pve3"], 600, "work", force=True, no_guests=True)
+    assert refused.window is None
+    assert refused.guests == ("pve3 does not report, so guests may run there; its last report has VM 103",)
+    await site.start("pve3")
+    found = await site.start("switch:A/1")
+    assert (found.window, found.impact.answer, "VM 103" in found.impact.reason) == (None, "cannot-tell", True)
+    answers = site.live.fabric.document(with_answers=True).answers
+    assert (answers["switch:A/1"], answers["switch:B/2"]) == ("cannot-tell", "without-spare")
+    site.alerts.clear()
+    await site.start("switch:A/1", force=True)
+    await site.passes()
+    assert ("report:pve3", "warning") in site.alerts
+
+
+@in_lab()
+async def test_neither_an_expiry_before_the_outage_nor_a_jump_frees_the_other_fabric(site):
+    ending = asyncio.create_task(maintenance.end_expired(site.store, site.live))
+    await site.start("fabric:A", seconds=60)
+    await site.passes()
+    assert site.alerts == {("maintenance-overdue:window-1", "warning")}
+    await maintenance.extend(site.store, site.live, 1, 7200)
+    await restarts(site, "switch-a")
+    for seconds in (3 * 3600, -3 * 3600):
+        await jumps(site, seconds)
+        assert site.live.fabric.impact(["fabric:B"]).answer == "no"
+    await site.passes(7200, 10, 35)
+    ending.cancel()
+    assert site.live.fabric.impact(["fabric:B"]).is_safe
+
+
+@in_lab()
+async def test_a_clock_that_is_set_back_neither_blocks_a_window_nor_fakes_its_outage(site):
+    await site.start("fabric:A")
+    await restarts(site, "switch-a")
+    await jumps(site, -3600)
+    await waits(site, "less than 30 s")
+    await site.passes(31)
+    await site.end(expect_outage=True)
+    await site.start("fabric:A")
+    await waits(site, "has not been down yet", 2)
+    await jumps(site, -3600)
+    await restarts(site, "switch-a")
+    assert (await site.end(2, expect_outage=True, steady_seconds=0)).was_down
+
+
+@in_lab()
+async def test_a_window_from_a_clock_that_was_ahead_is_overdue(site):
+    await jumps(site, 365 * 86400)
+    await site.start("fabric:A", seconds=3600)
+    await jumps(site, -365 * 86400)
+    assert ("maintenance-overdue:window-1", "warning") in site.alerts
+    assert (await maintenance.extend(site.store, site.live, 1, 60)).state == "active"
+
+
+@in_lab((ISCSI,))
+async def test_paths_without_a_named_connection_are_counted(site):
+    """As NVMe over RDMA without a local address, the node tells its maps and no connection."""
+
+    async def progress():
+        await site.passes()
+        values = await site.store.values("pve3")
+        luns = dict.fromkeys(site.live.columns["pve3"].maps, "")
+        content = report.content((), (), (), luns, limit=1000, further={"watched": 1})
+        async with MemoryStore("pve3", site.store.memory) as store:
+            await store.put(report.KEY, wire.stamp(content, report.decode(values[report.KEY]).time))
+        return (await live.look(site.store)).fabric.as_if_open(["node:pve3"], 60, int(time.time())).progress
+
+    assert await progress() == "8 of 8 paths work"
+    await site.breaks("pve3-hba0")
+    assert (await progress()).startswith("4 of 8 paths work, incomplete on pve3; pve3 has fewer paths than expected")
+
+
+@in_lab((NVME + "\nctrl-loss-tmo = 40",))
+async def test_a_window_that_outlasts_the_timer_warns_and_its_nodes_are_one_problem(site):
+    assert maintenance.preview(site.live.fabric, ["fabric:A"], 30).warnings == ()
+    (warning,) = maintenance.preview(site.live.fabric, ["fabric:A"], 7200).warnings
+    assert "outlasts `ctrl_loss_tmo` on pve1, pve2 and pve3: after an outage of 40 s" in warning
+    await site.breaks("array1-ct0")
+    await site.repairs("array1-ct0")
+    found = site.live.document().problems
+    assert [each.title for each in found if each.code == "nvme-controller-gone"] == ["3 nodes need a new NVMe connect"]
+    assert problems.named("nvme-controller-gone:pve2", found).nodes == ("pve2",)
 
 
 @pytest.mark.parametrize("title", re.findall(r"^### (.*)", PAGE, re.MULTILINE))

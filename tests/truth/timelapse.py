@@ -50,10 +50,14 @@ class _Selector(selectors.DefaultSelector):
 
 
 class Loop(asyncio.SelectorEventLoop):
-    """An event loop with simulated time. `now`: seconds since boot. `beside`: the number of threads beside it."""
+    """An event loop with simulated time. `now`: seconds since boot. `beside`: the number of threads beside it.
+
+    `ahead` is the time of day at boot. Change it to let all clocks jump.
+    """
 
     def __init__(self) -> None:
         self.now = time.monotonic()
+        self.ahead = time.time() - self.now
         self.beside = 0
         selector = _Selector()
         selector.loop = self
@@ -108,14 +112,13 @@ def _submit(_: ThreadPoolExecutor, call: Callable[..., T], /, *args: Any, **name
 @contextmanager
 def _simulated(loop: Loop) -> Iterator[None]:
     """Make all of pathfleet use the loop's clock, including defaults of parameters."""
-    ahead = time.time() - loop.now
     clocks: Mapping[Callable[..., float], Callable[..., float]] = {
-        time.time: lambda: loop.now + ahead,
+        time.time: lambda: loop.now + loop.ahead,
         time.monotonic: lambda: loop.now,
         time.clock_gettime: lambda _: loop.now,
     }
     with pytest.MonkeyPatch.context() as patch:
-        for function in _functions():
+        for function in _functions(len(sys.modules)):
             defaults = function.__kwdefaults__ or {}
             for name, value in defaults.items():
                 if isinstance(value, type(time.time)) and value in clocks:
@@ -129,10 +132,11 @@ def _simulated(loop: Loop) -> Iterator[None]:
         yield
 
 
-def _functions() -> Iterator[FunctionType]:
-    for name, module in list(sys.modules.items()):
-        if name.startswith("pathfleet"):
-            yield from _in(module, name)
+@functools.lru_cache(1)
+def _functions(_modules: int) -> list[FunctionType]:
+    """Return the functions that have defaults of named parameters. The search is repeated after an import."""
+    own = [(name, module) for name, module in list(sys.modules.items()) if name.startswith("pathfleet")]
+    return [function for name, module in own for function in _in(module, name) if function.__kwdefaults__]
 
 
 def _in(holder: ModuleType | type, module: str) -> Iterator[FunctionType]:

@@ -1,5 +1,7 @@
 """Names and maintenance windows on the fabric page."""
 
+import re
+
 from playwright.async_api import expect
 
 from pathfleet.cluster import live
@@ -9,8 +11,10 @@ from tests.core.fabric.san import stored
 from tests.ui.conftest import accessible, signed_in
 
 
-async def submit(page, verb, **fields):
+async def submit(page, verb, *checked, **fields):
     await page.get_by_role("button", name=f"{verb}…").click()
+    for label in checked:
+        await page.get_by_role("dialog").get_by_label(label).check()
     for label, text in fields.items():
         await page.get_by_role("dialog").get_by_label(label).fill(text)
     await page.get_by_role("button", name=verb, exact=True).click()
@@ -21,6 +25,9 @@ async def test_a_named_switch_goes_through_maintenance(page):
     async with site(name="pve1", memory=await stored()) as served:
         await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.ADMIN])
         await submit(page, "Set name", Name="<b>top")
+        await page.get_by_role("button", name="Start maintenance…").click()
+        await expect(page.get_by_role("dialog")).to_contain_text(re.compile(r"Covers \d+ ports"))
+        await page.get_by_role("button", name="Cancel").click()
         await submit(page, "Start maintenance", Reason="firmware")
         await expect(page.get_by_label("Maintenance of switch <b>top of fabric A")).to_contain_text("92 of 92 paths")
         await submit(page, "Extend window", Hours="5.5")
@@ -33,7 +40,7 @@ async def test_a_named_switch_goes_through_maintenance(page):
         async with served.connected(Role.OPERATOR) as operator:
             body = {"components": ["switch:B/2"], "seconds": 60, "reason": "firmware"}
             assert (await operator.post("/cluster/multipath/maintenance", json=body)).status_code == 409
-        await submit(page, "End maintenance")
+        await submit(page, "End maintenance", "End although it has not been down")
         await expect(panel).to_contain_text("Yes, without a spare")
 
 

@@ -27,7 +27,8 @@ class WindowsQuery(Struct, frozen=True):
 class NewWindow(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
     """The parts to take out, by id or name, for this number of `seconds`. `force`: even if that is not safe.
 
-    `no-guests`: only if each node among them reports that no guest runs there.
+    `no-guests`: only if each node among them reports that no guest runs there. `dry-run`: start nothing, and
+    return the window as it would be, with the `id` 0, even if it would be refused.
     """
 
     components: Annotated[list[str], Meta(min_length=1, max_length=100)]
@@ -35,6 +36,7 @@ class NewWindow(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab")
     reason: Annotated[str, Meta(min_length=1, max_length=REASON_LIMIT)]
     force: bool = False
     no_guests: bool = False
+    dry_run: bool = False
 
 
 class LongerWindow(Struct, frozen=True, forbid_unknown_fields=True):
@@ -70,6 +72,8 @@ async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
     ready(service.live)
     service.live.fabric.impact(body.components)  # rejects unknown parts before the whole store is read
     reason = maintenance.reason_of(body.reason)
+    if body.dry_run:
+        return maintenance.as_if_started(service.live.fabric, body.components, body.seconds)
     found = await maintenance.start(
         service.store, service.live, body.components, body.seconds, reason, force=body.force, no_guests=body.no_guests
     )

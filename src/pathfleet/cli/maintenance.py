@@ -133,7 +133,7 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
             each.state,
             each.subject,
             render.moment(each.ended or each.until),
-            "missing" if each.abandoned else "back" if each.ended else f"{each.paths_back}/{each.paths}",
+            _paths(each),
             each.purpose,
         )
         for each in found
@@ -141,6 +141,11 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
     heads = ("WINDOW", "STATE", "PARTS", "UNTIL", "PATHS", "REASON")
     nothing = "no maintenance window is open"
     render.show(found, output, lambda: render.print_table(None, heads, rows) if rows else render.print_line(nothing))
+
+
+def _paths(found: MaintenanceWindow) -> str:
+    text = "missing" if found.abandoned else "back" if found.ended else f"{found.paths_back}/{found.paths}"
+    return text + ", no outage" * bool(found.never_down and not found.missing and not found.abandoned)
 
 
 @maintenance.command()

@@ -47,7 +47,7 @@ class Started(Struct, frozen=True):
     def refusal(self, *, force: bool, no_guests: bool) -> str | None:
         """Return why no window can start with these options, None if one can."""
         if no_guests and self.guests:
-            return f"{'; '.join(self.guests)}; move or stop the guests, or go on without the check for guests"
+            return f"{'; '.join(self.guests)}; move or stop them and wait 30 s, or leave out the check for guests"
         return None if self.impact.is_safe or force else self.impact.reason
 
 
@@ -69,6 +69,16 @@ def preview(san: Fabric, components: Sequence[str], seconds: int) -> Started:
     impact = san.impact(components)
     ports, warnings = san.outlook(impact.components, seconds, int(time.time()))
     return Started(impact, None, ports, san.guests(impact.components), warnings)
+
+
+def as_if_started(san: Fabric, components: Sequence[str], seconds: int) -> MaintenanceWindow:
+    """Return the window that `start` would return, without a number. Raises NotFound."""
+    found = preview(san, components, seconds)
+    return _announced(san.as_if_open(found.impact.components, seconds, int(time.time())), found)
+
+
+def _announced(window: MaintenanceWindow, found: Started) -> MaintenanceWindow:
+    return replace(window, ports=found.ports, warnings=(*found.guests, *found.warnings))
 
 
 async def start(
@@ -100,8 +110,7 @@ async def start(
         times = now, now + seconds
         new = san.completed(Window(number, impact.components, "", *times, reason, author().name, not impact.is_safe))
         shown = san.under((*san.windows, new), now).planned.windows[-1]
-        shown = replace(shown, ports=found.ports, warnings=(*found.guests, *found.warnings))
-        results.append(replace(found, window=shown))
+        results.append(replace(found, window=_announced(shown, found)))
         return [maintenance.with_outages(new, shown)]
 
     await live.read()

@@ -107,10 +107,12 @@ def _lacks_paths(column: Column, wwid: str) -> bool:
 def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: Fabric) -> Places:
     """Return the LUNs of a problem by node, if it is about paths or maps that the kernel no longer lists."""
     if problem.code == "nvme-controller-gone":
-        column = examined.columns[problem.subject]
-        namespaces = (*column.nvme.maps, *column.nvme.had)
-        lacking = frozenset(wwid for wwid in namespaces if _lacks_paths(column, wwid))
-        return {column.node: lacking} if lacking else {}
+        columns = (examined.columns[node] for node in problem.nodes)
+        return {
+            each.node: lacking
+            for each in columns
+            if (lacking := frozenset(wwid for wwid in (*each.nvme.maps, *each.nvme.had) if _lacks_paths(each, wwid)))
+        }
     if cause is None:
         return _places(problem.cells) if problem.code in _OF_BASELINE else {}
     luns = _places(cause.cells)
@@ -264,7 +266,7 @@ def _meant(mute: Mute, match: Match, examined: Examined) -> Iterator[Concerned]:
         yield from (Concerned((each.node,), (each.wwid,), "") for each in match.broken)
     elif match.kind == "lun":
         yield Concerned(match.nodes or tuple(examined.nodes), (match.subject,), "")
-    elif mute.is_about(match.key or match.subject):
+    elif mute.is_about(match.key or match.subject) or mute.is_about(match.subject):
         causes = (each for each in examined.causes if match.kind == "cause" and subject_of(each) == match.subject)
         luns = next((each.luns for each in causes), match.luns)
         yield Concerned((*match.nodes, _NONE), (*luns, _NONE), "")

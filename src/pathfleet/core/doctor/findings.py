@@ -446,7 +446,7 @@ class Rule(Struct, frozen=True):
         if mute.accepted is None:
             return mute.covers(mute.code, match.subject, match.nodes) or match.luns == (mute.subject,)
         luns = (match.subject,) if match.kind == "lun" else match.luns
-        is_meant = match.kind == "lun" or mute.is_about(match.key or match.subject)
+        is_meant = match.kind == "lun" or mute.is_about(match.key or match.subject) or mute.is_about(match.subject)
         is_same = not mute.evidence or examination.mark(shortened(match.seen, _SEEN_LIMIT)) in mute.evidence
         return is_meant and is_same and mute.accepts(self.shown(match.severity), match.nodes, luns)
 

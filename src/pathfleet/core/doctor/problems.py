@@ -168,6 +168,7 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     """Return the problem with this id or short id. Raises NotFound, BadRequest."""
     typed = text.strip().lower()
     fitting = [each for each in found if each.id.lower() == typed]
+    fitting = fitting or [each for each in _node_by_node(found) if each.id.lower() == typed]
     digests = zip(found, _digests(found), strict=True)
     fitting = fitting or [each for each, digest in digests if len(typed) >= _SHORT and digest.startswith(typed)]
     if not fitting:
@@ -176,6 +177,14 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     if fitting[1:]:
         raise BadRequest({"id": f"{text!r} fits several problems: {listed(each.short_id for each in fitting)}"})
     return fitting[0]
+
+
+def _node_by_node(found: Iterable[Problem]) -> Iterator[Problem]:
+    """Yield the share of each node in the lost NVMe controllers of several."""
+    for each in (each for each in found if each.code == "nvme-controller-gone"):
+        for node in each.nodes:
+            title_ = title(each.code, (), [node])
+            yield replace(each, id=f"{each.code}:{node}", kind="node", subject=node, nodes=(node,), title=title_)
 
 
 def acceptance(problem: Problem, examined: Examined, until: int, reason: str) -> Mute:

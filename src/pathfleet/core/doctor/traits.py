@@ -32,11 +32,13 @@ def traits_of(facts: NodeFacts) -> Examination:
     traits = {name: text for name, text in texts.items() if text}
     if facts.wwids is not None and facts.maps is not None:
         traits[examination.UNLISTED] = trait({"": {map_.wwid for map_ in facts.maps}.difference(facts.wwids)})
+    limits = (of.ctrl_loss_tmo or "" for each in facts.subsystems for of in each.controllers)
     return Examination(
         VERSION,
         traits=traits,
         iopolicies={each.nqn[:TEXT_LIMIT]: each.iopolicy[:40] for each in facts.subsystems if each.iopolicy},
         initiators=tuple(name[:TEXT_LIMIT] for name in facts.initiator_names[:_MOST]),
+        ctrl_loss_tmo=min((int(each) for each in limits if each.isdecimal()), default=None),
     )
 
 

@@ -9,7 +9,6 @@ from msgspec import Struct
 from pathfleet.core.fabric.report import BareDisk
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import MapDetail
-from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.users import Users
 
@@ -25,4 +24,4 @@ class Host(Struct, frozen=True):
     boot: Boot | None
     users: Users | None
     bare: tuple[BareDisk, ...]
-    examination: Examination | None
+    ctrl_loss_tmo: int | None

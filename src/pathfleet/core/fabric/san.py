@@ -133,7 +133,8 @@ class Fabric:
             return Planned()
         key = self._maintenance, self.unknown, (hosts := self._hosts)
         if key != self._planned[0]:
-            self._planned = key, self._maintenance.planned(self.names, self._columns, self.unknown, hosts)
+            found = self._maintenance.planned(self.names, self._columns, self.unknown, hosts)
+            self._planned = key, replace(found, nodes=found.nodes - self._silent().cut_off())
         return self._planned[1]
 
     @property
@@ -316,8 +317,10 @@ _STOPPED = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
 def _host(column: Column) -> Host:
     told = column.published
     start, bare = told.info.start if told.info else None, told.fabric.bare if told.fabric else ()
-    known = column.maps, column.details, start, told.boot, _last_users(column), bare, told.examination
-    return Host(column.node, column.doubt is not None, *known)
+    known = column.maps, column.details, start, told.boot, _last_users(column), bare
+    return Host(
+        column.node, column.doubt is not None, *known, told.examination.ctrl_loss_tmo if told.examination else None
+    )
 
 
 def _last_users(column: Column) -> Users | None:

@@ -27,7 +27,7 @@ _decoder = msgspec.json.Decoder(Boot)
 
 def encode(boot: Boot) -> bytes:
     """Return the value."""
-    return msgspec.json.encode(boot)
+    return msgspec.json.encode(boot, order="sorted")
 
 
 def decode(value: bytes) -> Boot:

@@ -51,7 +51,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     """The result of a node. `unexamined` has subjects with reasons. `cut`: the matches without room in the value.
 
     `iopolicies` is by NVMe subsystem. `initiators`: its iSCSI initiator names. `bypassed`: the LUNs that were used
-    through one of several disks, and have had no map since.
+    through one of several disks, and have had no map since. `ctrl_loss_tmo`: the shortest one that is not off.
     """
 
     version: int
@@ -62,6 +62,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     initiators: tuple[_Text, ...] = ()
     cut: Count = 0
     bypassed: tuple[_Text, ...] = ()
+    ctrl_loss_tmo: Count | None = None
 
     @property
     def misled(self) -> frozenset[str]:

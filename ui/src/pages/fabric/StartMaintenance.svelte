@@ -13,8 +13,11 @@
   let reason = $state("");
   let force = $state(false);
   const safe = $derived(impact.answer === "yes" || impact.answer === "without-spare");
-  const send = () =>
-    post("/cluster/multipath/maintenance", { body: { components: impact.components, seconds: hours * 3600, reason, force: force && !safe } });
+  let noGuests = $state(false);
+  const hasNode = $derived(impact.components.some((each) => each.startsWith("node:")));
+  const body = $derived({ components: impact.components, seconds: Math.round(hours * 3600), force: false, "no-guests": false, "dry-run": false });
+  const send = () => post("/cluster/multipath/maintenance", { body: { ...body, reason, force: force && !safe, "no-guests": noGuests } });
+  const preview = $derived(post("/cluster/multipath/maintenance", { body: { ...body, reason: "preview", "dry-run": true } }).catch(() => null));
 </script>
 
 <FormDialog verb={t.start} {send} {ondone}>
@@ -24,6 +27,16 @@
   <Field label={t.reason}>
     {#snippet children(control)}<input {...control} bind:value={reason} maxlength="200" autocomplete="off" required />{/snippet}
   </Field>
+  {#await preview then found}
+    {#if found?.ports.length}
+      <details>
+        <summary>{t.covers(found.ports.length)}</summary>
+        {found.ports.join(", ")}
+      </details>
+    {/if}
+    {#each found?.warnings ?? [] as text (text)}<Notice kind="warning">{text}</Notice>{/each}
+  {/await}
+  {#if hasNode}<label><input type="checkbox" bind:checked={noGuests} /> {t.noGuests}</label>{/if}
   {#if !safe}
     <Notice kind="error">{texts.fabric.reason(impact.reason)} {impact.affected.join(" ")}</Notice>
     <label><input type="checkbox" bind:checked={force} required /> {t.forceStart}</label>

@@ -1,5 +1,6 @@
 <!-- An open maintenance window with the paths that are not back. -->
 <script lang="ts">
+  import Notice from "../../components/Notice.svelte";
   import { post, type Schema } from "../../lib/api";
   import { moment } from "../../lib/format";
   import { session } from "../../lib/session.svelte";
@@ -12,6 +13,9 @@
   let hours = $state(1);
   let force = $state(false);
   const progress = $derived(t.progress(work["paths-back"], work.paths));
+  // a link without paths can be missing too, and then the bar must not be full
+  const bar = $derived(Math.min(work["paths-back"], work.missing.length ? work.paths * 0.95 : work.paths));
+  const remark = $derived(work.missing.length ? t.unseen : work["was-down"] ? "" : t.notDown);
   const extend = () => post("/cluster/multipath/maintenance/extend", { body: { id: work.id, seconds: hours * 3600 } });
   const end = () => post("/cluster/multipath/maintenance/end", { body: { id: work.id, force } as Schema["EndedWindow"] });
 </script>
@@ -21,11 +25,16 @@
     <strong>{t.of(work.subject)}</strong>
     {work.reason} <span class="dim">{t.by(work.author, moment(work.until), work.state === "overdue")}</span>
   </p>
-  <label><progress value={work["paths-back"]} max={work.paths || 1}></progress> {progress}</label>
+  <label><progress value={bar} max={work.paths || 1}></progress> {progress}</label>
+  {#if remark}<span class="dim">{remark}</span>{/if}
   {#if session.may("operator")}
     <FormDialog verb={t.extend} send={extend} {ondone}><Hours bind:hours /></FormDialog>
     <FormDialog verb={t.end} send={end} {ondone}>
       <p>{progress}. {t.aboutEnd}</p>
+      {#if !work["was-down"]}
+        <Notice kind="warning">{t.aboutNotDown}</Notice>
+        <label><input type="checkbox" required /> {t.confirmNotDown}</label>
+      {/if}
       <label><input type="checkbox" bind:checked={force} /> {t.forceEnd}</label>
     </FormDialog>
   {/if}

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, filled, listed, on_node, rule
+from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, filled, listed, on_node, rule
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.nvme import NvmeInfo
@@ -29,15 +29,16 @@ def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
     "nvme-controller-gone",
     "warning",
     "An NVMe controller was disconnected, or its `ctrl_loss_tmo` has ended. The kernel never connects it again.",
-    f"Repair the connection, then run `nvme connect` on NODE. {_ON_PURPOSE}",
+    f"Repair the connection, then run `nvme connect` on NODE. `pathfleet doctor` prints each command. {_ON_PURPOSE}",
     title="{nodes} needs a new NVMe connect",
     action="repair the connection, then connect",
+    groups=(TOGETHER,),
     without_agent="Repair the connection, then run `nvme connect` on NODE.",
 )
 def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
-    for node, told in _reported(examined):
-        if not told.given_up:
-            continue
+    lacking = {node: told for node, told in _reported(examined) if told.given_up}
+    planned = {node for each in examined.planned.cells for node in each.nodes}
+    for node, told in lacking.items():
         ports, names = ({getattr(each, field) for each in told.given_up} for field in ("traddr", "nqn"))
         found = on_node(node, f"no controller for {listed(sorted(names))} at {listed(in_order(ports))}")
         commands = [each.command for each in told.given_up]
@@ -46,6 +47,9 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
             remedy = f"Repair the connection, then run on {node} {steps}. Add the keys if the array needs any."
             on_purpose = f" {filled(_ON_PURPOSE, found)}" if examined.captures is None else ""
             found = replace(found, remedy=remedy + on_purpose)
+        if (alike := sum((each in planned) == (node in planned) for each in lacking)) > 1:
+            key = "planned" if node in planned else "cluster"
+            found = replace(found, key=key, title=f"{alike} nodes need a new NVMe connect")
         yield found
 
 
