@@ -304,12 +304,15 @@ async def test_a_restart_of_the_agent_is_no_reboot(site):
 
 @in_lab()
 async def test_a_switch_restarts_while_a_node_is_off_in_its_window(site):
+    ending = asyncio.create_task(maintenance.end_expired(site.store, site.live))
     await site.start("pve3")
     await site.start("switch:A/1")
     await site.breaks("pve3")
+    await site.passes(100, 100)
     await restarts(site, "switch-a")
     await waits(site, "pve3 does not report", 2)
     await site.repairs("pve3")
+    ending.cancel()
     assert [(await site.end(number, expect_outage=True)).was_down for number in (1, 2)] == [True, True]
 
 

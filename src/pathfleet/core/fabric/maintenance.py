@@ -27,7 +27,7 @@ from pathfleet.core.fabric.windows import LONGEST_DAYS, Ends, Window
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.typed import in_order, natural
-from pathfleet.core.wire import STALE
+from pathfleet.core.wire import REFRESH, STALE
 
 #: Paths are steady once their connections have worked for this time.
 STEADY_SECONDS: Final = 30
@@ -406,20 +406,14 @@ class Maintenance:
         return over & ~union(1 << each for each in members(idle) if graph.connections[each].session == UNTOLD)
 
     def _away(self, placed: _Placed) -> Iterator[Span]:
-        """Yield when nodes could not watch, because they were in maintenance or gone before the window."""
-        graph = self._graph
-        spans = [(node, float(each.window.start)) for each in self._all for node in each.window.nodes]
-        spans += [(node, -math.inf) for node in graph.watched if not graph.of_node(node) & placed.worked]
-        for node, start in spans:
-            over, (first, last) = graph.of_node(node), graph.watched.get(node, (-math.inf, -math.inf))
-            if not over & graph.current and (start == -math.inf or node in self._held_nodes):
-                yield Span(over, max(start, last), math.inf)
-            if first > placed.window.start:
-                yield Span(over, start, first)
+        """Yield the silent nodes that are in maintenance or were gone before the window, from their missed report on.
 
-    @cached_property
-    def _held_nodes(self) -> frozenset[str]:
-        return frozenset(node for each in self._open for node in each.window.nodes)
+        Once a node is back, nothing tells when it had left. Until then, agents store the outages that they find.
+        """
+        graph, held = self._graph, {node for each in self._open for node in each.window.nodes}
+        for part in (each for each in graph.parts.values() if each.kind == "node"):
+            if not part.through & graph.current and (part.name in held or not part.through & placed.worked):
+                yield Span(part.through, graph.watched.get(part.name, (0, math.inf))[1] + 2 * REFRESH, math.inf)
 
     def _others(self, placed: _Placed) -> Iterator[Span]:
         """Yield the connections of the other windows."""
