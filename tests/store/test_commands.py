@@ -115,8 +115,8 @@ STATES = {
 RECORDS = (record.FILE, rollout.FILE, renames.FILE, alerts.FILE)
 #: `status` has these instead of the name of a file.
 PROBLEMS = ("A file of the cluster store is damaged", "The cluster needs attention")
-#: These show ids instead of names.
-WITHOUT_NAMES = ("maintenance list", "maintenance wait --timeout 0")
+#: Commands that show ids instead of names.
+WITHOUT_NAMES = ("maintenance list",)
 #: People edit these, so any text is their content.
 EDITED = (configuration.FILE, configuration.OVERRIDES_FILE, storagecfg.FILE)
 
