@@ -32,7 +32,7 @@ async def test_once_publishes_says_what_was_found_and_ends(tmp_path: Path) -> No
     async with SQLiteStore(tmp_path / "cluster.db") as store:
         values = await store.values("n1")
         assert (await store.members()).nodes["n1"].online is True
-    assert set(values) == {"multipath", "multipath-detail", "pathfleet", "pathfleet-fabric"}
+    assert set(values) == {"multipath", "multipath-detail", "pathfleet", "pathfleet-boot", "pathfleet-fabric"}
     assert (tmp_path / "baseline.json").read_text().split() == ["{", '"x1":', "2", "}"]
 
 
