@@ -6,7 +6,18 @@ from collections import defaultdict
 from types import SimpleNamespace
 
 from pathfleet.lab.connections import pair_of
-from pathfleet.lab.fabric import Access
+from pathfleet.lab.fabric import Access, Change
+from pathfleet.lab.faults import relieve
+
+
+def repair(san, fault, name, value=""):
+    """End a fault, and do what hosts need to find their paths again."""
+    relieve(san, fault, name, value)
+    for node in san.nodes.values():  # the kernel never connects a controller that it gave up
+        node.kernel.nvme.connect()
+    if fault == "unmap":  # as on real hosts, a LUN that is presented again needs a scan
+        for node in san.nodes.values():
+            node.kernel._find_again(Change("back"))
 
 
 def reports(node, lun=None):
@@ -81,7 +92,7 @@ def connection_of(nexus):
     return f"connection:{nexus.host}/{'>'.join(pair_of(nexus))}"
 
 
-def components(san, document):
+def components(san, document, parts=None):
     """Return the lab's components for the id of each part: the whole box to which any of its ports belongs."""
     nexuses = [nexus for of_host in san.fabric.nexuses.values() for nexus in of_host]
     fabric_of = san.topology.fabric_of()
@@ -104,7 +115,7 @@ def components(san, document):
                 add(port, nexus.target)
                 found[port.controller].add(nexus.controller)
                 found[port.array].add(nexus.array.name)
-    return {part: names for part, names in found.items() if part in document.answers}
+    return {part: names for part, names in found.items() if part in (parts or document.answers)}
 
 
 def plain(connection):

@@ -1,5 +1,7 @@
 """Generated histories: a drawn SAN, and a drawn sequence of breaks, repairs, reboots, restarts and waits.
 
+In a second chapter, two admins follow the procedures of the manual on a new cluster with the same SAN.
+
 `python -m tests.truth.histories 2000` runs the first 2,000, and `--seed N` shows one step by step.
 """
 
@@ -11,19 +13,20 @@ import sys
 import tempfile
 from collections import Counter
 from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 from pathlib import Path
 from random import Random
 
 import msgspec
 
 from pathfleet.lab import san_file
-from pathfleet.lab.fabric import Change
-from pathfleet.lab.faults import PARTS, inflict, relieve
-from tests.truth import hardware, timelapse
-from tests.truth.invariants import Watcher
+from pathfleet.lab.faults import PARTS, inflict
+from tests.truth import hardware, procedures, timelapse
+from tests.truth.invariants import Outcome, Watcher
 from tests.truth.shapes import SHAPES, drawn, with_quirks
 from tests.truth.stepped import stepped
 
+CHAPTERS = ("faults", "admins")
 _STEPS = 10
 #: Pauses between the readings after a step: at once, after the path checkers, and after all grace periods.
 _SETTLE = (1, 25, 35)
@@ -70,12 +73,7 @@ class History:
             self.watcher.losses.append((before, hardware.connected(self._san)))
 
     def _end(self, fault, name, value=""):
-        relieve(self._san, fault, name, value)
-        for node in self._san.nodes.values():  # the kernel never connects a controller that it gave up
-            node.kernel.nvme.connect()
-        if fault == "unmap":  # as on real hosts, a LUN that is presented again needs a scan
-            for node in self._san.nodes.values():
-                node.kernel._find_again(Change("back"))
+        hardware.repair(self._san, fault, name, value)
 
     def _part(self):
         return self._random.choice(self._parts)
@@ -157,26 +155,31 @@ class History:
         await self._settled(f"wait {seconds} s")
 
 
-def outcome(seed, *, has_quirks=True):
-    """Run the history with this number. Its quirks are drawn apart, so that it can also run without them."""
+def outcome(seed, *, has_quirks=True, chapters=CHAPTERS):
+    """Run the history with this number. Its quirks and its admins are drawn apart, so that it can run without them."""
     random, shape = Random(seed), [*SHAPES][seed % len(SHAPES)]
     content = drawn(shape, random)
     content = with_quirks(content, Random(f"quirks {seed}")) if has_quirks else content
+    found = Outcome(log=[f"history {seed}, {shape}: {content}"])
 
-    async def run(directory):
+    async def run(chapter, directory):
         topology = san_file.expand(msgspec.convert(content, san_file.TopologyFile))
         async with stepped(topology, directory) as cluster:
-            history = History(cluster, random, has_quirks=has_quirks)
-            history.watcher.outcome.log.append(f"history {seed}, {shape}: {content}")
-            await history.run()
-            return history.watcher.outcome
+            if chapter == "admins":
+                await procedures.follow(cluster, directory, f"admins {seed}", found)
+            else:
+                history = History(cluster, random, has_quirks=has_quirks)
+                history.watcher.outcome = found
+                await history.run()
 
-    with tempfile.TemporaryDirectory(dir=_MEMORY if _MEMORY.is_dir() else None) as directory:
-        try:
-            return timelapse.run(run(Path(directory)))
-        except Exception as error:
-            error.add_note(f"in history {seed}, {shape}")
-            raise
+    for chapter in chapters:
+        with tempfile.TemporaryDirectory(dir=_MEMORY if _MEMORY.is_dir() else None) as directory:
+            try:
+                timelapse.run(run(chapter, Path(directory)))
+            except Exception as error:
+                error.add_note(f"in history {seed}, {shape}")
+                raise
+    return found
 
 
 def main():
@@ -185,24 +188,32 @@ def main():
     parser.add_argument("--first", type=int, default=0)
     parser.add_argument("--seed", type=int)
     parser.add_argument("--jobs", type=int, default=1)
+    parser.add_argument("--only", choices=CHAPTERS)
     options = parser.parse_args()
     logging.disable(logging.CRITICAL)
+    run = partial(outcome, chapters=[options.only] if options.only else CHAPTERS)
     if options.seed is not None:
-        found = outcome(options.seed)
+        found = run(options.seed)
         print("\n".join(found.log))
         return bool(found.violations)
-    seeds, rules, answers = range(options.first, options.first + options.count), Counter(), Counter()
+    seeds, rules, total = range(options.first, options.first + options.count), Counter(), Outcome()
     with ProcessPoolExecutor(options.jobs) as pool:
-        for seed, found in zip(seeds, pool.map(outcome, seeds), strict=True):
-            answers += found.answers
+        for seed, found in zip(seeds, pool.map(run, seeds), strict=True):
+            total.answers += found.answers
+            total.procedures += found.procedures
+            total.excuses += found.excuses
             rules.update(found.violations.keys())
             for rule, text in found.violations.items():
                 print(f"{seed} ({[*SHAPES][seed % len(SHAPES)]}): {rule}: {text}", flush=True)
     print(
         f"{len(seeds)} histories, {rules.total()} violations", *(f"{n} {rule}" for rule, n in rules.items()), sep="; "
     )
-    print(f"answers while all nodes reported: {dict(answers)}")
-    print(f"cannot-tell: {answers['cannot-tell'] / answers.total():.1%}")
+    if answers := total.answers:
+        print(f"answers while all nodes reported: {dict(answers)}")
+        print(f"cannot-tell: {answers['cannot-tell'] / answers.total():.1%}")
+    if total.procedures:
+        print("procedures:", ", ".join(f"{total.procedures[each]} {each}" for each in procedures.COUNTED))
+        print(f"excused: {dict(total.excuses)}")
     return bool(rules)
 
 

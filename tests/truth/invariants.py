@@ -18,10 +18,15 @@ _LOSSES, _UNSTEADY_SECONDS = 3, 500
 
 @dataclass
 class Outcome:
-    """`violations`: the first of each rule. `answers`: those of `impact` while all nodes reported."""
+    """`violations`: the first of each rule. `answers`: those of `impact` while all nodes reported.
+
+    `procedures`: how those of the admins went. `excuses`: how often their judge made each exception.
+    """
 
     violations: dict = field(default_factory=dict)
     answers: Counter = field(default_factory=Counter)
+    procedures: Counter = field(default_factory=Counter)
+    excuses: Counter = field(default_factory=Counter)
     log: list = field(default_factory=list)
 
 

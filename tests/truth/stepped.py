@@ -7,6 +7,7 @@ import time
 from contextlib import asynccontextmanager
 from functools import partial
 
+from pathfleet.agent import users
 from pathfleet.agent.examination import Examiner, context
 from pathfleet.agent.loop import Agent
 from pathfleet.cluster.live import Live
@@ -19,16 +20,20 @@ from tests.fakes import Memory, MemoryStore
 
 
 class Stepped:
-    """A SAN, the real agent of each running host, and `live`, which follows their store."""
+    """A SAN, the real agent of each running host, and `live`, which follows their store.
+
+    `users` returns the users of a host's LUNs, as `lab.storage.Tools.users` does. Without it, none are published.
+    """
 
     def __init__(self, san, directory, store):
         self.san = san
         self.store = store
         self.live = Live(store)
+        self.users = None
         self._directory = directory
         self._agents = {}
 
-    async def after(self, *pauses):
+    async def after(self, *pauses, examines=True):
         """After each pause (seconds), let all agents publish once. After the last, they examine their nodes."""
         for place, seconds in enumerate(pauses, 1):
             self._follow_power()
@@ -36,8 +41,12 @@ class Stepped:
             self.san.clock.catch_up()
             for agent, collector, store, examiner in self._agents.values():
                 await collector.connections_changed()
-                await agent.once()
-                if place == len(pauses):
+                snapshot, _ = await agent.once()
+                if self.users:
+                    luns = {each.map.uuid: each.map.sysfs for each in snapshot.luns.verdicts if each.map.sysfs}
+                    async with store:
+                        await users._publish(store, self.users(store.node, luns))
+                if examines and place == len(pauses):
                     async with store:
                         await examiner.once()
             await self.live.read()

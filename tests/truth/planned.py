@@ -1,0 +1,190 @@
+"""What must hold for planned work. This judge knows the lab and the exit codes, and nothing that pathfleet thinks."""
+
+from __future__ import annotations
+
+import math
+import time
+from dataclasses import dataclass
+
+from tests.truth import hardware
+
+#: A fault that changes no link or session shows after the path checkers have run, and a silent node after its lease.
+_NOTICE_SECONDS = 25
+#: After this time without a fault, all paths are back and steady.
+_CALM_SECONDS = 90
+#: As in docs/fabric.md: so many losses make a part come and go.
+_LOSSES = 3
+
+
+@dataclass
+class Trouble:
+    """A fault or the failover of an array, and when it began and ended."""
+
+    fault: str
+    name: str
+    value: str
+    begin: float
+    end: float = math.inf
+    is_failover: bool = False
+
+    def stops(self, nexus, lun):
+        """Return whether it stops I/O on a path."""
+        match self.fault:
+            case "break" | "logout":
+                return self.name in (nexus.host, *nexus.parts, *nexus.initiator.nics)
+            case "unmap":
+                return self.name == lun.name and self.value in ("", nexus.host)
+            case "alua":
+                where, _, state = self.value.partition("=")
+                return self.name == lun.name and where in nexus.parts and state != "optimized"
+        return False
+
+
+@dataclass(eq=False)
+class Work:
+    """One `start`, outage and `end` for the lab's components `names`. Times are monotonic.
+
+    `was_down`: all its connections were down at one time, or its node was off. `is_mimicked`: faults alone did that
+    before the outage.
+    """
+
+    names: frozenset
+    asked: float
+    is_open: bool = False
+    is_down: bool = False
+    is_done: bool = False
+    was_down: bool = False
+    is_mimicked: bool = False
+
+    def __str__(self):
+        return " ".join(sorted(self.names))
+
+    def takes(self, nexus):
+        return not self.names.isdisjoint((nexus.host, *nexus.parts))
+
+
+class Judge:
+    """`troubles`: all faults so far. `guests`: the hosts that run guests while they have power."""
+
+    def __init__(self, san, outcome):
+        self.troubles, self.guests = [], {*san.nodes}
+        self._san, self._outcome, self._works = san, outcome, []
+        self._wiring = hardware.wiring(san)
+        self._nexuses = [nexus for of_host in san.fabric.nexuses.values() for nexus in of_host]
+
+    def look(self):
+        """Note which parts are down. Call it after each change in the lab."""
+        for work in self._works:
+            if work.names <= self._san.nodes.keys():
+                work.was_down |= not any(self._san.nodes[name].powered for name in work.names)
+            else:
+                work.was_down |= not any(map(self._san.fabric.reachable, filter(work.takes, self._nexuses)))
+            if work.was_down and not (work.is_down or work.is_done or work.is_mimicked):
+                work.is_mimicked = self._is_down_by_faults(work)
+
+    def _is_down_by_faults(self, work):
+        now = [each for each in self.troubles if each.end == math.inf and each.fault in ("break", "logout")]
+        if work.names <= self._san.nodes.keys():
+            return any(each.name in work.names for each in now)
+        return all(any(each.stops(nexus, None) for each in now) for nexus in filter(work.takes, self._nexuses))
+
+    def has_work(self, name):
+        """Return whether a component has a window, or its outage is not over."""
+        return any(name in each.names for each in self._works if each.is_open or not each.is_done)
+
+    def started(self, work, code):
+        """Judge the exit code of `start`."""
+        others = [each for each in self._works if each.is_open or not each.is_done]
+        if code == 0:
+            work.is_open = True
+            self._works.append(work)
+            self.look()
+        elif not others and self._is_calm(work) and self._can_go(work):
+            self._violated("sound work refused", f"start for {work} exits with {code}")
+
+    def _is_calm(self, work):
+        losses = sum(each.fault in ("break", "logout") for each in self.troubles)
+        is_over = (each.is_failover or each.end < work.asked - _CALM_SECONDS for each in self.troubles)
+        return losses < _LOSSES and all(is_over)
+
+    def _can_go(self, work):
+        """Return whether all LUNs of other nodes keep a path, even unused ones, and no guest stops."""
+        serving = hardware.serving(self._san)
+        return work.names.isdisjoint(self.guests) and all(
+            host in work.names or not all(map(work.takes, nexuses)) for (host, _), nexuses in serving.items()
+        )
+
+    def goes_down(self, work, before):
+        """Judge a planned outage that has just begun. `before`: the serving paths."""
+        for (host, lun), left in hardware.serving(self._san).items():
+            is_used = host in self.guests if host in work.names else lun.mount or host in self.guests
+            if left or not (before[host, lun] and lun.in_use and is_used):
+                continue
+            if host in work.names:
+                if not lun.mount:
+                    self._violated("guests stopped", f"{host} is shut down while a guest uses {lun.name}")
+            elif excuse := self._excuse(work, host, lun):
+                self._outcome.excuses[excuse] += 1
+            else:
+                down = [str(each) for each in self._works if each.is_down and each is not work]
+                beside = f", while {' and '.join(down)} is down as planned" if down else ""
+                silent = "" if self._san.nodes[host].agent_runs else ", whose agent is silent"
+                self._violated("last path taken", f"{work} takes the last path of {lun.name} on {host}{silent}{beside}")
+
+    def _excuse(self, work, host, lun):
+        """A fault excuses a loss only if it stops a path that was sound at `start`, and that no planned outage takes."""
+        down = [each for each in self._works if each.is_down]
+        for nexus in self._wiring[host, lun]:
+            faults = [each for each in self.troubles if each.stops(nexus, lun) and each.end > work.asked]
+            if any(each.end == math.inf for each in faults) and not any(each.takes(nexus) for each in down):
+                if all(each.begin > work.asked for each in faults):
+                    return "a fault began after start"
+                if all(each.begin > work.asked or self._is_unnoticed(each, nexus, work.asked) for each in faults):
+                    return "a fault could not be seen yet at start"
+        if any(each.is_mimicked and not each.is_open for each in down):
+            return "a fault took all connections of a part before its restart"
+        return None
+
+    def _is_unnoticed(self, trouble, nexus, when):
+        """Return whether a fault is so new that no report can have it."""
+        silent = (each for each in self.troubles if (each.fault, each.name) == ("agent", nexus.host))
+        is_hidden = trouble.fault not in ("break", "logout") or nexus.transport == "sas" or trouble.name == nexus.host
+        is_hidden |= any(when - _NOTICE_SECONDS < each.begin <= when < each.end for each in silent)
+        return is_hidden and when - trouble.begin < _NOTICE_SECONDS
+
+    def ended(self, work, code, *, expects_outage=True):
+        """Judge the exit code of `end`."""
+        if code:
+            if self._is_calm(work):
+                self._violated("sound work unfinished", f"end for {work} exits with {code}")
+            return
+        work.is_open = False
+        if expects_outage and not work.was_down:
+            self._violated("ended without an outage", f"{work} was never down")
+        for nexus, lun in self._dead(work):
+            faults = [each for each in self.troubles if each.end == math.inf and each.stops(nexus, lun)]
+            if faults and all(self._is_unnoticed(each, nexus, time.monotonic()) for each in faults):
+                self._outcome.excuses["a fault could not be seen yet at end"] += 1
+            else:
+                self._violated("ended with a dead path", f"{work} lacks {nexus.name} for {lun.name}")
+                return
+
+    def _dead(self, work):
+        """Return the paths of a part that do not respond. A LUN without a map has only the disk that is mounted."""
+        found = []
+        for (host, lun), paths in hardware.paths(self._san).items():
+            mounted = [path.nexus for path in self._san.nodes[host].kernel.mounts if path.lun.lun is lun]
+            wired, working = mounted if lun.mount else self._wiring[host, lun], [path.nexus for path in paths]
+            found += [(nexus, lun) for nexus in wired if work.takes(nexus) and nexus not in working]
+        return found
+
+    def left_open(self, work, code):
+        """Judge an `end` without `--expect-outage` after all repairs."""
+        if code:
+            self._violated("no way out", f"end for {work} exits with {code} after all repairs")
+        else:
+            self.ended(work, code, expects_outage=False)
+
+    def _violated(self, rule, text):
+        self._outcome.violations.setdefault(rule, text)
+        self._outcome.log.append(f"    VIOLATION {rule}: {text}")
