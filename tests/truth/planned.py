@@ -12,6 +12,8 @@ from tests.truth import hardware
 _NOTICE_SECONDS = 25
 #: After this time without a fault, all paths are back and steady.
 _CALM_SECONDS = 90
+#: After a jump of the clocks, reports look stale until their agents write them again.
+_REFRESH_SECONDS = 60
 #: As in docs/fabric.md: so many losses make a part come and go.
 _LOSSES = 3
 
@@ -45,7 +47,7 @@ class Work:
     """One `start`, outage and `end` for the lab's components `names`. Times are monotonic.
 
     `was_down`: all its connections were down at one time, or its node was off. `is_mimicked`: faults alone did that
-    before the outage.
+    before the outage. `was_seen`: a host that it connects had power during the outage.
     """
 
     names: frozenset
@@ -55,6 +57,7 @@ class Work:
     is_done: bool = False
     was_down: bool = False
     is_mimicked: bool = False
+    was_seen: bool = False
 
     def __str__(self):
         return " ".join(sorted(self.names))
@@ -64,10 +67,13 @@ class Work:
 
 
 class Judge:
-    """`troubles`: all faults so far. `guests`: the hosts that run guests while they have power."""
+    """`troubles`: all faults so far. `guests`: the hosts that run guests while they have power.
+
+    `jumped`: when the clocks were last set.
+    """
 
     def __init__(self, san, outcome):
-        self.troubles, self.guests = [], {*san.nodes}
+        self.troubles, self.guests, self.jumped = [], {*san.nodes}, -math.inf
         self._san, self._outcome, self._works = san, outcome, []
         self._wiring = hardware.wiring(san)
         self._nexuses = [nexus for of_host in san.fabric.nexuses.values() for nexus in of_host]
@@ -77,8 +83,11 @@ class Judge:
         for work in self._works:
             if work.names <= self._san.nodes.keys():
                 work.was_down |= not any(self._san.nodes[name].powered for name in work.names)
+                work.was_seen = True
             else:
-                work.was_down |= not any(map(self._san.fabric.reachable, filter(work.takes, self._nexuses)))
+                own = [*filter(work.takes, self._nexuses)]
+                work.was_down |= not any(map(self._san.fabric.reachable, own))
+                work.was_seen |= work.is_down and any(self._san.nodes[each.host].powered for each in own)
             if work.was_down and not (work.is_down or work.is_done or work.is_mimicked):
                 work.is_mimicked = self._is_down_by_faults(work)
 
@@ -100,7 +109,10 @@ class Judge:
             self._works.append(work)
             self.look()
         elif not others and self._is_calm(work) and self._can_go(work):
-            self._violated("sound work refused", f"start for {work} exits with {code}")
+            if code == 3 and work.asked - self.jumped <= _REFRESH_SECONDS:
+                self._outcome.excuses["start cannot tell right after a jump of the clocks"] += 1
+            else:
+                self._violated("sound work refused", f"start for {work} exits with {code}")
 
     def _is_calm(self, work):
         losses = sum(each.fault in ("break", "logout") for each in self.troubles)
@@ -109,9 +121,13 @@ class Judge:
 
     def _can_go(self, work):
         """Return whether all LUNs of other nodes keep a path, even unused ones, and no guest stops."""
-        serving = hardware.serving(self._san)
+        # in the lab, VLANs on one cable have a switch each, but a real cable has only one
+        is_switch = any(self._san.kind(name) == "switch" for name in work.names)
+        cables = {each.initiator.nics for each in self._nexuses if is_switch and work.takes(each)}
+        cables = {nics for nics in cables if len(nics) == 1}
         return work.names.isdisjoint(self.guests) and all(
-            host in work.names or not all(map(work.takes, nexuses)) for (host, _), nexuses in serving.items()
+            host in work.names or not all(work.takes(each) or each.initiator.nics in cables for each in nexuses)
+            for (host, _), nexuses in hardware.serving(self._san).items()
         )
 
     def goes_down(self, work, before):
@@ -155,7 +171,9 @@ class Judge:
     def ended(self, work, code, *, expects_outage=True):
         """Judge the exit code of `end`."""
         if code:
-            if self._is_calm(work):
+            if self._is_calm(work) and not work.was_seen:
+                self._outcome.excuses["all hosts of a part were off during its outage"] += 1
+            elif self._is_calm(work):
                 self._violated("sound work unfinished", f"end for {work} exits with {code}")
             return
         work.is_open = False

@@ -32,7 +32,9 @@ class _Site:
         self.cluster, self.san, self.shell, self.outcome = cluster, cluster.san, shell, outcome
         self.judge = Judge(self.san, outcome)
         self.has_failed_over = False
-        self._favorite = random.choice([*self.san.nodes])
+        self.favorite = random.choice([*self.san.nodes])
+        #: In a sound history nothing breaks. In a sick one, a host has a dead port and a silent agent from the start.
+        self.is_sound, self.is_sick = random.choice([(True, False)] * 2 + [(False, False)] * 3 + [(False, True)])
         self._began, self._down, self._groups = time.monotonic(), [], Groups()
         for lun in self.san.topology.luns:
             if lun.in_use and not lun.mount:
@@ -53,7 +55,7 @@ class _Site:
         return code
 
     def host(self, random):
-        return random.choice([self._favorite, self._favorite, random.choice([*self.san.nodes])])
+        return random.choice([self.favorite, self.favorite, random.choice([*self.san.nodes])])
 
     def port(self, random):
         """Return a port of a host, or sometimes of an array."""
@@ -131,6 +133,8 @@ class _Admin:
         """Draw the procedure, and name its parts."""
         pairs = {self._switches: self._two_switches(), self._controllers: self._two_controllers()}
         weights = {self._switches: 4, self._controllers: 2, self._reboot: 2, self._adapter: 1, self._cable: 2}
+        if self._site.is_sick and self._name == "ann":
+            weights[self._reboot] *= 10
         possible = {each: weight for each, weight in weights.items() if pairs.get(each, True)}
         (self._procedure,) = self._random.choices([*possible], [*possible.values()])
         for names, ids in pairs.get(self._procedure, ()):
@@ -203,7 +207,8 @@ class _Admin:
     async def _reboot(self, host=None, **work):
         site = self._site
         host = host or site.host(self._random)
-        moves = host in site.judge.guests and self._random.random() < 0.75  # `--no-guests` is for who forgets it
+        # `--no-guests` is for an admin who forgets this, or who thinks that a silent node is off
+        moves = host in site.judge.guests and self._random.random() < (0.8 if site.san.nodes[host].agent_runs else 0.3)
         if moves:
             site.say(f"{self._name}: moves the guests away from {host}")
             site.judge.guests.remove(host)
@@ -260,11 +265,10 @@ class _Admin:
 
 
 class _Mishaps:
-    """What happens beside the work. In one of three histories, the SAN and its agents stay sound."""
+    """What happens beside the work."""
 
     def __init__(self, site, random, directory):
         self._site, self._random, self._backup = site, random, directory / "backup.json"
-        self._is_sound = random.random() < 1 / 3
 
     async def before(self):
         """Make a backup that differs from the store, and break parts that stay broken."""
@@ -272,16 +276,19 @@ class _Mishaps:
         await site.types("other", "store", "backup", self._backup)
         if random.random() < 0.3:
             await site.types("other", "fabric", "letter", "A", "B")
-        faults = [self._cable] * (random.random() < 0.5) + [self._fault] * (random.random() < 0.25)
-        faults += [self._silence] * (random.random() < 0.25)
-        for fault in () if self._is_sound else random.sample(faults, len(faults)):
-            site.begin(*fault())
+        faults = [self._cable] * (random.random() < 0.4) + [self._fault] * (random.random() < 0.25)
+        faults = [] if site.is_sound else [fault() for fault in faults]
+        if site.is_sick:
+            port = random.choice(site.san.nodes[site.favorite].host.ports)
+            faults = [("break", port.name), ("agent", site.favorite)]
+        for fault in random.sample(faults, len(faults)):
+            site.begin(*fault)
             await asyncio.sleep(random.choice((2, 61)))
 
     def during(self):
         """Return the events that run beside the admins."""
         events = {self._jump: 3, self._restore: 2}
-        events |= {} if self._is_sound else {self._blip: 5, self._restart: 3, self._failure: 3, self._repair: 2}
+        events |= {} if self._site.is_sound else {self._blip: 5, self._restart: 3, self._failure: 3, self._repair: 2}
         drawn = self._random.choices([*events], [*events.values()], k=self._random.randint(0, 3))
         return [self._later(self._random.uniform(0, self._random.choice((60, 400))), event) for event in drawn]
 
@@ -329,6 +336,7 @@ class _Mishaps:
         for step in (seconds, -seconds)[: self._random.choice((1, 2))]:
             self._site.say(f"the clocks jump by {step} s")
             asyncio.get_running_loop().ahead += step
+            self._site.judge.jumped = time.monotonic()
             self._site.shell.changed()
             await asyncio.sleep(self._random.choice((20, 100)))
 

@@ -13,6 +13,7 @@ import sys
 import threading
 from collections.abc import Coroutine
 from contextlib import asynccontextmanager, suppress
+from importlib import import_module
 from queue import SimpleQueue
 
 import pytest
@@ -27,6 +28,10 @@ from tests.fakes import MemoryStore
 _AFTER_A_CHANGE = (1, 25, 60)
 #: The longest pause of a command while nothing changes.
 _IDLE_SECONDS = 460
+
+# a module that is imported in simulated time would keep the clock of that run in the defaults of its functions
+for _name in ("cli.fabric", "cli.maintenance", "cli.name", "cli.store", "cluster.in_use"):
+    import_module(f"pathfleet.{_name}")
 
 _sleep = asyncio.sleep
 _command = contextvars.ContextVar("command", default=None)
