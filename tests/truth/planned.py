@@ -144,11 +144,12 @@ class Judge:
             else:
                 down = [str(each) for each in self._works if each.is_down and each is not work]
                 beside = f", while {' and '.join(down)} is down as planned" if down else ""
-                silent = "" if self._san.nodes[host].agent_runs else ", whose agent is silent"
-                self._violated("last path taken", f"{work} takes the last path of {lun.name} on {host}{silent}{beside}")
+                state = "" if self._san.nodes[host].agent_runs else ", whose agent is silent"
+                state += ", which has a window" * self.has_work(host)
+                self._violated("last path taken", f"{work} takes the last path of {lun.name} on {host}{state}{beside}")
 
     def _excuse(self, work, host, lun):
-        """A fault excuses a loss only if it stops a path that was sound at `start`, and that no planned outage takes."""
+        """A fault excuses a loss only on a path that was sound at `start`, and that no planned outage takes."""
         down = [each for each in self._works if each.is_down]
         for nexus in self._wiring[host, lun]:
             faults = [each for each in self.troubles if each.stops(nexus, lun) and each.end > work.asked]

@@ -22,6 +22,7 @@ from tests.truth.shell import Shell
 COUNTED = ("tried", "started", "finished", "refused", "timed out")
 #: Seconds from the command of a restart to the outage, and of the outage. The longest outlasts `ctrl_loss_tmo`.
 _DELAYS, _OUTAGES = (0, 0, 5, 100, 100, 200), (20, 20, 90, 90, 200, 700)
+_BLIP_SECONDS = 4
 _JUMPS = (-365 * 86400, -3600, -45, 45, 3 * 3600, 365 * 86400)
 
 
@@ -110,6 +111,18 @@ class _Site:
         for name in sorted(work.names):
             self._release("break", name, "")
 
+    async def lasts(self, seconds, *fault):
+        trouble = self.begin(*fault)
+        await asyncio.sleep(seconds)
+        self.end(trouble)
+
+    async def decoy(self, work, seconds, random):
+        """Before a late outage, restart only the agent of its node, or let one cable of its part blip."""
+        nexus = random.choice([*filter(work.takes, self.nexuses())] or self.nexuses())
+        fault = ("agent", nexus.host) if nexus.host in work.names else ("break", f"cable:{nexus.initiator.name}")
+        await asyncio.sleep(seconds + 1)
+        await self.lasts(_BLIP_SECONDS, *fault)
+
     def ids(self, *kinds):
         """Return the lab's components for each part of these kinds, as an admin reads them in `pathfleet fabric`."""
         fabric = self.cluster.live.fabric
@@ -117,7 +130,7 @@ class _Site:
         return {part: frozenset(names) for part, names in sorted(found.items()) if fabric.parts[part].kind in kinds}
 
 
-class _Stopped(Exception):  # noqa: N818 - no error
+class _Stopped(Exception):
     """A command failed, which ends a script. The argument is its result."""
 
 
@@ -133,8 +146,8 @@ class _Admin:
         """Draw the procedure, and name its parts."""
         pairs = {self._switches: self._two_switches(), self._controllers: self._two_controllers()}
         weights = {self._switches: 4, self._controllers: 2, self._reboot: 2, self._adapter: 1, self._cable: 2}
-        if self._site.is_sick and self._name == "ann":
-            weights[self._reboot] *= 10
+        if self._site.is_sick:
+            weights[self._reboot if self._name == "ann" else self._switches] *= 10
         possible = {each: weight for each, weight in weights.items() if pairs.get(each, True)}
         (self._procedure,) = self._random.choices([*possible], [*possible.values()])
         for names, ids in pairs.get(self._procedure, ()):
@@ -212,7 +225,7 @@ class _Admin:
         if moves:
             site.say(f"{self._name}: moves the guests away from {host}")
             site.judge.guests.remove(host)
-        await self._window(frozenset({host}), [host], "--no-guests", **work)
+        await self._window(frozenset({host}), [host], "--no-guests", delays=(*_DELAYS, 400, 400), **work)
         if moves and not site.judge.has_work(host):
             site.say(f"{self._name}: moves the guests back to {host}")
             site.judge.guests.add(host)
@@ -237,14 +250,16 @@ class _Admin:
         ids = [part for part, names in self._site.ids("host-port", "array-port").items() if names == {port}]
         if not ids:
             raise _Stopped("refused")
-        await self._window(frozenset({f"cable:{port}"}), ids, meanwhile=lambda: self._cure(f"cable:{port}"), delay=0)
+        await self._window(
+            frozenset({f"cable:{port}"}), ids, meanwhile=lambda: self._cure(f"cable:{port}"), delays=[0]
+        )
 
     def _cure(self, *names):
         """End the faults of replaced components. Sometimes the new one is no better."""
         if self._random.random() < 0.6:
             self._site.end(*(each for each in self._site.judge.troubles if each.name in names))
 
-    async def _window(self, names, words, *options, meanwhile=lambda: None, delay=None):
+    async def _window(self, names, words, *options, meanwhile=lambda: None, delays=_DELAYS):
         site, random = self._site, self._random
         await site.shell.tick()
         work, length = Work(names, time.monotonic()), random.choice(("2h", "2h", "30min", "1min"))
@@ -253,7 +268,9 @@ class _Admin:
         if code:
             raise _Stopped("refused")
         self._has_started = True
-        delay = random.choice(_DELAYS) if delay is None else delay
+        delay = random.choice(delays)
+        if delay > _BLIP_SECONDS and not site.is_sound and random.random() < 0.5:
+            self._tasks.create_task(site.decoy(work, delay * random.random() / 2, random))
         self._tasks.create_task(site.outage(work, delay + 0.5, random.choice(_OUTAGES), meanwhile))
         if pause := random.choice((0, 0, 0, 30, 400)):
             await asyncio.sleep(pause)
@@ -288,7 +305,7 @@ class _Mishaps:
     def during(self):
         """Return the events that run beside the admins."""
         events = {self._jump: 3, self._restore: 2}
-        events |= {} if self._site.is_sound else {self._blip: 5, self._restart: 3, self._failure: 3, self._repair: 2}
+        events |= {} if self._site.is_sound else {self._blip: 3, self._restart: 2, self._failure: 3, self._repair: 2}
         drawn = self._random.choices([*events], [*events.values()], k=self._random.randint(0, 3))
         return [self._later(self._random.uniform(0, self._random.choice((60, 400))), event) for event in drawn]
 
@@ -313,19 +330,14 @@ class _Mishaps:
         faults += [("alua", lun.name, f"{random.choice(array.controllers).name}=unavailable")] * (not array.standby)
         return random.choice(faults)
 
-    async def _for(self, seconds, *fault):
-        trouble = self._site.begin(*fault)
-        await asyncio.sleep(seconds)
-        self._site.end(trouble)
-
     async def _blip(self):
-        await self._for(4, *self._cable())
+        await self._site.lasts(_BLIP_SECONDS, *self._cable())
 
     async def _restart(self):
-        await self._for(self._random.choice((3, 3, 200)), *self._silence())
+        await self._site.lasts(self._random.choice((3, 3, 200)), *self._silence())
 
     async def _failure(self):
-        await self._for(self._random.choice((30, 300, 1500)), *self._fault())
+        await self._site.lasts(self._random.choice((30, 300, 1500)), *self._fault())
 
     async def _repair(self):
         self._site.end(*[each for each in self._site.judge.troubles if not each.is_failover][:1])
