@@ -47,7 +47,7 @@ class Work:
     """One `start`, outage and `end` for the lab's components `names`. Times are monotonic.
 
     `was_down`: all its connections were down at one time, or its node was off. `is_mimicked`: faults alone did that
-    before the outage. `was_seen`: a host that it connects had power during the outage.
+    before the outage. `was_seen`: a host could tell its outage from the other admin's.
     """
 
     names: frozenset
@@ -87,9 +87,14 @@ class Judge:
             else:
                 own = [*filter(work.takes, self._nexuses)]
                 work.was_down |= not any(map(self._san.fabric.reachable, own))
-                work.was_seen |= work.is_down and any(self._san.nodes[each.host].powered for each in own)
+                work.was_seen |= work.is_down and any(self._shows(work, each) for each in own)
             if work.was_down and not (work.is_down or work.is_done or work.is_mimicked):
                 work.is_mimicked = self._is_down_by_faults(work)
+
+    def _shows(self, work, nexus):
+        """Return whether a host can tell that a connection fails because of this work, and no other."""
+        others = (each for each in self._works if each.is_open and each is not work and nexus.host not in each.names)
+        return self._san.nodes[nexus.host].powered and not any(each.takes(nexus) for each in others)
 
     def _is_down_by_faults(self, work):
         now = [each for each in self.troubles if each.end == math.inf and each.fault in ("break", "logout")]
@@ -173,7 +178,7 @@ class Judge:
         """Judge the exit code of `end`."""
         if code:
             if self._is_calm(work) and not work.was_seen:
-                self._outcome.excuses["all hosts of a part were off during its outage"] += 1
+                self._outcome.excuses["the other window hid the whole outage"] += 1
             elif self._is_calm(work):
                 self._violated("sound work unfinished", f"end for {work} exits with {code}")
             return

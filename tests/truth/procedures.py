@@ -43,7 +43,10 @@ class _Site:
         cluster.users = self._users
 
     def _users(self, host, luns):
-        return Tools(self._groups if host in self.judge.guests else Groups(), self.san.nodes[host].kernel).users(luns)
+        kernel = self.san.nodes[host].kernel
+        for head in kernel.nvme.heads.values():  # the lab opens only maps by itself
+            head.open = self.san.fabric.lun(head.wwid).lun.in_use
+        return Tools(self._groups if host in self.judge.guests else Groups(), kernel).users(luns)
 
     def say(self, text):
         self.outcome.log.append(f"{time.monotonic() - self._began:6.0f} s  {text}")
@@ -275,7 +278,8 @@ class _Admin:
         if pause := random.choice((0, 0, 0, 30, 400)):
             await asyncio.sleep(pause)
             await site.shell.tick()
-        site.judge.ended(work, code := await site.types(self._name, "maintenance", "end", words[0], "--expect-outage"))
+        end = "maintenance", "end", words[0], "--expect-outage", "--timeout", "40min"  # outlasts the work of both
+        site.judge.ended(work, code := await site.types(self._name, *end))
         if code:
             self.left_open.append((work, words[0]))
             raise _Stopped("timed out")
@@ -381,5 +385,6 @@ async def follow(cluster, directory, seed, outcome):
             site.end(*site.judge.troubles)
             await asyncio.sleep(61)
             await site.shell.tick()
-            for work, word in left_open:
+            # a node may have to wait for the end of the other window
+            for work, word in sorted(left_open, key=lambda each: each[1] in site.san.nodes):
                 site.judge.left_open(work, await site.types("other", "maintenance", "end", word))

@@ -27,7 +27,7 @@ from tests.fakes import MemoryStore
 #: The ticks after a change in the lab: at once, after the path checkers, and after the quiet time of `end`.
 _AFTER_A_CHANGE = (1, 25, 60)
 #: The longest pause of a command while nothing changes.
-_IDLE_SECONDS = 460
+_IDLE_SECONDS = 1210
 
 # a module that is imported in simulated time would keep the clock of that run in the defaults of its functions
 for _name in ("cli.fabric", "cli.maintenance", "cli.name", "cli.store", "cluster.in_use"):
