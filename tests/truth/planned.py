@@ -126,10 +126,9 @@ class Judge:
 
     def _can_go(self, work):
         """Return whether all LUNs of other nodes keep a path, even unused ones, and no guest stops."""
-        # in the lab, VLANs on one cable have a switch each, but a real cable has only one
-        is_switch = any(self._san.kind(name) == "switch" for name in work.names)
-        cables = {each.initiator.nics for each in self._nexuses if is_switch and work.takes(each)}
-        cables = {nics for nics in cables if len(nics) == 1}
+        # in the lab, VLANs on one interface have a cable and a switch each, but real ones share them
+        ports = (each.initiator for each in self._nexuses if len(each.initiator.nics) == 1)
+        cables = {port.nics for port in ports if not work.names.isdisjoint((port.switch, f"cable:{port.name}"))}
         return work.names.isdisjoint(self.guests) and all(
             host in work.names or not all(work.takes(each) or each.initiator.nics in cables for each in nexuses)
             for (host, _), nexuses in hardware.serving(self._san).items()

@@ -2,13 +2,16 @@
 
 import logging
 from collections import Counter
+from functools import partial
 
 import pytest
 
-from tests.truth.histories import outcome
+from tests.truth import histories
 from tests.truth.shapes import SHAPES
 
 _OF_EACH_SHAPE = 6
+
+outcome = partial(histories.outcome, chapters=["faults"])
 
 
 @pytest.mark.parametrize("shape", SHAPES)

@@ -1,0 +1,40 @@
+"""The admins of the first generated histories, and of those that have a rare meeting of events."""
+
+import logging
+from collections import Counter
+
+import pytest
+
+from tests.truth.histories import outcome
+from tests.truth.shapes import SHAPES
+
+
+@pytest.fixture(autouse=True)
+def _quiet(caplog):
+    caplog.set_level(logging.CRITICAL)
+
+
+def _sound(seed):
+    found = outcome(seed, chapters=["admins"])
+    assert not found.violations, "\n".join(found.log)
+    return found
+
+
+def test_the_procedures_are_safe_and_many_finish():
+    counts = sum((_sound(seed).procedures for seed in range(20, 20 + len(SHAPES))), Counter())
+    assert counts["tried"] == counts["finished"] + counts["refused"] + counts["timed out"]
+    assert counts["finished"] >= len(SHAPES) / 2
+    assert counts["refused"]
+    assert counts["timed out"]
+
+
+@pytest.mark.parametrize(
+    ("seed", "events"),
+    [
+        (140, ("fault: agent n1", "fault: break n1-hba1", "maintenance start n1")),
+    ],
+    ids=["a silent node with a dead port"],
+)
+def test_no_meeting_of_events_makes_work_unsafe(seed, events):
+    log = iter(_sound(seed).log)
+    assert all(any(event in line for line in log) for event in events)
