@@ -46,12 +46,14 @@ class Trouble:
 class Work:
     """One `start`, outage and `end` for the lab's components `names`. Times are monotonic.
 
+    `cured`: the faults that it ended.
     `was_down`: all its connections were down at one time, or its node was off. `is_mimicked`: faults alone did that
     before the outage. `was_seen`: a host could tell its outage from the other admin's.
     """
 
     names: frozenset
     asked: float
+    cured: tuple = ()
     is_open: bool = False
     is_down: bool = False
     is_done: bool = False
@@ -120,8 +122,10 @@ class Judge:
                 self._violated("sound work refused", f"start for {work} exits with {code}")
 
     def _is_calm(self, work):
+        """Return whether the SAN has been sound since some time before `start`, apart from what the work cured."""
         losses = sum(each.fault in ("break", "logout") for each in self.troubles)
-        is_over = (each.is_failover or each.end < work.asked - _CALM_SECONDS for each in self.troubles)
+        faults = (each for each in self.troubles if not each.is_failover and each not in work.cured)
+        is_over = (each.end < work.asked - _CALM_SECONDS for each in faults)
         return losses < _LOSSES and all(is_over)
 
     def _can_go(self, work):

@@ -107,7 +107,9 @@ class _Site:
         self._changed()
         self.judge.goes_down(work, before)
         await asyncio.sleep(seconds)
+        lasting = [each for each in self.judge.troubles if each.end == math.inf]
         meanwhile()
+        work.cured = tuple(each for each in lasting if each.end != math.inf)
         self.say(f"planned: {work} returns")
         self._down.remove(work)
         work.is_down, work.is_done = False, True
@@ -234,9 +236,16 @@ class _Admin:
             site.judge.guests.add(host)
             site.shell.changed()
 
+    def _port(self):
+        """Return the port for a replacement: one whose cable is broken, if there is one."""
+        port, broken = self._site.port(self._random), self._site.san.fabric.broken
+        ports = (end.name for nexus in self._site.nexuses() for end in (nexus.initiator, nexus.target))
+        return next((name for name in ports if f"cable:{name}" in broken), port)
+
     async def _adapter(self):
         site = self._site
-        nexus = self._random.choice(site.san.fabric.nexuses[site.host(self._random)] or site.nexuses())
+        name = self._port()
+        nexus = next(each for each in site.nexuses() if name in each.parts)
         port = nexus.initiator
 
         def replace():
@@ -248,7 +257,7 @@ class _Admin:
         await self._reboot(nexus.host, meanwhile=replace)
 
     async def _cable(self):
-        port = self._site.port(self._random)
+        port = self._port()
         await self._site.shell.tick()
         ids = [part for part, names in self._site.ids("host-port", "array-port").items() if names == {port}]
         if not ids:
