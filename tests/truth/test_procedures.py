@@ -33,7 +33,7 @@ def test_the_procedures_are_safe_and_many_finish():
     [
         (114, ("start switch-b", "fault: break cable:n2-hba1", "over: break cable:n2-hba1", "switch-b goes down")),
         (3, ("start n1", "fault: break cable:n2-hba3", "fault: agent n1", "box2-ct1 goes down")),
-        (143, ("fault: break cable:box1-ct1-p1", "cable:box1-ct1-p1 returns", "exit code 2")),
+        (98, ("fault: break cable:box1-ct0-p0", "cable:box1-ct0-p0 returns", "ann: exit code 2")),
         (140, ("fault: agent n1", "fault: break n1-hba1", "maintenance start n1")),
         (22, ("fabric letter A B", "switch-a goes down", "store restore")),
     ],
