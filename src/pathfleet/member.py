@@ -34,7 +34,7 @@ from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.paths.listing import Answer, with_other_luns
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report.examination import Examination, mark
+from pathfleet.core.report.examination import mark
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.tasks import Examine
 from pathfleet.errors import PathfleetError, Unreachable
@@ -49,17 +49,6 @@ from pathfleet.system.notify import Notifier
 from pathfleet.system.state_file import StateFile
 from pathfleet.system.supervise import Body
 from pathfleet.system.users import LunUsers
-
-
-class _Examiner(Examiner):
-    """`misled`: the marks of this node's LUNs with a path to another LUN, also on a node without the view."""
-
-    misled: frozenset[str] = frozenset()
-
-    async def once(self) -> Examination:
-        found = await super().once()
-        self.misled = found.misled
-        return found
 
 
 class Member:
@@ -88,7 +77,7 @@ class Member:
         recorder = Recorder(Path(settings.state_directory), live)
         self._settings = settings
         self._live = live
-        self._examiner = _Examiner(store, self._facts, lambda: context(live.files, live.expectations))
+        self._examiner = Examiner(store, self._facts, lambda: context(live.files, live.expectations))
         alerts = Alerts(
             store,
             live,

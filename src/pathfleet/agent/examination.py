@@ -70,6 +70,11 @@ class Examiner:
         self._fresh: NodeFacts | None = None
         self._uevents = 0
 
+    @property
+    def misled(self) -> frozenset[str]:
+        """The marks of the LUNs with a path to another LUN in the last examination."""
+        return self._last.misled if self._last else frozenset()
+
     def hear(self, event: Uevent) -> None:
         """Note a uevent. A path that returns may lead to another LUN, even if no report saw it fail."""
         self._uevents += event.dm_action != "PATH_FAILED"

@@ -9,8 +9,6 @@ from pathlib import Path
 import click
 
 from pathfleet.cli import confirm, local, logs
-from pathfleet.cli.config_change import heed
-from pathfleet.cluster.caution import cautions
 from pathfleet.errors import PathfleetError
 from pathfleet.executor.apply import Applier
 from pathfleet.executor.follow import Follower
@@ -60,6 +58,9 @@ def apply(
         asyncio.run(follower_of(current, directory).run())
         return
     if retry or no_canary:  # these start a rollout on all nodes
+        from pathfleet.cli.config_change import heed  # noqa: PLC0415 - the executor needs neither
+        from pathfleet.cluster.caution import cautions  # noqa: PLC0415
+
         heed(local.in_store(ctx, cautions, writing=False), "Apply the configuration now?", yes=yes)
     outcome = asyncio.run(follower_of(current, directory).once(retry=retry, no_canary=no_canary))
     if outcome.error is not None:

@@ -9,8 +9,6 @@ from contextlib import suppress
 from typing import Final
 
 from pathfleet.core.fabric import notes, windows
-from pathfleet.core.fabric.planned_loss import planned_losses
-from pathfleet.core.view import View
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
 
@@ -46,14 +44,14 @@ class PlannedLosses:
         return {}
 
     def _usable(self, values: Mapping[str, bytes], files: Mapping[str, bytes]) -> dict[str, int]:
-        before, now = (self._view(each, files) for each in (self._before, values))
-        maps = now.matrix.columns[self._node].maps
-        return {wwid: maps[wwid].paths_active for _, wwid in planned_losses(before.fabric, now.fabric) if wwid in maps}
+        from pathfleet.core.fabric.planned_loss import planned_losses  # noqa: PLC0415 - an idle executor saves 4 MiB
+        from pathfleet.core.view import View  # noqa: PLC0415
 
-    def _view(self, values: Mapping[str, bytes], files: Mapping[str, bytes]) -> View:
-        view, now = View(self._node), time.time()
-        view.online = {self._node: True}
-        view.take({self._node: values})
-        view.take_files(files, now)
-        view.update(now)
-        return view
+        before, after, now = View(self._node), View(self._node), time.time()
+        for view, reported in ((before, self._before), (after, values)):
+            view.online = {self._node: True}
+            view.take({self._node: reported})
+            view.take_files(files, now)
+            view.update(now)
+        maps, lost = after.matrix.columns[self._node].maps, planned_losses(before.fabric, after.fabric)
+        return {wwid: maps[wwid].paths_active for _, wwid in lost if wwid in maps}
