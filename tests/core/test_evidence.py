@@ -1,6 +1,6 @@
-from pathfleet.core.evidence import Evidence
+from pathfleet.core.evidence import Grounds
 
-NODES = Evidence.of(["pve10", "pve2", "pve1"], "no report from")
+NODES = Grounds.of(["pve10", "pve2", "pve1"], "no report from")
 
 
 def test_evidence_is_incomplete_until_everything_was_seen():
@@ -11,7 +11,7 @@ def test_evidence_is_incomplete_until_everything_was_seen():
 
 
 def test_a_conclusion_about_nothing_has_no_evidence():
-    nothing = Evidence({}).seeing(["pve1"])
+    nothing = Grounds({}).seeing(["pve1"])
     assert (nothing.is_complete(), nothing.text()) == (False, "nothing was seen")
 
 
@@ -24,4 +24,4 @@ def test_a_break_starts_the_time_of_a_subject_anew():
 
 def test_the_text_groups_by_the_kind_of_absence_and_stays_short():
     needs = {f"n{number}": "no report from" for number in range(8)} | {"fabric.json": "cannot read"}
-    assert Evidence(needs).text() == "cannot read fabric.json; no report from n0, n1, n2, n3, n4 and 3 more"
+    assert Grounds(needs).text() == "cannot read fabric.json; no report from n0, n1, n2, n3, n4 and 3 more"

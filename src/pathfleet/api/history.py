@@ -18,7 +18,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
-from pathfleet.core.evidence import Evidence
+from pathfleet.core.evidence import Grounds
 from pathfleet.core.history import Copy, Entry, History, Query
 from pathfleet.core.incidents import incidents
 from pathfleet.core.wire import Time
@@ -71,7 +71,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
     aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in luns}
     entries, trouble, unseen = found.entries, found.trouble, found.unseen
     if silent := [each.node for each in columns if each.doubt and (not query.node or each.node in names)]:
-        unseen += (Evidence.of(silent, "changes are not seen now on").text(),)
+        unseen += (Grounds.of(silent, "changes are not seen now on").text(),)
     if query.incidents:
         windows = () if live.fabric.windows_trouble else live.fabric.all_windows()
         recent = (each for each in windows if each.ended is None or each.ended >= found.since)

@@ -13,7 +13,7 @@ from pathfleet.cli import local, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.causes import fabric
 from pathfleet.cli.render import Line
-from pathfleet.core.evidence import Evidence
+from pathfleet.core.evidence import Grounds
 from pathfleet.core.fabric.impact import Impact
 from pathfleet.core.fabric.naming import Names, count, disk_use, listed
 from pathfleet.core.fabric.san import Fabric
@@ -84,7 +84,7 @@ def print_parts(found: Fabric, output: str) -> None:
 def warn_unknown(found: Fabric) -> None:
     """Name the nodes that the states of parts do not cover."""
     if found.unknown:
-        text = Evidence.of(found.unknown, "no report of the connections of").text()
+        text = Grounds.of(found.unknown, "no report of the connections of").text()
         click.echo(f"pathfleet: {render.clean(text)}", err=True)
 
 

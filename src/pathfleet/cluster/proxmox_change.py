@@ -25,7 +25,7 @@ from pathfleet.core.config import configuration, record
 from pathfleet.core.config import proxmox as files
 from pathfleet.core.config.effective import merged
 from pathfleet.core.config.map_changes import some
-from pathfleet.core.evidence import Evidence
+from pathfleet.core.evidence import Grounds
 from pathfleet.core.fabric.planned_loss import planned_losses
 from pathfleet.core.matrix.worse import worse
 from pathfleet.core.storage import proxmox_tasks
@@ -110,7 +110,7 @@ class _Watch:
         self._matrix = before.document()
         self._answering = answering
         self._gone = gone
-        self._sight = Evidence.of(_reporting(before), "no report from")
+        self._sight = Grounds.of(_reporting(before), "no report from")
         self._is_planned = False
 
     @classmethod

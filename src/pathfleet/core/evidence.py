@@ -1,6 +1,6 @@
 """What a conclusion needs, what was seen since when, and what is missing.
 
-"Done", "back" and "healthy" take a complete Evidence. Having seen nothing bad is not enough.
+"Done", "back" and "healthy" take complete Grounds. Having seen nothing bad is not enough.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pathfleet.core.typed import in_order
 _NAMED: Final = 5
 
 
-class Evidence(Struct, frozen=True):
+class Grounds(Struct, frozen=True):
     """`needs`: the nodes, paths, sources or files that a conclusion covers, each with the words for its absence.
 
     `since`: from when each was seen without a break. Times are from any one clock, which should be monotonic.
@@ -26,13 +26,13 @@ class Evidence(Struct, frozen=True):
     since: Mapping[str, float] = {}
 
     @classmethod
-    def of(cls, subjects: Iterable[str], absence: str) -> Evidence:
+    def of(cls, subjects: Iterable[str], absence: str) -> Grounds:
         """Return the need for these subjects, of which none was seen. `absence` is such as "no report from"."""
         return cls(dict.fromkeys(subjects, absence))
 
-    def seeing(self, subjects: Iterable[str], now: float = 0) -> Evidence:
+    def seeing(self, subjects: Iterable[str], now: float = 0) -> Grounds:
         """Return the evidence after a look that found exactly these subjects. The time of the others starts anew."""
-        return Evidence(self.needs, {each: self.since.get(each, now) for each in subjects if each in self.needs})
+        return Grounds(self.needs, {each: self.since.get(each, now) for each in subjects if each in self.needs})
 
     def missing(self, since: float | None = None) -> tuple[str, ...]:
         """Return what the last look did not find, or what was not in sight all the time `since` then."""

@@ -12,7 +12,7 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.evidence import Evidence
+from pathfleet.core.evidence import Grounds
 from pathfleet.core.fabric import downtime
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.document import CauseEntry
@@ -144,6 +144,7 @@ def with_paths(window: Window, graph: Graph, parts: Sequence[Part], hosts: Mappi
         boots=downtime.boots_of(hosts[node] for node in in_order(nodes) if node in hosts),
         unnamed=tuple(in_order(_unnamed(graph, parts))),
         down=(),
+        up=f"{union(1 << n for n in members(taken & graph.current & ~graph.down) if graph.connections[n].session == UP):x}",
     )
 
 
@@ -152,7 +153,7 @@ def closed(window: Window, now: int, author: str | None, *, abandoned: bool = Fa
     bits = int(window.taken, 16)
     taken = tuple(ends for place, ends in enumerate(window.connections) if bits >> place & 1)
     window = replace(window, connections=taken, taken=f"{(1 << len(taken)) - 1:x}", worked=(), links=())
-    return replace(window, past=None, boots=(), unnamed=(), ended=now, ended_by=author, abandoned=abandoned)
+    return replace(window, past=None, boots=(), unnamed=(), up="0", ended=now, ended_by=author, abandoned=abandoned)
 
 
 def with_outages(window: Window, found: MaintenanceWindow) -> Window:
@@ -359,7 +360,7 @@ class Maintenance:
         lacking = [each for _, each in counted if each.paths]
         missing = [*self._missing(placed, lost, names, silent), *lacking] or [*self._dependent(placed, names)]
         paths += sum(total for total, _ in counted)
-        outage = Evidence.of(window.parts, "no outage of").seeing(self._down(placed, silent, hosts))
+        outage = Grounds.of(window.parts, "no outage of").seeing(self._down(placed, silent, hosts))
         subjects = [part_name(part, graph, names) for part in placed.parts]
         is_expired = placed not in self._active
         is_due = missing or not outage.is_complete() or window.until > self._now
@@ -387,7 +388,8 @@ class Maintenance:
                 # the work on a port cannot be told from a wider outage at the same time
                 is_port = bool(node) or name.startswith("array-port:")
                 away, others = [] if node else [*self._away(placed)], [] if is_port else [*self._others(placed)]
-                if downtime.were_down_together(over, graph, window, worked=placed.worked, away=away, others=others):
+                worked = placed.worked | placed.over(window.up)
+                if downtime.were_down_together(over, graph, window, worked=worked, away=away, others=others):
                     yield name
             elif part and part.interfaces and not part.through:
                 if all(_links(graph).get(each) == DOWN and each[0] not in silent for each in part.interfaces):

@@ -42,7 +42,7 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 
     Release 0.3 neither writes nor keeps the further fields. `past`: the end times of the outages before it. `boots`:
     the boot ids of its nodes. `unnamed`: nodes that had paths without a named connection. `down`: the parts that were
-    seen down, null if nobody looked.
+    seen down, null if nobody looked. `up`: its connections that were up, with LUNs or without.
     """
 
     id: int
@@ -64,6 +64,7 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     boots: tuple[tuple[str, str], ...] = ()
     unnamed: tuple[str, ...] = ()
     down: tuple[str, ...] | None = None
+    up: Places = "0"
 
     @property
     def nodes(self) -> tuple[str, ...]:
