@@ -133,6 +133,7 @@ def with_paths(window: Window, graph: Graph, parts: Sequence[Part], hosts: Mappi
     for wwid, over in works.items():
         alike[over].append(wwid)
     taken = needing(graph, parts) | union(part.maybe for part in parts if part.kind == "array-port")
+    up = (each for each in members(taken & graph.current & ~graph.down) if graph.connections[each].session == UP)
     links, nodes = _links(graph), {*window.nodes, *(part.node for part in parts if part.node)}
     return replace(
         window,
@@ -144,7 +145,7 @@ def with_paths(window: Window, graph: Graph, parts: Sequence[Part], hosts: Mappi
         boots=downtime.boots_of(hosts[node] for node in in_order(nodes) if node in hosts),
         unnamed=tuple(in_order(_unnamed(graph, parts))),
         down=(),
-        up=f"{union(1 << n for n in members(taken & graph.current & ~graph.down) if graph.connections[n].session == UP):x}",
+        up=f"{union(1 << each for each in up):x}",
     )
 
 
