@@ -36,6 +36,10 @@ def test_the_procedures_are_safe_and_many_finish():
         (98, ("fault: break cable:box1-ct0-p0", "cable:box1-ct0-p0 returns", "ann: exit code 2")),
         (140, ("fault: agent n1", "fault: break n1-hba1", "maintenance start n1")),
         (22, ("fabric letter A B", "switch-a goes down", "store restore")),
+        (
+            1201,
+            ("store backup", ": names of parts", "cable:n1-hba0 goes down", "switch-a goes down", "start switch-b"),
+        ),
     ],
     ids=[
         "a cable blips before a late restart",
@@ -43,6 +47,7 @@ def test_the_procedures_are_safe_and_many_finish():
         "a new cable is no better",
         "a silent node has a dead port",
         "a backup has other letters",
+        "only a node without LUNs sees the switch restart",
     ],
 )
 def test_no_meeting_of_events_makes_work_unsafe(seed, events):

@@ -79,8 +79,7 @@ def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
         if os.path.lexists(file):
             _refuse_replacing(file, taken, force=force)
         saved.write(file, backup.encode(taken), private=True)
-        subjects = [subject for name, subject in store_files.SUBJECTS.items() if taken.files[name]]
-        render.print_line(f"saved to {file}: {', '.join(subjects) or 'nothing is configured in this store'}")
+        render.print_line(f"saved to {file}: {', '.join(taken.subjects) or 'nothing is configured in this store'}")
     for name in taken.damaged:
         warn(f"{name} in the store is damaged, so this backup cannot restore it; keep your earlier backups")
     ctx.exit(1 if taken.damaged else 0)
@@ -91,7 +90,7 @@ def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool) -> None:
         raise Refused(f"{file} is not a regular file; name another one, or `-` for standard output")
     if not force:
         raise Refused(f"{file} exists; name another file, or replace it with --force")
-    if taken.damaged or not any(taken.files[name] for name in store_files.SUBJECTS):
+    if taken.damaged or not taken.subjects:
         raise Refused(f"the store is damaged or empty, so {file} may be the last good copy; name another file")
 
 

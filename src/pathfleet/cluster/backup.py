@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+from contextlib import suppress
 from typing import Final, Literal
 
 import msgspec
@@ -11,6 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet._version import __version__
 from pathfleet.cluster import proxmox, store_files
+from pathfleet.core.fabric import notes
 from pathfleet.core.wire import Time
 from pathfleet.errors import Busy, Malformed
 from pathfleet.store import Store
@@ -43,6 +45,15 @@ class Backup(_Head, frozen=True, rename="kebab"):
     def damaged(self) -> list[str]:
         """The files that were damaged in the store already."""
         return [name for name, each in self.files.items() if each is not None and store_files.is_damaged(name, each)]
+
+    @property
+    def subjects(self) -> list[str]:
+        """What admins have configured, in words. Agents write the file with the names of parts too."""
+        found = [subject for name, subject in store_files.SUBJECTS.items() if self.files.get(name)]
+        with suppress(Malformed):
+            own = notes.decode(self.files.get(notes.FILE))
+            found += ["names of parts"] if own.names or own.joined or own.controllers else []
+        return found
 
 
 async def take(store: Store, now: int) -> Backup:
