@@ -326,6 +326,30 @@ def test_a_killed_command_leaves_a_true_history_and_can_be_repeated_at_once(site
     assert writes > 1
 
 
+def test_a_restore_can_give_a_window_its_part_again_and_names_what_stays_damaged(site):
+    assert site.types("store restore saved --yes").code == 0
+    lines = (
+        "maintenance end --force",
+        "fabric letter A B",
+        "store backup own",
+        f"maintenance start north --force {WORK}",
+    )
+    assert [site.types(line).code for line in lines] == [0] * len(lines)
+    site.put(notes.FILE, b"")
+    for line in ("store repair", "store restore own --yes", "maintenance extend north --for 1h"):
+        assert site.types(line).code == 0, line
+    site.put(windows.FILE, b"")
+    ran = site.types("store restore own --yes")
+    assert "maintenance.json stays damaged" in ran.out + ran.err
+
+
+def test_an_emptied_configuration_replaces_no_backup(site):
+    assert site.types("store backup good").code == site.types("store backup good --force").code == 0
+    site.put("multipath.cfg", b"")
+    ran = site.types("store backup good --force")
+    assert (ran.code, "may be the last good copy" in ran.err) == (69, True)
+
+
 def test_a_restore_warns_of_an_open_window_and_never_turns_it_to_another_part(site):
     for line in ("store restore saved --yes", "token add new --role admin", "store restore saved --dry-run"):
         ran = site.types(line)

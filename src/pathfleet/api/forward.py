@@ -122,7 +122,7 @@ class Peers:
                 if column.online is False
                 else "may be offline, because the store has no quorum or does not respond"
             )
-            raise Unreachable(f"node {node} {state}; /cluster/multipath/status has its last report")
+            raise Unreachable(f"node {node} {state}; the status of the cluster has its last report")
         info = column.published.info
         if info is None:
             raise Unreachable(f"node {node} does not run pathfleet; install it there, or start pathfleet-agent")

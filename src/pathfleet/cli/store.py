@@ -90,7 +90,7 @@ def _refuse_replacing(file: Path, taken: backup.Backup, *, force: bool) -> None:
         raise Refused(f"{file} is not a regular file; name another one, or `-` for standard output")
     if not force:
         raise Refused(f"{file} exists; name another file, or replace it with --force")
-    if taken.damaged or not taken.subjects:
+    if taken.damaged or taken.is_emptied or not taken.subjects:
         raise Refused(f"the store is damaged or empty, so {file} may be the last good copy; name another file")
 
 

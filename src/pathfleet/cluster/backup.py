@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet._version import __version__
 from pathfleet.cluster import proxmox, store_files
+from pathfleet.core.config import configuration, record
 from pathfleet.core.fabric import notes
 from pathfleet.core.wire import Time
 from pathfleet.errors import Busy, Malformed
@@ -45,6 +46,16 @@ class Backup(_Head, frozen=True, rename="kebab"):
     def damaged(self) -> list[str]:
         """The files that were damaged in the store already."""
         return [name for name, each in self.files.items() if each is not None and store_files.is_damaged(name, each)]
+
+    @property
+    def is_emptied(self) -> bool:
+        """Whether the configuration has no bytes, although the last recorded change left some."""
+        if self.by_proxmox or self.files.get(configuration.FILE) != b"":
+            return False
+        with suppress(Malformed):
+            found = record.decode(self.files.get(record.FILE))
+            return bool((last := found.versions.get(found.digest or "")) and last.content)
+        return False
 
     @property
     def subjects(self) -> list[str]:

@@ -10,9 +10,11 @@ from typing import Final
 
 from pathfleet.cluster.live import Live
 from pathfleet.core.fabric import notes
-from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.graph import Graph, members
 from pathfleet.core.fabric.notes import Notes
+from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.windows import Window
 from pathfleet.errors import Busy, Malformed, PathfleetError
 from pathfleet.store import Store, change_file
 
@@ -44,7 +46,7 @@ def _ids(stored: Notes) -> object:
 
 def moved(fabric: Fabric, other: Notes) -> list[str]:
     """Return the ids in open maintenance windows that may stand for other connections with other notes."""
-    held = [part for window in fabric.windows if window.ended is None for part in window.parts]
+    held = [(window, part) for window in fabric.windows if window.ended is None for part in window.parts]
     if not held:
         return []
     before, after = fabric.graph(fabric.stored_notes), fabric.graph(other)
@@ -54,7 +56,12 @@ def moved(fabric: Fabric, other: Notes) -> list[str]:
             return part.startswith("node:") or _ids(before.notes) == _ids(after.notes)
         return part in after.parts and before.parts[part].through == after.parts[part].through
 
-    return [part for part in held if not is_same(part)]
+    def is_as_at_start(window: Window, part: str) -> bool:
+        found = (after.connections[each] for each in members(after.parts[part].through if part in after.parts else 0))
+        ends = {(each.node, each.initiator, portal_of(each.target)) for each in found}
+        return bool(ends) and ends <= window.taken_ends
+
+    return [part for window, part in held if not (is_same(part) or is_as_at_start(window, part))]
 
 
 async def keep_ids(store: Store, live: Live, *, wait_seconds: float = _WAIT_SECONDS) -> None:

@@ -117,6 +117,8 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = Fals
                 warnings += await _removals(store, nodes, each)
             if each.damaged is not None:
                 warnings.append(f"{name} in the store is damaged; it is kept as {aside_name(name, each.damaged)}")
+    left = (await store_files.damaged(store)).keys() - store_files.LASTING
+    warnings += (f"{name} stays damaged: no backup has it; run `pathfleet store repair`" for name in sorted(left))
     await _refuse_moving_windows(store, others)
     # the preview of a configuration has the cautions already
     warnings += await cautions(store) if others and not planned.changes else ()

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-
 from pathfleet.core.fabric.graph import Graph, members
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.fabric.windows import Ends, Window
+from pathfleet.core.fabric.windows import Ends
 
 
 def planned_losses(before: Fabric, now: Fabric) -> set[tuple[str, str]]:
@@ -15,7 +13,7 @@ def planned_losses(before: Fabric, now: Fabric) -> set[tuple[str, str]]:
 
     Paths that were broken before do not count.
     """
-    taken = {*_taken(now.windows)}
+    taken = {ends for window in now.windows if window.ended is None for ends in window.taken_ends}
     if not taken:
         return set()
     earlier = _paths(before.graph(before.stored_notes))
@@ -24,12 +22,6 @@ def planned_losses(before: Fabric, now: Fabric) -> set[tuple[str, str]]:
         for cell, (paths, usable) in _paths(now.graph(now.stored_notes)).items()
         if usable and cell in earlier and earlier[cell][1] - usable <= taken and (paths - usable) & taken
     }
-
-
-def _taken(windows: Iterable[Window]) -> Iterator[Ends]:
-    for window in (each for each in windows if each.ended is None):
-        bits = int(window.taken, 16)
-        yield from (ends for place, ends in enumerate(window.connections) if bits >> place & 1)
 
 
 def _paths(graph: Graph) -> dict[tuple[str, str], tuple[set[Ends], set[Ends]]]:

@@ -71,6 +71,12 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
         """The nodes that are taken out as a whole."""
         return tuple(part.removeprefix("node:") for part in self.parts if part.startswith("node:"))
 
+    @property
+    def taken_ends(self) -> frozenset[Ends]:
+        """The connections that it takes."""
+        bits = int(self.taken, 16)
+        return frozenset(ends for place, ends in enumerate(self.connections) if bits >> place & 1)
+
 
 class _File(Struct, frozen=True):
     """`windows`: a list, or the base64 of an xz stream of its JSON."""

@@ -147,7 +147,7 @@ def no_quorum(examined: Examined) -> Iterator[Match]:
     "A file of the store cannot be decoded, so its tokens, alert routes, mutes or records do not work.",
     "Restore a backup with `pathfleet store restore FILE`, or move the file aside with `pathfleet store repair`.",
     title="A file of the cluster store is damaged",
-    action="restore a backup",
+    action="restore or repair the store",
     plugin="WARNING",
 )
 def store_file_damaged(examined: Examined) -> Iterator[Match]:
