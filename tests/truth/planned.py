@@ -130,13 +130,16 @@ class Judge:
 
     def _can_go(self, work):
         """Return whether all LUNs of other nodes keep a path, even unused ones, and no guest stops."""
-        # in the lab, VLANs on one interface have a cable and a switch each, but real ones share them
-        ports = (each.initiator for each in self._nexuses if len(each.initiator.nics) == 1)
-        cables = {port.nics for port in ports if not work.names.isdisjoint((port.switch, f"cable:{port.name}"))}
+        cables = self._cables(work)
         return work.names.isdisjoint(self.guests) and all(
             host in work.names or not all(work.takes(each) or each.initiator.nics in cables for each in nexuses)
             for (host, _), nexuses in hardware.serving(self._san).items()
         )
+
+    def _cables(self, work):
+        # in the lab, VLANs on one interface have a cable and a switch each, but real ones share them
+        ports = (each.initiator for each in self._nexuses if len(each.initiator.nics) == 1)
+        return {port.nics for port in ports if not work.names.isdisjoint((port.switch, f"cable:{port.name}"))}
 
     def goes_down(self, work, before):
         """Judge a planned outage that has just begun. `before`: the serving paths."""
@@ -182,6 +185,8 @@ class Judge:
         if code:
             if self._is_calm(work) and not work.was_seen:
                 self._outcome.excuses["the other window hid the whole outage"] += 1
+            elif self._is_calm(work) and self._awaits_hidden(work):
+                self._outcome.excuses["a node needs a part whose outage no host could see"] += 1
             elif self._is_calm(work):
                 self._violated("sound work unfinished", f"end for {work} exits with {code}")
             return
@@ -195,6 +200,16 @@ class Judge:
             else:
                 self._violated("ended with a dead path", f"{work} lacks {nexus.name} for {lun.name}")
                 return
+
+    def _awaits_hidden(self, work):
+        """Return whether all paths of a node need a part that may still restart, as far as any host can know."""
+        hidden = (each for each in self._works if each.is_open and each.is_done and not each.was_seen)
+        return any(self._needs(host, other) for other in hidden for host in work.names & self._san.nodes.keys())
+
+    def _needs(self, host, work):
+        cables = self._cables(work)
+        own = (nexuses for (name, _), nexuses in self._wiring.items() if name == host and nexuses)
+        return any(all(work.takes(each) or each.initiator.nics in cables for each in nexuses) for nexuses in own)
 
     def _dead(self, work):
         """Return the paths of a part that do not respond. A LUN without a map has only the disk that is mounted."""
