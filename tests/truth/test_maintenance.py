@@ -356,6 +356,16 @@ async def test_a_silent_node_may_still_run_its_guests(site):
 
 
 @in_lab()
+async def test_a_safe_answer_names_the_guests_that_a_silent_node_may_run(site):
+    await has_guest(site, "pve3")
+    inflict(site.cluster.san, "agent", "pve3")
+    await site.passes(100, 100)
+    await site.start("pve3")
+    found = (await site.start("switch:A/1")).impact
+    assert (found.answer, found.limits[0].partition(",")[0]) == ("without-spare", "VM 103 may still run on pve3")
+
+
+@in_lab()
 async def test_neither_an_expiry_before_the_outage_nor_a_jump_frees_the_other_fabric(site):
     ending = asyncio.create_task(maintenance.end_expired(site.store, site.live))
     await site.start("fabric:A", seconds=60)

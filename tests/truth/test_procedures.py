@@ -40,6 +40,12 @@ def test_the_procedures_are_safe_and_many_finish():
             1201,
             ("store backup", ": names of parts", "cable:n1-hba0 goes down", "switch-a goes down", "start switch-b"),
         ),
+        (513, ("start n1", "fault: break box1", "over: break box1", "n1 goes down")),
+        (526, ("start n2", "fault: break cable:n2-hba0", "over: break cable:n2-hba0", "n2 goes down")),
+        (757, ("the clocks jump", "start n3", "ann: exit code 3")),
+        (764, ("box1-ct0 goes down", "n2 goes down", "start box1-ct1")),
+        (1660, ("start switch-a", "another WWPN", "switch-a goes down", "ann: exit code 0")),
+        (1990, ("switch-b goes down", "end box1-ct1", "waiting: by now, 3 of 6 paths work")),
     ],
     ids=[
         "a cable blips before a late restart",
@@ -48,6 +54,12 @@ def test_the_procedures_are_safe_and_many_finish():
         "a silent node has a dead port",
         "a backup has other letters",
         "only a node without LUNs sees the switch restart",
+        "the array fails before a reboot",
+        "the only cable blips before a reboot",
+        "guests are not known",
+        "a node and a controller restart together",
+        "the only adapter at a switch is replaced",
+        "other work follows an expired window",
     ],
 )
 def test_no_meeting_of_events_makes_work_unsafe(seed, events):

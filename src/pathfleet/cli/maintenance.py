@@ -87,7 +87,7 @@ def start(
 
     From now on they count as gone for other checks, and their loss sends no warning. No path is changed.
 
-    Exit code: 0 started; 2 not safe, or guests may run; 3 cannot tell; 69 a part is unknown or has a window.
+    Exit code: 0 started; 2 not safe, or guests run; 3 cannot tell; 69 a part is unknown or has a window.
     """
     seconds, reason, current = windows.seconds_of(length), windows.reason_of(reason), local.settings(ctx)
     san = asyncio.run(causes.fabric(current))
@@ -111,7 +111,10 @@ def start(
     else:
         text = f"not started: {refusal or 'this is a dry run'}"
     render.show(found, output, lambda: render.print_line(text))
-    ctx.exit(impact.EXIT["no" if no_guests and found.guests else found.impact.answer] if refusal else 0)
+    answer = found.impact.answer
+    if no_guests and found.guests and answer != "no":
+        answer = "no" if san.has_guests(found.impact.components) else "cannot-tell"
+    ctx.exit(impact.EXIT[answer] if refusal else 0)
 
 
 def _warn(*texts: str) -> None:
@@ -255,10 +258,13 @@ async def _waited(seen: Live, text: str | None, patience: _Patience) -> tuple[Ma
         if down:
             rest = tuple(part for part in found.components if part not in down)
             found = replace(found, never_down=rest, was_down=not rest)
-        if found.ended is not None:
-            return found, windows.outcome(seen.fabric, found, expect_outage=patience.expect_outage)
-        why = windows.awaited(seen.fabric, found, patience.steady, expect_outage=patience.expect_outage)
-        if why is None or time.monotonic() >= deadline:
+        if found.ended is None:
+            why = windows.awaited(seen.fabric, found, patience.steady, expect_outage=patience.expect_outage)
+            is_final = False
+        else:  # only paths that have failed since its end can still return
+            why = windows.outcome(seen.fabric, found, expect_outage=patience.expect_outage)
+            is_final = found.abandoned or (patience.expect_outage and not found.was_down)
+        if why is None or is_final or time.monotonic() >= deadline:
             return found, why
         if why != told:
             click.echo(render.clean(f"waiting: {why}"), err=True)

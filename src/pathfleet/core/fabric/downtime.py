@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.graph import Graph, Outage, union
+from pathfleet.core.fabric.graph import Graph, Outage, members, union
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.windows import Window
 
@@ -71,6 +71,18 @@ def were_down_together(
     ]
     times = {*(each.start for each in own), *(each.start for each in away)}
     return any(is_whole(time, union(at(time, outages))) for time in times)
+
+
+def was_unplugged(over: int, graph: Graph, window: Window) -> bool:
+    """Return whether all ports of a node had lost their link at one time. Nothing else but a reboot is its outage.
+
+    A node also loses all connections with its array or its only cable, and its reboot is then still to come.
+    """
+    if len({graph.connections[each].initiator for each in members(over)}) < 2:
+        return False
+    unlinked = [each for each in since_start(window, graph, over) if each.unlinked]
+    moments = (union(each.unlinked for each in unlinked if each.start <= one.start <= each.end) for one in unlinked)
+    return any(not over & ~down for down in moments)
 
 
 def boots_of(hosts: Iterable[Host]) -> tuple[tuple[str, str], ...]:

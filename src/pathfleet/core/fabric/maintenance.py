@@ -34,6 +34,8 @@ STEADY_SECONDS: Final = 30
 #: Begins the title of a cause that a window explains.
 PLANNED: Final = "Maintenance: "
 _MISSING_NAMED: Final = 3
+#: No node returns from a reboot faster.
+_BOOT_SECONDS: Final = 10
 _NO_HOSTS: Final[Mapping[str, Host]] = MappingProxyType({})
 _RECONNECT: Final = "; NVMe paths need a new `nvme connect`, see `pathfleet doctor`"
 
@@ -361,7 +363,8 @@ class Maintenance:
         lacking = [each for _, each in counted if each.paths]
         missing = [*self._missing(placed, lost, names, silent), *lacking] or [*self._dependent(placed, names)]
         paths += sum(total for total, _ in counted)
-        outage = Grounds.of(window.parts, "no outage of").seeing(self._down(placed, silent, hosts))
+        down = (name for name in window.parts if self._was_down(name, placed, silent, hosts))
+        outage = Grounds.of(window.parts, "no outage of").seeing(down)
         subjects = [part_name(part, graph, names) for part in placed.parts]
         is_expired = placed not in self._active
         is_due = missing or not outage.is_complete() or window.until > self._now
@@ -377,26 +380,26 @@ class Maintenance:
             never_down=outage.missing(),
         )
 
-    def _down(self, placed: _Placed, silent: set[str], hosts: Mapping[str, Host]) -> Iterator[str]:
-        """Yield the parts that have had an outage: all their connections were down at one time, or their node was."""
-        graph, window = self._graph, placed.window
-        for name in window.parts:
-            part = graph.parts.get(name)
-            node = name.removeprefix("node:") if name.startswith("node:") else part.node if part else None
-            if name in (window.down or ()) or (node and node in hosts and downtime.has_rebooted(window, hosts[node])):
-                yield name
-            elif over := self._telling(part.through & placed.former if part else self._rest(placed)):
-                # the work on a port cannot be told from a wider outage at the same time
-                is_port = bool(node) or name.startswith("array-port:")
-                away, others = [] if node else [*self._away(placed)], [] if is_port else [*self._others(placed)]
-                worked = placed.worked | placed.over(window.up)
-                if downtime.were_down_together(over, graph, window, worked=worked, away=away, others=others):
-                    yield name
-            elif part and part.interfaces and not part.through:
-                if all(_links(graph).get(each) == DOWN and each[0] not in silent for each in part.interfaces):
-                    yield name
-            elif any(each in hosts and node in (None, each) for each in placed.vanished - silent):
-                yield name  # the part was replaced, and its connections with it
+    def _was_down(self, name: str, placed: _Placed, silent: set[str], hosts: Mapping[str, Host]) -> bool:
+        """Return whether a part has had an outage: all its connections were down at one time, or its node was."""
+        graph, window, part = self._graph, placed.window, self._graph.parts.get(name)
+        node = name.removeprefix("node:") if name.startswith("node:") else part.node if part else None
+        if name in (window.down or ()) or (node and node in hosts and downtime.has_rebooted(window, hosts[node])):
+            return True
+        if node and name.startswith("node:") and node in dict(window.boots):
+            return downtime.was_unplugged(graph.of_node(node), graph, window)
+        # the work on a port cannot be told from a wider outage at the same time
+        is_port = bool(node) or name.startswith("array-port:")
+        if over := self._telling(part.through & placed.former if part else self._rest(placed)):
+            away, others = [] if node else [*self._away(placed, hosts)], [] if is_port else [*self._others(placed)]
+            worked = placed.worked | placed.over(window.up)
+            return downtime.were_down_together(over, graph, window, worked=worked, away=away, others=others)
+        if part and part.interfaces and not part.through:
+            return all(_links(graph).get(each) == DOWN and each[0] not in silent for each in part.interfaces)
+        if part and not is_port:  # only new adapters reach it, and their past says nothing about it
+            return not part.through & ~graph.down
+        # the part was replaced, and its connections with it
+        return any(each in hosts and node in (None, each) for each in placed.vanished - silent)
 
     def _rest(self, placed: _Placed) -> int:
         """Return the connections of the parts that have another id by now."""
@@ -408,15 +411,19 @@ class Maintenance:
         idle = over & ~union(group.paths for group in (*graph.luns, *graph.last_luns))
         return over & ~union(1 << each for each in members(idle) if graph.connections[each].session == UNTOLD)
 
-    def _away(self, placed: _Placed) -> Iterator[Span]:
+    def _away(self, placed: _Placed, hosts: Mapping[str, Host]) -> Iterator[Span]:
         """Yield the silent nodes that are in maintenance or were gone before the window, from their missed report on.
 
-        Once a node is back, nothing tells when it had left. Until then, agents store the outages that they find.
+        Once a node is back, only the moment of its boot is known. Until then, agents store the outages they find.
         """
         graph, held = self._graph, {node for each in self._open for node in each.window.nodes}
         for part in (each for each in graph.parts.values() if each.kind == "node"):
             if not part.through & graph.current and (part.name in held or not part.through & placed.worked):
                 yield Span(part.through, graph.watched.get(part.name, (0, math.inf))[1] + 2 * REFRESH, math.inf)
+        for window in (each.window for each in self._open):
+            for node in dict(window.boots).keys() & hosts.keys():
+                if downtime.has_rebooted(window, hosts[node]) and (start := hosts[node].start):
+                    yield Span(graph.of_node(node), start - _BOOT_SECONDS, start)
 
     def _others(self, placed: _Placed) -> Iterator[Span]:
         """Yield the connections of the other windows."""

@@ -35,6 +35,11 @@ def guests_on(host: Host) -> str | None:
     return f"{host.node} cannot tell which guests run there" if found is None or (told and told.unseen) else None
 
 
+def runs_guests(host: Host) -> bool:
+    """Return whether a node reports guests now."""
+    return not host.is_silent and any(each.kind == GUEST for each in last_users(host) or ())
+
+
 def _disks(host: Host, graph: Graph) -> Iterator[tuple[UsedDisk, int]]:
     """Yield the disks that a node used without a map, each with its connection. A boot mounts them again."""
     own = graph.of_node(host.node)
@@ -71,8 +76,15 @@ class Silent:
 
     def doubted(self, found: Impact, parts: Sequence[Part]) -> Impact:
         """Return an answer that takes these LUNs into account."""
-        if self._graph is None or (own := impact(self._graph, parts)).is_safe:
+        if self._graph is None:
             return found
+        if (own := impact(self._graph, parts)).is_safe:
+            limits = (
+                f"{listed(names)} may still run on {node}, which does not report. Its paths count as last reported."
+                for node in in_order({node for each in own.single + own.reduced for node in each.nodes})
+                if (names := [each.name for each in self._users[node] or () if each.kind == GUEST])
+            )
+            return replace(found, limits=(*limits, *found.limits))
         losses = own.lost + own.standby + own.unsteady + own.pathless
         nodes = in_order({node for each in losses for node in each.nodes}.union(*(each.nodes for each in own.doubts)))
         doubts = []

@@ -20,7 +20,7 @@ from pathfleet.core.fabric.naming import UNPLACED, Names, listed, part_name
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.redundancy import Weakness, weaknesses
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
-from pathfleet.core.fabric.residents import Silent, guests_on
+from pathfleet.core.fabric.residents import Silent, guests_on, runs_guests
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
@@ -98,6 +98,11 @@ class Fabric:
         """Return in words which guests run or may run on the nodes among these parts, which are ids."""
         nodes = (name.removeprefix("node:") for name in components if name.startswith("node:"))
         return tuple(text for node in nodes if node in self._columns and (text := guests_on(self._hosts[node])))
+
+    def has_guests(self, components: Iterable[str]) -> bool:
+        """Return whether guests are known to run on a node among these parts, which are ids."""
+        nodes = (name.removeprefix("node:") for name in components if name.startswith("node:"))
+        return any(runs_guests(self._hosts[node]) for node in nodes if node in self._columns)
 
     def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
         """Return the progress that a new window for these parts would have. Raises NotFound."""
