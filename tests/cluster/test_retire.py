@@ -52,6 +52,12 @@ async def test_a_map_without_a_usable_path_stays() -> None:
     assert san.steps(*CHANGES) == []
 
 
+async def test_a_lun_that_lacks_a_path_can_come_back() -> None:
+    san = San({"a": Host(), "b": Host(usable=1)})
+    async with opened(san, storages="") as store:
+        assert "can bring its map back" in (await retire(store, san, WWID, Told())).remarks[-1]
+
+
 async def test_a_lun_with_a_volume_group_needs_force() -> None:
     san = San(volumes={"vm-100-disk-0": GIB, "vm-101-disk-0": GIB})
     async with opened(san, storages="") as store:

@@ -133,6 +133,20 @@ async def test_other_nodes_follow_when_the_canary_works(cluster: Cluster) -> Non
         assert host.reconfigurations() == 1
 
 
+async def test_a_node_without_its_agent_leaves_the_first_try_to_another(cluster: Cluster) -> None:
+    silent, heard, _ = cluster.hosts
+    async with open_store(cluster.url, node=heard) as store:
+        await store.alive()
+        await cluster.follower(heard).once()
+        await write(store, FILE, CFG)
+        follower = cluster.follower(silent)
+        async with follower.store:
+            assert await follower._cycle() is None
+        await cluster.follower(heard).once()
+        assert (await cluster.follower(silent).once()).digest == DIGEST
+    assert [name for what, name in cluster.log if what == "ends"][-2:] == [heard, silent]
+
+
 @pytest.mark.parametrize("text", ["defaults {\n polling_interval 0\n}\n", 'blacklist {\n devnode "^(sd[a"\n}\n'])
 async def test_a_node_with_a_fatal_local_line_keeps_multipathd_and_stops_no_other(cluster: Cluster, text: str) -> None:
     name, host = next(iter(cluster.hosts.items()))

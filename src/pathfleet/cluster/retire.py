@@ -69,7 +69,10 @@ async def _remove(
         await _forget(nodes, wwid, where, tell)
     else:
         was_allowed = await _disallow(store, wwid, tell)
-    returning = await _managed(store, wwid)
+    view = await live.look(store)
+    returning = _managed(view, wwid)
+    if view.fabric.planned.windows or any(use.device and (use.usable or 0) < len(use.paths) for use in uses.values()):
+        returning.append("a path that returns before you unmap the LUN can bring its map back; then retire it again")
     was_expected, remarks = await _expect_no_more(nodes, wwid, where, tell)
     remarks += [f"node {node}: {_ACCEPT.format(quote(wwid))} there when it is back" for node in without]
     if not (paths or was_allowed or retired.paths or was_expected):
@@ -87,9 +90,9 @@ async def refuse_storages(store: Store, wwid: str) -> None:
         )
 
 
-async def _managed(store: Store, wwid: str) -> list[str]:
+def _managed(view: live.Live, wwid: str) -> list[str]:
     """Return a remark for each storage of Proxmox VE that maps all LUNs of its target."""
-    columns = (await live.look(store)).columns.values()
+    columns = view.columns.values()
     found = {name for each in reported_luns(columns) for lun in each if lun.wwid == wwid for name in lun.storages}
     return [
         f"storage {name} has `managed-multipath`, so Proxmox VE maps the LUN again until you unmap it on the array"
@@ -121,7 +124,8 @@ def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...]
     if failed := [node for node, use in uses.items() if use.device and not use.usable]:
         raise Refused(
             f"LUN {wwid} has no usable path on node {', '.join(failed)}, nothing was changed: I/O queued in its map"
-            " would be lost; restore a path first"
+            " would be lost; restore a path first. If the array has deleted the LUN, run"
+            f" `multipath -f {quote(wwid)}` there, then the same again"
         )
     if force:
         return

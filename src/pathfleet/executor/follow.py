@@ -207,6 +207,11 @@ class Follower:
             return await self._apply(plan)
         if (passed := self._passed) and passed.digest == plan.digest and time.monotonic() < passed.until:
             return passed.outcome
+        heard = cluster.applied(time.time())
+        is_online = (member := cluster.members.nodes.get(self._node)) is not None and member.online
+        is_first = cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
+        if not (is_online or is_first) and any(each.error is None for each in heard.values()):
+            return None  # the others would ignore the result of a canary without its agent
         try:
             # hundreds of nodes that poll the lock would overload the store
             async with self._store.lock(rollout.LOCK, wait_seconds=0 if cluster.is_large else 10):
