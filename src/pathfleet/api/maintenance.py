@@ -8,7 +8,8 @@ from msgspec import Meta, Struct
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import maintenance
+from pathfleet.api.tasks import Executors
+from pathfleet.cluster import in_use, maintenance
 from pathfleet.cluster.access import Role
 from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
 from pathfleet.core.fabric.windows import LONGEST_DAYS, REASON_LIMIT
@@ -70,10 +71,12 @@ async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
     """Open a window. The status is 409 if the parts cannot be taken out, or if one has a window."""
     service = call.service
     ready(service.live)
-    service.live.fabric.impact(body.components)  # rejects unknown parts before the whole store is read
+    impact = service.live.fabric.impact(body.components)  # rejects unknown parts before the whole store is read
     reason = maintenance.reason_of(body.reason)
     if body.dry_run:
         return maintenance.as_if_started(service.live.fabric, body.components, body.seconds)
+    if body.no_guests and (machines := await in_use.machines(impact, Executors(call))):
+        raise Busy(f"cannot start the maintenance: {'; '.join(machines)}; move or stop the guests")
     found = await maintenance.start(
         service.store, service.live, body.components, body.seconds, reason, force=body.force, no_guests=body.no_guests
     )

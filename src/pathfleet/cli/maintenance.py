@@ -13,7 +13,8 @@ from msgspec.structs import replace
 
 from pathfleet.cli import causes, confirm, impact, local, render
 from pathfleet.cli.arguments import Duration
-from pathfleet.cluster import live
+from pathfleet.cli.peers import Peers
+from pathfleet.cluster import in_use, live
 from pathfleet.cluster import maintenance as windows
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import Started
@@ -92,6 +93,8 @@ def start(
     seconds, reason, current = windows.seconds_of(length), windows.reason_of(reason), local.settings(ctx)
     san = asyncio.run(causes.fabric(current))
     found = told = windows.preview(san, parts, seconds)
+    machines = asyncio.run(in_use.machines(found.impact, Peers(current))) if no_guests and not found.guests else ()
+    found = replace(found, guests=found.guests or machines)
     if output == "table":
         render.print_lines(impact.lines(impact.with_use(found.impact, san, current), san))
         covers = f"covers {listed(found.ports, _PORTS_NAMED)}" if found.ports else "covers no known port"
@@ -113,7 +116,7 @@ def start(
     render.show(found, output, lambda: render.print_line(text))
     answer = found.impact.answer
     if no_guests and found.guests and answer != "no":
-        answer = "no" if san.has_guests(found.impact.components) else "cannot-tell"
+        answer = "no" if machines or san.has_guests(found.impact.components) else "cannot-tell"
     ctx.exit(impact.EXIT[answer] if refusal else 0)
 
 

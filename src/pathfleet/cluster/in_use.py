@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import Final
 
 from msgspec.structs import replace
@@ -15,6 +16,7 @@ from pathfleet.errors import PathfleetError
 
 #: The answer does not depend on the list, so it waits no longer than this.
 _SECONDS: Final = 5.0
+_HYPERVISORS: Final = ("kvm", "qemu")
 
 
 async def with_use(found: Impact, names: Names, nodes: Nodes) -> Impact:
@@ -28,3 +30,18 @@ async def with_use(found: Impact, names: Names, nodes: Nodes) -> Impact:
     except (PathfleetError, TimeoutError) as error:
         lines.append(f"cannot list all that uses them: {str(error) or f'it takes more than {_SECONDS:g} s'}")
     return replace(found, in_use=tuple(lines))
+
+
+async def machines(found: Impact, nodes: Nodes) -> tuple[str, ...]:
+    """Return in words on which nodes virtual machines use LUNs right now, which reports show only later.
+
+    Of a node whose executor does not answer in time, only the report counts.
+    """
+    texts: dict[str, str] = {}
+    with suppress(PathfleetError, TimeoutError):
+        async with asyncio.timeout(_SECONDS):
+            for node, wwid in ((node, wwid) for loss in found.leaving for node in loss.nodes for wwid in loss.luns):
+                for each in () if node in texts else (await nodes.do(node, Holders(wwid))).users:
+                    if each.kind == "process" and each.name.startswith(_HYPERVISORS):
+                        texts[node] = f"{each.name} still runs on {node}"
+    return tuple(texts.values())

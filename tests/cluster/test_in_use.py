@@ -1,0 +1,12 @@
+from pathfleet.cluster import in_use
+from pathfleet.core.fabric.impact import Impact, Loss
+from pathfleet.core.storage.tasks import Holder
+from tests.cluster.hosts import WWID, San
+
+
+async def test_a_virtual_machine_is_found_before_any_report_has_it():
+    san, found = San(), Impact(("node:a", "node:b"), "yes", leaving=(Loss(("a", "b"), (WWID,)),))
+    san.hosts["a"].holders = (Holder("process", "postgres (pid 7)", "dm-3"),)
+    assert await in_use.machines(found, san) == ()
+    san.hosts["b"].holders = (Holder("process", "kvm (pid 9)", "dm-3"),)
+    assert await in_use.machines(found, san) == ("kvm (pid 9) still runs on b",)
