@@ -68,3 +68,9 @@ def test_an_unexpected_error(monkeypatch, line, code, error):
     ran = run(*line.split())
     assert (ran.code, "pathfleet: " in ran.err) == (code, True)
     assert ran.out.startswith("PATHFLEET UNKNOWN - ") == ("--one-line" in line)
+
+
+def test_a_token_whose_secret_is_lost_is_named(typed):
+    with open("/dev/full", "wb") as full:  # noqa: PTH123
+        ran = typed("token add lost --role admin", stdout=full)
+    assert (ran.returncode, b"token lost was added, but its secret is lost" in ran.stderr) == (69, True)

@@ -20,7 +20,7 @@ from pathfleet.core import quantities
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.core.storage import storagecfg, volumes
 from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.errors import CannotTell
+from pathfleet.errors import CannotTell, PathfleetError
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 
@@ -158,7 +158,11 @@ def _size(text: str, output: str) -> int:
 
 
 def _print_size(row: Volume, output: str) -> None:
-    render.show(row, output, lambda: render.print_line(f"{row.volid} has {render.size(row.size)}"))
+    text = f"{row.volid} has {render.size(row.size)}"
+    try:
+        render.show(row, output, lambda: render.print_line(text))
+    except OSError as error:
+        raise PathfleetError(f"{text}, but the output cannot be written: {error.strerror}") from error
 
 
 @click.command()

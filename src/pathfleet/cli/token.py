@@ -12,7 +12,7 @@ from pathfleet.cli.arguments import Comment
 from pathfleet.cluster.access import Access, Role
 from pathfleet.cluster.config_record import noted
 from pathfleet.core import typed
-from pathfleet.errors import NotFound
+from pathfleet.errors import NotFound, PathfleetError
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 
@@ -54,7 +54,13 @@ def add_(ctx: click.Context, name: str, role: str, expires: int | None, comment:
         async with noted(store, f"added token {name} with the role {role}"):
             return await Access(store).add(name, Role(role), expires=until, comment=comment)
 
-    click.echo(local.in_store(ctx, add))
+    secret = local.in_store(ctx, add)
+    try:
+        click.echo(secret)
+    except OSError as error:
+        raise PathfleetError(
+            f"token {name} was added, but its secret is lost: {error.strerror}; remove it, and add it again"
+        ) from error
     click.echo(_usage(local.settings(ctx), name), err=True)
 
 
