@@ -360,7 +360,7 @@ async def test_a_safe_answer_names_the_guests_that_a_silent_node_may_run(site):
     await has_guest(site, "pve3")
     inflict(site.cluster.san, "agent", "pve3")
     await site.passes(100, 100)
-    await site.start("pve3")
+    assert (await site.start("pve3")).impact.limits[0].endswith("its last report has VM 103.")
     found = (await site.start("switch:A/1")).impact
     assert (found.answer, found.limits[0].partition(",")[0]) == ("without-spare", "VM 103 may still run on pve3")
 

@@ -57,3 +57,10 @@ def test_a_node_is_taken_out_with_its_own_luns() -> None:
 def test_a_node_that_does_not_answer_leaves_the_question_open() -> None:
     assert asked("switch:B/", silent="pve4").answer == "cannot-tell"
     assert asked("node:pve4", silent="pve4").answer == "yes"
+
+
+def test_a_silent_node_is_no_doubt_about_the_port_of_another():
+    graph = San(topology("demo"), ()).graph()
+    port = next(part for part in graph.parts.values() if part.id.startswith("host-port:pve2/"))
+    assert [impact(graph, [port], (), [node]).answer for node in ("pve3", "pve2")] == ["without-spare", "cannot-tell"]
+    assert asked("switch:A", silent="pve3").answer == "cannot-tell"

@@ -237,7 +237,9 @@ class _Removal:
         self._absent = self._leaving | {part.name for _, part in graph.held if part.kind == "node"}.intersection(
             unknown
         )
-        self.silent = tuple(in_order({*unknown} - self._absent))
+        owners = {None if part.kind == "node" else part.node for part in parts}
+        concerned = (node for node in unknown if node in owners or None in owners)  # no other uses a node's port
+        self.silent = tuple(in_order({*concerned} - self._absent))
         self.already_down = tuple(
             part.id for part in parts if part.through & graph.down and not part.through & graph.current & ~graph.down
         )

@@ -268,6 +268,8 @@ class Fabric:
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
         found = self._silent().doubted(with_users(found, self.names.users), parts)
+        unheard = self.guests(part.id for part in parts if part.kind == "node" and part.name in self.unknown)
+        found = replace(found, limits=(*(f"{text}." for text in unheard), *found.limits))
         if self.windows_trouble and found.is_safe:
             found = replace(found, answer="cannot-tell", reason=self.windows_trouble)
         if self.trouble and found.is_safe and not all(part.node for part in parts):  # ids may mean other parts
