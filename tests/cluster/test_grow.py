@@ -174,3 +174,10 @@ async def test_an_unknown_lun_is_not_found() -> None:
     async with opened(san) as store:
         with pytest.raises(NotFound):
             await grow(store, san, WWID, Told())
+
+
+async def test_a_node_that_is_left_out_must_grow_later() -> None:
+    san, told = San(), Told()
+    async with opened(san) as store:
+        await grow(store, san, WWID, told, without=["b"])
+    assert (told.steps[-1].node, "grow the LUN again" in told.steps[-1].text) == ("b", True)

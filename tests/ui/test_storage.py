@@ -152,7 +152,7 @@ async def test_a_node_that_is_down_can_be_left_out_after_an_error(page: Page, tm
         await page.get_by_role("button", name="Grow scratch").click()
         await page.get_by_label("New size").fill("768M")
         await page.get_by_role("button", name="Grow", exact=True).click()
-        await page.get_by_label("Leave out pve2, which is down").check()
+        await page.get_by_label("Leave out pve2, which does not answer").check()
         await expect(page.get_by_label("Leave out pve2")).to_have_accessible_description(re.compile("pve2"))
         await picture(page, "storage-left-out")
         await accessible(page)
@@ -393,7 +393,7 @@ async def test_a_node_that_is_down_is_left_out_by_a_checkbox(page: Page, tmp_pat
         button = dialog.get_by_role("button", name="Grow on all nodes")
         await expect(dialog.get_by_role("status")).to_contain_text("node pve2 is offline")
         await expect(button).to_be_disabled()
-        await dialog.get_by_label("Leave out pve2, which is down").check()
+        await dialog.get_by_label("Leave out pve2, which does not answer").check()
         await expect(button).to_be_enabled()
 
 

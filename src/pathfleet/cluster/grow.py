@@ -47,6 +47,8 @@ async def grow(
         group = await _resize_disk(nodes, wwid, leader, tell)
     grown = Grown(wwid, size, tuple(having), group)
     await _check_others(nodes, leader, grown, tell)
+    for node in without:
+        tell(Step(node, "was left out and keeps the old size; unless it reboots, grow the LUN again when it is back"))
     return grown
 
 

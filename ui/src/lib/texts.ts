@@ -803,7 +803,7 @@ export const texts = {
       noMap: "none",
       below: (storages: string) => `Storages on it: ${storages}.`,
       against: "Not possible now:",
-      leaveOut: (node: string) => `Leave out ${node}, which is down`,
+      leaveOut: (node: string) => `Leave out ${node}, which does not answer but may still run guests`,
       online: (node: string) => `Node ${node} is online, so you cannot leave it out. Repair its executor or API.`,
       step: (node: string | null, what: string) => `${node ?? "Cluster"}: ${what}`,
       failed: "failed",
