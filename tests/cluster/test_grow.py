@@ -142,7 +142,9 @@ async def test_nodes_that_are_down_or_lack_the_lun_are_left_out() -> None:
     san.fails["c", "Holders"] = Unreachable("node c is offline")
     async with opened(san) as store:
         goes_down(store.memory, "c")
-        assert (await grow(store, san, WWID, Told(), without=("c",))).nodes == ("a",)
+        told = Told()
+        assert (await grow(store, san, WWID, told, without=("c",))).nodes == ("a",)
+        assert (told.steps[-1].node, "grow the LUN again" in str(told.steps[-1])) == ("c", True)
         with pytest.raises(BadRequest, match="node 'x' does not exist"):
             await grow(store, san, WWID, Told(), without=("x",))
 
@@ -174,10 +176,3 @@ async def test_an_unknown_lun_is_not_found() -> None:
     async with opened(san) as store:
         with pytest.raises(NotFound):
             await grow(store, san, WWID, Told())
-
-
-async def test_a_node_that_is_left_out_must_grow_later() -> None:
-    san, told = San(), Told()
-    async with opened(san) as store:
-        await grow(store, san, WWID, told, without=["b"])
-    assert (told.steps[-1].node, "grow the LUN again" in told.steps[-1].text) == ("b", True)
