@@ -61,10 +61,11 @@ class Backup(_Head, frozen=True, rename="kebab"):
     def subjects(self) -> list[str]:
         """What admins have configured, in words. Agents write the file with the names of parts too."""
         found = [subject for name, subject in store_files.SUBJECTS.items() if self.files.get(name)]
-        with suppress(Malformed):
+        try:
             own = notes.decode(self.files.get(notes.FILE))
-            found += ["names of parts"] if own.names or own.joined or own.controllers else []
-        return found
+        except Malformed:
+            return [*found, notes.FILE]
+        return [*found, "names of parts"] if own.names or own.joined or own.controllers else found
 
 
 async def take(store: Store, now: int) -> Backup:
