@@ -73,6 +73,7 @@ class TestFiles(conformance.TestFiles):
 class TestLock(conformance.TestLock):
     # No other process shares this memory.
     test_of_a_holder_that_was_killed_is_free_when_its_lease_ends: ClassVar[None] = None  # type: ignore[assignment]
+    test_of_a_file_ends_with_its_holder_if_that_is_known: ClassVar[None] = None  # type: ignore[assignment]
 
 
 class TestChanges(conformance.TestChanges):

@@ -145,9 +145,11 @@ async def test_a_volume_lives_from_allocate_to_free(demo: Demo) -> None:
 async def test_a_storage_grows_with_its_lun_on_all_hosts(demo: Demo) -> None:
     inflict(demo.san, "resize", "vm1", "20G")
     inflict(demo.san, "break", "switch-a")
-    assert "cannot rescan path" in (await on(demo, "pve1", "storage", "grow", "vm1")).err
+    assert "only 2 of its 4 paths work" in (await on(demo, "pve1", "storage", "grow", "vm1")).err
     relieve(demo.san, "break", "switch-a")
-    grown = await done(demo, "pve1", "storage", "grow", "vm1")
+    ran = await on(demo, "pve1", "storage", "grow", "vm1")  # reports can still have the lost paths, which warns
+    grown = ran.out
+    assert ran.code == 0, ran.err
     assert "\npve1, pve2: the map grew to 20 GiB\n" in grown
     assert grown.endswith("has 20 GiB on pve1, pve2\n")
     relieve(demo.san, "resize", "vm1")
@@ -179,7 +181,8 @@ async def test_a_rescan_warns_of_a_reused_lun_number(demo: Demo) -> None:
     warning = f"warning: path sda of LUN {wwid(demo, 'vm1')} leads to LUN {other}"
     settings = load(demo.settings_file("pve2"))
     before = signs(Path(settings.sysfs), Path(settings.executor_socket))
-    assert warning in await done(demo, "pve1", "storage", "rescan")
+    ran = await on(demo, "pve1", "storage", "rescan")
+    assert (ran.code, warning in ran.out) == (69, True)
     assert signs(Path(settings.sysfs), Path(settings.executor_socket)) != before
     assert "path-of-another-lun" in (await on(demo, "pve1", "doctor", "--node")).out
     relieve(demo.san, "reuse", "vm1")

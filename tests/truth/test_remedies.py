@@ -125,6 +125,12 @@ async def _overdue_window(admin):
     await admin.breaks("switch-a", wait=15)
 
 
+@case("maintenance-overdue", "maintenance end")
+async def _overdue_repair(admin):
+    await _overdue_window(admin)
+    return lambda: admin.repairs("switch-a")
+
+
 @case("part-unsteady", "fabric replaced")
 async def _flapping_port(admin):
     await admin.flaps("pve2-hba0")
@@ -155,6 +161,7 @@ async def _paths_lost_before_the_start(admin):
 
 @case("nvme-controller-gone", "accept", san=site(NVME, hosts=2))
 async def _disconnected_controller(admin):
+    admin.choices["NODE"] = "pve1"  # both nodes are one problem, until one is accepted
     await admin.breaks("array1-ct0-p0", "logout", wait=15)
 
 

@@ -180,7 +180,8 @@ def _named(name: str, problems: Collection[Problem], *, is_accepted: bool) -> Pr
     choices.insert(len(choices) if is_accepted else 0, (others, others))
     for shown, real in choices:
         with suppress(NotFound):
-            return real[shown.index(named(name, shown))]
+            found = named(name, shown)
+            return real[shown.index(found)] if found in shown else named(found.id, real)  # the share of one node
     return named(name, problems)
 
 
