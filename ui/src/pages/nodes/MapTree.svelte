@@ -12,6 +12,7 @@
   const about = $derived(
     [bytes(map.size), map.transport, [map.vendor, map.product].filter(Boolean).join(" "), map.device].filter(Boolean),
   );
+  const flags = $derived([...(map["other-lun"] ? ["other-lun"] : []), ...map.flags]);
 </script>
 
 <details {open}>
@@ -20,8 +21,7 @@
     <span class="number paths">{map["paths-active"]}/{map["paths-expected"] ?? map["paths-total"]}</span>
     <strong>{map.alias ?? map.wwid}</strong>
     <span class="dim about">{about.join(" · ")}</span>
-    {#if map["other-lun"]}<span class="flags">other-lun</span>{/if}
-    {#if map.flags.length}<span class="flags">{map.flags.join(", ")}</span>{/if}
+    {#if flags.length}<span class="flags">{flags.join(", ")}</span>{/if}
   </summary>
   <div class="content">
     <p class="dim"><span class="mono">{map.wwid}</span>{#if map.queueing}, {texts.maps.queueing(map.queueing)}{/if}</p>
