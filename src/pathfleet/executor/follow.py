@@ -209,8 +209,7 @@ class Follower:
             return passed.outcome
         heard = cluster.applied(time.time())
         is_online = (member := cluster.members.nodes.get(self._node)) is not None and member.online
-        is_first = cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
-        if not (is_online or is_first) and any(each.error is None for each in heard.values()):
+        if not (is_online or self._is_canary(plan, cluster)) and any(each.error is None for each in heard.values()):
             return None  # the others would ignore the result of a canary without its agent
         try:
             # hundreds of nodes that poll the lock would overload the store
@@ -230,7 +229,7 @@ class Follower:
         if not isinstance(decision, Go):
             return None
         # this node was the canary already and did not report: the configuration may have crashed it
-        again = cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
+        again = self._is_canary(plan, cluster)
         known_why = self._passed is not None and self._passed.digest == plan.digest
         await rollout_state.note_first(self._store, plan.digest, self._node)
         outcome = await finished(self._apply_first(plan, may_pass=known_why or not again))
@@ -248,6 +247,9 @@ class Follower:
         except StoreError as trouble:
             log.warning("turn-not-given-back error=%s next=trying-again", trouble)
         return outcome
+
+    def _is_canary(self, plan: Wanted, cluster: Cluster) -> bool:
+        return cluster.roll is not None and (cluster.roll.digest, cluster.roll.first) == (plan.digest, self._node)
 
     def _turn(self, plan: Wanted, cluster: Cluster, *, first: bool = False) -> Turn:
         if self._failure is not None and self._failure[0] == plan.digest:

@@ -96,13 +96,15 @@ class Fabric:
 
     def guests(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return in words which guests run or may run on the nodes among these parts, which are ids."""
-        nodes = (name.removeprefix("node:") for name in components if name.startswith("node:"))
-        return tuple(text for node in nodes if node in self._columns and (text := guests_on(self._hosts[node])))
+        return tuple(filter(None, map(guests_on, self._hosts_among(components))))
 
     def has_guests(self, components: Iterable[str]) -> bool:
         """Return whether guests are known to run on a node among these parts, which are ids."""
+        return any(map(runs_guests, self._hosts_among(components)))
+
+    def _hosts_among(self, components: Iterable[str]) -> list[Host]:
         nodes = (name.removeprefix("node:") for name in components if name.startswith("node:"))
-        return any(runs_guests(self._hosts[node]) for node in nodes if node in self._columns)
+        return [self._hosts[node] for node in nodes if node in self._columns]
 
     def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
         """Return the progress that a new window for these parts would have. Raises NotFound."""
