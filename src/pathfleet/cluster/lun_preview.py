@@ -10,7 +10,7 @@ from pathfleet.cluster import config, luns
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
-from pathfleet.cluster.retire import refuse_storages, refuse_used, storages_on
+from pathfleet.cluster.retire import refuse, refuse_storages, storages_on
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
@@ -60,7 +60,7 @@ async def of_retiring(
     except PathfleetError as error:
         against.append(str(error))
     try:
-        refuse_used(wwid, uses, await storages_on(store, uses), force=force)
+        await refuse(store, wwid, uses, force=force)
     except PathfleetError as error:
         against.append(str(error))
     by_proxmox = (await config.read(store)).by_proxmox

@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, live, locks, luns, proxmox
+from pathfleet.cluster import config, guests, live, locks, luns, proxmox
 from pathfleet.cluster.config_record import noted, recorded
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, names, stop, users_by_node
 from pathfleet.core.config.configuration import remove_wwid
@@ -40,7 +40,7 @@ class Retired(Struct, frozen=True, rename="kebab"):
 async def retire(
     store: Store, nodes: Nodes, wwid: str, tell: Tell, *, without: Collection[str] = (), force: bool = False
 ) -> Retired:
-    """Retire a LUN on every node except those `without`. `force`: even with a volume group on it.
+    """Retire a LUN on every node except those `without`. `force`: even with a volume group that no guest needs.
 
     Raises InUse, Refused or Unfit before any change, Stopped with the node that failed, NotFound, StoreError.
     """
@@ -49,7 +49,7 @@ async def retire(
     uses, errors = await ask(nodes, where, tasks.Holders(wwid))
     if errors:
         raise stop("checking whether the LUN is in use", errors, tell)
-    refuse_used(wwid, uses, await storages_on(store, uses), force=force)
+    await refuse(store, wwid, uses, force=force)
     alias = (await config.read(store)).configuration.aliases.get(wwid)
     async with noted(store, f"retired LUN {f'{alias} ({wwid})' if alias else wwid}", rejections=(NotFound,)):
         return await _remove(store, nodes, wwid, uses, tell, without=without)
@@ -104,6 +104,12 @@ async def storages_on(store: Store, uses: Mapping[str, MapUse]) -> tuple[str, ..
     """Return the storages whose volume group is on a LUN, whatever their base is. Raises StoreError."""
     groups = sorted({group for use in uses.values() for group in use.groups})
     return tuple([name for group in groups for name in await locks.storages_of(store, group)])
+
+
+async def refuse(store: Store, wwid: str, uses: Mapping[str, MapUse], *, force: bool) -> None:
+    """Raise what `guests.refuse_lun` and `refuse_used` raise."""
+    await guests.refuse_lun(store, wwid, uses, force=force)
+    refuse_used(wwid, uses, await storages_on(store, uses), force=force)
 
 
 def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...], *, force: bool) -> None:

@@ -8,7 +8,7 @@ from shlex import quote
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, locks, luns, namespaces, proxmox
+from pathfleet.cluster import config, guests, locks, luns, namespaces, proxmox
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, ask, names, refuse_silent, users_by_node
 from pathfleet.core import typed
@@ -245,12 +245,13 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
 
 
 async def _refuse_users(store: Store, nodes: Nodes, vgname: str, wwid: str, without: Collection[str]) -> None:
-    """Raise InUse if any node uses the LUN, because the blank disk of a guest looks like an unused one.
+    """Raise InUse if any node or guest uses the LUN, because the blank disk of a guest looks like an unused one.
 
     If the group exists on it, the storage adopts it, and its volumes may be in use.
     """
     uses, errors = await ask(nodes, await names(store, without), tasks.Holders(wwid))
     refuse_silent(f"whether LUN {wwid} is in use", errors)
+    await guests.refuse_lun(store, wwid, uses, keeping=vgname)
     users = {node: use.users for node, use in uses.items() if use.users}
     holders = [holder for use in uses.values() for holder in use.holders if holder.kind == "group"]
     if users and vgname not in {holder.name.partition(" ")[0] for holder in holders}:

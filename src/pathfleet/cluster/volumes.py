@@ -12,7 +12,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from pathfleet.cluster import config, locks, namespaces, storage
+from pathfleet.cluster import config, guests, locks, namespaces, storage
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.core import typed
@@ -186,6 +186,8 @@ class Volumes:
     async def _unused(self, place: Storage, name: str, without: tuple[str, ...]) -> LogicalVolume:
         group = storage.group_of(place)
         volume = await self._changeable(group, name)
+        known = (await storage.read(self._store)).storages.storages
+        await guests.refuse_volume(self._store, known, f"{group}/{name}", f"{place.id}:{name}")
         if active := [node for node in await self._active_on(group, name, without) if node != self._here]:
             raise InUse(
                 f"volume {place.id}:{name} is active on node {', '.join(active)}, nothing was changed; deactivate it"

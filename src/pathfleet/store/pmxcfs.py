@@ -32,6 +32,7 @@ from pathfleet.store import (
     checked_value,
     within_lease,
 )
+from pathfleet.store.guest_files import read_below
 from pathfleet.store.pmxcfs_files import ClusterFiles, digest
 from pathfleet.store.pmxcfs_status import ClusterStatus, Traces
 from pathfleet.store.worker import Worker
@@ -78,6 +79,7 @@ class PmxcfsStore:
         reporter: Path = PROXMOX_REPORTER,
     ) -> None:
         self.node = node
+        self._mount = mount
         self._prefixes = prefixes
         self._lease_seconds = lease_seconds
         self._poll_seconds = poll_seconds
@@ -156,6 +158,21 @@ class PmxcfsStore:
         revision = digest(content)
         self._watched.setdefault(name, revision)
         return None if content is None or revision is None else File(content, revision)
+
+    async def guests_revision(self) -> str | None:
+        """Return the digest of `.vmlist`, which has a counter for the configuration of each guest."""
+        return digest(await self._in_files(lambda: self._files.read(".vmlist")))
+
+    async def guest_files(self) -> dict[str, bytes | None]:
+        """Return the configurations of all guests."""
+
+        def read() -> dict[str, bytes | None]:
+            self._files.check()  # the directory below the mount is empty
+            found = read_below(self._mount)
+            self._files.check()
+            return found
+
+        return await self._in_files(read)
 
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         self._writer()

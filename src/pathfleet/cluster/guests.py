@@ -1,0 +1,110 @@
+"""Refuse a change of a LUN or a volume that a guest of Proxmox VE refers to, whether it runs or not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from shlex import quote
+from typing import Final
+
+from pathfleet.cluster import live
+from pathfleet.cluster.nodes import InUse
+from pathfleet.core.fabric.graph import members
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.guests import configs
+from pathfleet.core.guests.configs import Guests
+from pathfleet.core.guests.references import ADDRESS, DEVICE, NAME, VOLUME, Mark, Reference, references, serving_images
+from pathfleet.core.matrix.column import reported_luns
+from pathfleet.core.report.users import GROUP
+from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.storage.tasks import MapUse
+from pathfleet.errors import CannotTell
+from pathfleet.store import Store
+from pathfleet.store.guest_files import GuestStore
+
+_NAMED: Final = 5
+
+
+async def read(store: Store) -> Guests:
+    """Return the guests as they are now. Other stores than Proxmox VE's have none. Raises StoreError."""
+    return configs.parse(await store.guest_files()) if isinstance(store, GuestStore) else Guests()
+
+
+def of_volume(guests: Guests, storages: Mapping[str, Storage], volume: str) -> list[Reference]:
+    """Return the guests that refer to the logical volume `GROUP/NAME`."""
+    return references(guests, storages, {}, [(VOLUME, volume)])
+
+
+async def refuse_volume(store: Store, storages: Mapping[str, Storage], volume: str, volid: str) -> None:
+    """Raise InUse if a guest refers to the logical volume `GROUP/NAME`, CannotTell if one may. Raises StoreError."""
+    guests = await read(store)
+    _refuse(f"volume {volid}", of_volume(guests, storages, volume), guests)
+
+
+async def refuse_lun(
+    store: Store, wwid: str, uses: Mapping[str, MapUse], *, keeping: str | None = None, force: bool | None = None
+) -> None:
+    """Raise InUse if a guest refers to a LUN or a storage offers it to guests, CannotTell if a guest may.
+
+    The volumes of the group `keeping` do not count. `force`: an offer does not either; None if there is no such
+    option. Raises StoreError.
+    """
+    if not isinstance(store, GuestStore):
+        return
+    guests, view = await read(store), await live.look(store)
+    storages, targets = view.files.storages.storages, _targets(view, wwid)
+    alias = view.files.configuration.aliases.get(wwid)
+    names = {(NAME, name) for name in (wwid, alias, *(each.name_of(wwid) for each in view.columns.values())) if name}
+    shared = names | {each for use in uses.values() for each in _addresses(use, targets)}
+    groups = {(GROUP, group) for use in uses.values() for group in use.groups if group != keeping}
+    own = {
+        node: shared | {*_devices(use)} | {each for each in groups if not use.device or each[1] in use.groups}
+        for node, use in uses.items()
+    }
+    _refuse(f"LUN {wwid}", references(guests, storages, own, shared | groups), guests)
+    reported = (lun for luns in reported_luns(view.columns.values()) for lun in luns if lun.wwid == wwid)
+    offering = serving_images(storages, targets, (name for lun in reported for name in lun.storages))
+    if offering and not force and not any(keeping in use.groups for use in uses.values()):
+        other = "choose another LUN" if force is None else "use --force, because no guest has this LUN now"
+        raise InUse(
+            f"storage {listed(offering)} offers LUN {wwid} to guests as a disk, nothing was changed; if no guest has a"
+            f" disk in that storage, run `pvesm set {quote(offering[0])} --content none`, or else {other}"
+        )
+
+
+def _targets(view: live.Live, wwid: str) -> set[str]:
+    """Return the IQNs and NQNs behind the paths of a LUN, as nodes reported them last."""
+    graph = view.fabric.graph(view.notes)
+    paths = (each for group in (*graph.luns, *graph.last_luns) if wwid in group.luns for each in members(group.paths))
+    return {name for each in paths if (name := graph.targets[graph.connections[each].target].node)}
+
+
+def _addresses(use: MapUse, targets: set[str]) -> Iterator[Mark]:
+    numbers = {path.hctl.rpartition(":")[2] for path in use.paths if path.hctl}
+    return ((ADDRESS, f"{target}/{number}") for target in targets for number in numbers)
+
+
+def _devices(use: MapUse) -> Iterator[Mark]:
+    return ((DEVICE, f"/dev/{name}") for name in (use.device, *(path.device for path in use.paths)) if name)
+
+
+def _refuse(what: str, found: Sequence[Reference], guests: Guests) -> None:
+    if found:
+        more = f" and {len(found) - _NAMED} more" if found[_NAMED:] else ""
+        raise InUse(
+            f"{what} belongs to {'; '.join(map(str, found[:_NAMED]))}{more}, nothing was changed; {_way_out(found[0])}"
+        )
+    if guests.unread:
+        files = listed(f"/etc/pve/{path} {why}" for path, why in guests.unread.items())
+        raise CannotTell(
+            f"cannot check whether a guest refers to {what}, nothing was changed: {files}; correct that, then run the"
+            " same again",
+            passing=False,
+        )
+
+
+def _way_out(found: Reference) -> str:
+    guest = found.guest
+    return (
+        f"move or remove the disk in Proxmox VE first, also from snapshots and unused disks (see `{guest.program}"
+        f" config {guest.number}` on {guest.node})"
+    )

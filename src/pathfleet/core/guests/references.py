@@ -1,0 +1,129 @@
+"""Which guests refer to a LUN or to a logical volume.
+
+A disk and a LUN each have marks, such as a name, a volume group or a mount point. The disk is on the LUN if they share
+one.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.guests.configs import Disk, Guest, Guests
+from pathfleet.core.paths.dmstatus import unmangled
+from pathfleet.core.report.users import GROUP, MOUNT, POOL
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.storage.volumes import volume_of_dm
+
+#: One of the kinds below, or GROUP, MOUNT or POOL, with a name.
+Mark = tuple[str, str]
+#: A WWID or the name of a map; a path in /dev; `TARGET/NUMBER` in iSCSI; `GROUP/NAME` in LVM.
+NAME, DEVICE, ADDRESS, VOLUME = "name", "device", "address", "volume"
+
+_BY_NAME: Final = re.compile(r"/dev/(?:mapper/|disk/by-id/dm-name-)([^/]+)")
+_BY_WWID: Final = re.compile(r"/dev/disk/by-id/(?:dm-uuid-(?:part[0-9]+-)?mpath-|scsi-|nvme-|(wwn-0x))([^/]+)")
+_BY_ADDRESS: Final = re.compile(r"/dev/disk/by-path/.*-iscsi-(.+)-lun-([0-9]+)")
+_IN_GROUP: Final = re.compile(r"/dev/(?!disk/|mapper/|zvol/)([^/]+)/([^/]+)")
+_PARTITION: Final = re.compile(r"(.+)-part[0-9]+|(/dev/sd[a-z]+)[0-9]+|(.+[0-9])p[0-9]+")
+_ISCSI: Final = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\.([^/\s]+)")
+#: The types of storages whose volumes are whole LUNs. Their default content is `images`.
+_OF_LUNS: Final = ("iscsi", "iscsidirect", "nvmeof")
+
+
+class Reference(Struct, frozen=True):
+    """A guest with those of its disks that are meant."""
+
+    guest: Guest
+    disks: tuple[Disk, ...]
+
+    def __str__(self) -> str:
+        places = [*dict.fromkeys(disk.place for disk in self.disks)]
+        return f"{self.guest.title} on {self.guest.node} as {', '.join(places[:3])}{', …' * bool(places[3:])}"
+
+
+def references(
+    guests: Guests, storages: Mapping[str, Storage], wanted: Mapping[str, Collection[Mark]], others: Collection[Mark]
+) -> list[Reference]:
+    """Return the guests with a disk that has a mark. Those of a node are in `wanted`, or else the `others`."""
+    found = []
+    for guest in guests.guests:
+        here = wanted.get(guest.node, others)
+        if disks := tuple(disk for disk in guest.disks if any(each in here for each in marks(disk, storages))):
+            found.append(Reference(guest, disks))
+    return found
+
+
+def marks(disk: Disk, storages: Mapping[str, Storage]) -> Iterator[Mark]:
+    """Yield all marks of a disk."""
+    volume = storagecfg.volume(disk.source)
+    if volume is None:
+        yield from _of_path(disk.source)
+    elif storage := storages.get(volume.storage):
+        yield from _of_volume(storage, volume.name)
+        if base := storagecfg.base_lun(storages, storage.base):
+            yield NAME, base.wwid
+    else:  # the storage was removed, but a volume that is a LUN still tells which one
+        for kind in ("iscsi", "nvmeof", "multipath"):
+            yield from _of_volume(Storage(kind, volume.storage), volume.name)
+
+
+def _of_volume(storage: Storage, name: str) -> Iterator[Mark]:
+    if storage.vgname:
+        yield from ((GROUP, storage.vgname), (VOLUME, f"{storage.vgname}/{name}"))
+    elif storage.kind == "iscsi" and (found := _ISCSI.fullmatch(name)):
+        yield from _of_path(f"/dev/disk/by-id/{found[1]}")
+    elif storage.kind == "iscsidirect":
+        yield ADDRESS, f"{storage.properties.get('target')}/{name.removeprefix('lun')}"
+    elif storage.kind == "nvmeof":
+        yield from _of_path(f"/dev/disk/by-id/{name}")
+    elif storage.kind == "multipath":
+        yield NAME, name
+    elif storage.kind == "zfspool":
+        yield POOL, storage.properties.get("pool", "").partition("/")[0]
+    elif storage.kind in ("dir", "btrfs"):
+        yield from _of_path(storage.properties.get("path", ""))
+
+
+def _of_path(path: str) -> Iterator[Mark]:
+    path = posixpath.normpath(f"/{path.lstrip('/')}")
+    if not path.startswith("/dev/"):
+        yield from ((MOUNT, path.rsplit("/", up)[0] or "/") for up in range(path.count("/") + 1))
+        return
+    # a name can end like that of a partition, so both readings count
+    part = _PARTITION.fullmatch(path)
+    for each in filter(None, (path, *(part.groups() if part else ()))):
+        yield DEVICE, each
+        yield from _of_device(each)
+
+
+def _of_device(path: str) -> Iterator[Mark]:
+    volume = ""
+    if found := _BY_NAME.fullmatch(path):
+        yield NAME, unmangled(found[1])
+        volume = volume_of_dm(found[1])
+    elif found := _BY_WWID.fullmatch(path):
+        yield NAME, f"3{found[2]}" if found[1] else unmangled(found[2])  # the 3 stands for the type NAA
+    elif found := _BY_ADDRESS.fullmatch(path):
+        yield ADDRESS, f"{found[1]}/{found[2]}"
+    elif found := _IN_GROUP.fullmatch(path):
+        volume = f"{found[1]}/{found[2]}"
+    elif path.startswith("/dev/zvol/"):
+        yield POOL, path.split("/")[3]
+    if "/" in volume:
+        yield from ((GROUP, volume.partition("/")[0]), (VOLUME, volume))
+
+
+def serving_images(storages: Mapping[str, Storage], targets: Collection[str], providers: Iterable[str]) -> list[str]:
+    """Return the storages that offer a LUN to guests: those with one of its `targets`, and its known `providers`."""
+    named = {*providers}
+    return [
+        each.id
+        for each in storages.values()
+        if each.id in named or (each.properties.get("target") or each.properties.get("subsysnqn")) in targets
+        if "images" in each.content or (not each.content and each.kind in _OF_LUNS)
+    ]

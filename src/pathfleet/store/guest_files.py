@@ -1,0 +1,60 @@
+"""The configurations of guests, in a store that has them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final, Protocol, runtime_checkable
+
+from pathfleet.errors import StoreUnavailable
+
+_CONFIGURATION: Final = re.compile(r"[0-9]+\.conf")
+_TRIES: Final = 5
+
+
+@runtime_checkable
+class GuestStore(Protocol):
+    """A store that has the guests of Proxmox VE. Methods raise StoreError."""
+
+    async def guests_revision(self) -> str | None:
+        """Return a word that changes with any configuration, None if there is none."""
+
+    async def guest_files(self) -> dict[str, bytes | None]:
+        """Return the configurations as `read_below` does."""
+
+
+def read_below(mount: Path) -> dict[str, bytes | None]:
+    """Return the configurations by path, with None for a file or directory that cannot be read. Blocks.
+
+    Raises StoreUnavailable.
+    """
+    for _ in range(_TRIES):
+        names = {*_names(mount)}
+        files = {name: _content(mount / name) for name in names}
+        if names == {*_names(mount)}:  # a migration moves a file, which one pass could miss in both places
+            return files
+    raise StoreUnavailable("guests are created or moved too often to read their configurations; try again")
+
+
+def _names(mount: Path, directory: str = "nodes") -> Iterator[str]:
+    """Yield the paths of the configurations, and of the directories that cannot be listed."""
+    try:
+        names = [each.name for each in (mount / directory).iterdir()]
+    except (FileNotFoundError, NotADirectoryError):
+        return
+    except OSError:
+        yield directory
+        return
+    for name in names:
+        if directory == "nodes":
+            yield from (each for kind in ("qemu-server", "lxc") for each in _names(mount, f"nodes/{name}/{kind}"))
+        elif _CONFIGURATION.fullmatch(name):
+            yield f"{directory}/{name}"
+
+
+def _content(path: Path) -> bytes | None:
+    try:
+        return path.read_bytes()
+    except OSError:
+        return None

@@ -1,0 +1,146 @@
+"""Guests count by their configurations, so also while they are stopped."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+
+from pathfleet.cluster import lun_preview, storage
+from pathfleet.cluster.nodes import InUse
+from pathfleet.cluster.retire import retire
+from pathfleet.cluster.volumes import Volumes
+from pathfleet.core.guests import configs
+from pathfleet.core.guests.references import ADDRESS, NAME, marks, serving_images
+from pathfleet.core.storage import storagecfg
+from pathfleet.errors import CannotTell
+from pathfleet.store.guest_files import read_below
+from tests.cluster.hosts import GIB, WWID, San, Told, opened
+from tests.fakes import MemoryStore
+
+ISCSI = "iscsi: san\n\tportal 192.0.2.1\n\ttarget iqn.a\n\tcontent none\n\n"
+LVM = "lvm: vms\n\tvgname vms\n\tshared 1\n\n"
+
+
+class WithGuests(MemoryStore):
+    is_proxmox = True
+    mount = Path()
+
+    async def guests_revision(self) -> str | None:
+        return None
+
+    async def guest_files(self) -> dict[str, bytes | None]:
+        return read_below(self.mount)
+
+
+@asynccontextmanager
+async def cluster(
+    san: San, mount: Path, text: str, storages: str = ISCSI, kind: str = "qemu-server"
+) -> AsyncIterator[WithGuests]:
+    file = mount / "nodes/b" / kind / "100.conf"
+    file.parent.mkdir(parents=True)
+    file.write_text(f"name: erp\n{text}\n")
+    async with opened(san, storages=storages) as plain, WithGuests("a", plain.memory) as store:
+        store.mount, store.is_proxmox = mount, True
+        yield store
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "scsi1: /dev/mapper/db,backup=0",
+        "scsi1: /dev/mapper/db-part2",
+        f"virtio0: /dev/mapper/{WWID}",
+        f"scsi1: /dev/disk/by-id/dm-uuid-mpath-{WWID}",
+        f"scsi1: /dev/disk/by-id/dm-uuid-part1-mpath-{WWID}",
+        f"scsi1: /dev/disk/by-id/scsi-{WWID}-part1",
+        f"scsi1: /dev/disk/by-id/wwn-0x{WWID[1:]}",
+        "scsi1: /dev/disk/by-id/dm-name-db",
+        "scsi1: /dev/sdb1",
+        "scsi1: /dev/dm-3",
+        f"unused0: san:0.0.1.scsi-{WWID}",
+        f"unused0: removed:0.0.1.scsi-{WWID}",
+        f"[before]\nscsi1: san:0.0.1.dm-uuid-mpath-{WWID}",
+        "[PENDING]\nscsi1: /dev/mapper/db",
+    ],
+)
+async def test_the_lun_of_a_stopped_guest_is_neither_retired_nor_taken(line: str, tmp_path: Path) -> None:
+    san, said = San(disk=None), rf"LUN {WWID} belongs to VM 100 \(erp\) on b as .*`qm config 100` on b"
+    async with cluster(san, tmp_path, line) as store:
+        with pytest.raises(InUse, match=said):
+            await retire(store, san, WWID, Told(), force=True)
+        with pytest.raises(InUse, match=said):
+            await storage.make(store, san, storage.Plan("new", WWID, "new", "a"))
+        assert "belongs to VM 100" in (await lun_preview.of_retiring(store, san, WWID)).against[0]
+    assert {task for _, task in san.told} == {"Holders"}
+
+
+@pytest.mark.parametrize(
+    "line", ["scsi1: /dev/mapper/db2", f"scsi1: san:0.0.1.scsi-{WWID}b", "scsi1: /dev/sdc", "#scsi1: /dev/mapper/db"]
+)
+async def test_other_disks_are_no_reason(line: str, tmp_path: Path) -> None:
+    san = San(disk=None)
+    async with cluster(san, tmp_path, line) as store:
+        assert (await retire(store, san, WWID, Told())).paths
+
+
+async def test_force_keeps_no_guest_from_its_volume(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "scsi0: vms:vm-100-disk-0", LVM) as store:
+        with pytest.raises(InUse, match="belongs to VM 100"):
+            await retire(store, san, WWID, Told(), force=True)
+
+
+async def test_a_storage_adopts_a_group_with_disks_of_guests(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "scsi0: /dev/vms/data") as store:
+        assert await storage.make(store, san, storage.Plan("vms", WWID, "vms", "a"))
+
+
+@pytest.mark.parametrize(
+    "line", ["unused0: vms:a-b", "scsi0: /dev/vms/a-b", "scsi0: /dev/mapper/vms-a--b", "[old]\nvmstate: vms:a-b"]
+)
+async def test_only_a_volume_that_no_guest_has_is_freed(line: str, tmp_path: Path) -> None:
+    san = San(volumes={"a-b": GIB, "vm-100-disk-0": GIB})
+    async with cluster(san, tmp_path, line, LVM) as store:
+        here = Volumes(store, san, "a")
+        for refused in (here.free("vms:a-b", Told()), here.freeing("vms:a-b")):
+            with pytest.raises(InUse, match="volume vms:a-b belongs to VM 100"):
+                await refused
+        await here.free("vms:vm-100-disk-0", Told())
+    assert [*san.volumes] == ["a-b"]
+
+
+async def test_a_configuration_that_cannot_be_read_may_have_the_lun(tmp_path: Path) -> None:
+    san = San(disk=None)
+    async with cluster(san, tmp_path, "scsi1 /dev/mapper/db") as store:
+        (tmp_path / "nodes/b/qemu-server/101.conf").mkdir()
+        with pytest.raises(
+            CannotTell, match=r"100\.conf has an invalid line 2 and .*101\.conf cannot be read; correct"
+        ):
+            await retire(store, san, WWID, Told(), force=True)
+
+
+STORAGES = storagecfg.parse(
+    f"{ISCSI}iscsi: open\n\tportal 192.0.2.1\n\ttarget iqn.b\n\niscsidirect: direct\n\ttarget iqn.c\n\n"
+    "nvmeof: fast\n\tsubsysnqn nqn.a\n\tcontent images\n\n"
+).storages
+
+
+@pytest.mark.parametrize(
+    ("source", "mark"),
+    [
+        ("direct:lun3", (ADDRESS, "iqn.c/3")),
+        ("/dev/disk/by-path/ip-192.0.2.1:3260-iscsi-iqn.c-lun-3-part1", (ADDRESS, "iqn.c/3")),
+        ("fast:nvme-eui.01", (NAME, "eui.01")),
+    ],
+)
+def test_a_volume_can_be_a_whole_lun(source: str, mark: tuple[str, str]) -> None:
+    assert mark in marks(configs.Disk(source, "scsi0", is_needed=True), STORAGES)
+
+
+def test_a_storage_offers_its_luns_unless_its_content_is_none() -> None:
+    assert serving_images(STORAGES, {"iqn.a", "iqn.b", "iqn.c"}, ["fast"]) == ["open", "direct", "fast"]
+    assert serving_images(STORAGES, {"iqn.d"}, ["san"]) == []
