@@ -15,8 +15,9 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.store.sqlite import SQLiteStore
 from tests.api.site import site
 from tests.cli.api import answering
-from tests.cli.commands import Ran, run_beside
+from tests.cli.commands import Ran, run_beside, spawn
 
+MANUAL = (Path(__file__).parents[2] / "docs/alerts.md").read_text()
 DOWN = AlertEntry(
     "switch:A/1", "reported", "warning", "Switch 1 is down", "Half the paths.", "Check it.", 1_800_000_000
 )
@@ -67,6 +68,21 @@ async def test_a_test_message_is_sent_by_the_agent(tmp_path: Path) -> None:
         await here.service.alerts.step()
         ran = await run_beside("alerts", "test", **place)
         assert (ran.code, ran.out, ran.err) == (69, "good: accepted\n", "bad: the service refused it\n")
+
+
+async def test_a_test_of_mail_to_root_on_proxmox_names_the_matcher(tmp_path: Path) -> None:
+    async with site(directory=tmp_path) as here:
+        place: dict[str, Any] = {"api_socket": str(here.settings.api_socket_file)}
+        on_proxmox = {"PATHFLEET_API_SOCKET": place["api_socket"], "PATHFLEET_STORE": f"pmxcfs://{tmp_path}"}
+        both = {"root": Route(routes.LOCAL_ROOT), "hook": Route("json://x")}
+        await here.store.swap(routes.FILE, routes.encode(both), None)
+        await here.service.alerts.step()
+        ran = await spawn("alerts", "test", "root", **on_proxmox)
+        assert (ran.code, ran.out) == (0, "root: accepted\n"), ran.err
+        assert f"{ran.err.splitlines()[-1].strip()}\n" in MANUAL
+        assert "--match-field exact:type=system-mail,multipath" in ran.err
+        assert (await spawn("alerts", "test", "hook", **on_proxmox)).err == ""
+        assert (await run_beside("alerts", "test", "root", **place)).err == ""
 
 
 async def test_the_url_of_a_new_route_comes_from_the_standard_input(tmp_path: Path) -> None:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.by_proxmox import KINDS
 from pathfleet.core.alerts.conditions import DELAYS, Condition, of_problems
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.mutes import Mute
@@ -17,7 +20,8 @@ def of_causes(
 ) -> Iterator[Condition]:
     """Yield the conditions of these causes."""
     examined = Examined(0, causes=tuple(causes), mutes=tuple(mutes), by_proxmox=by_proxmox)
-    yield from of_problems(problems(examined), examined)
+    for found in of_problems(problems(examined), examined):
+        yield replace(found, by_proxmox=by_proxmox and found.kind in KINDS)  # there are no reports to go by
     for each in causes:
         if each.kind in ("daemon", "report"):  # their rules need the columns of the nodes
             codes = {rule.code for rule in RULES if rule.cause == "node"}

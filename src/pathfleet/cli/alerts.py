@@ -18,6 +18,7 @@ from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.render import Line
 from pathfleet.cluster import alert_routes
 from pathfleet.cluster.alert_routes import Sent
+from pathfleet.core.alerts.by_proxmox import MATCHER
 from pathfleet.core.alerts.overview import UNREAD, AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.routes import LOCAL_ROOT, REMIND_LIMIT, Route
 from pathfleet.core.doctor.problems import Problem
@@ -81,9 +82,22 @@ def test_(ctx: click.Context, name: str | None) -> None:
         except PathfleetError as error:
             failed = True
             click.echo(f"{each}: {render.clean(str(error))}", err=True)
+    if names and local.settings(ctx).store_url.startswith("pmxcfs:"):
+        _name_matcher(ctx, names)
     if not names:
         click.echo("there are no routes; add one with `pathfleet alerts routes add NAME`", err=True)
     ctx.exit(69 if failed else 0)
+
+
+def _name_matcher(ctx: click.Context, names: Sequence[str]) -> None:
+    """Say what mail to root needs on Proxmox VE, where the mail server accepts it even if no target gets it."""
+    with suppress(PathfleetError):
+        if any(each.name in names and each.target == LOCAL_ROOT for each in _overview(ctx).routes):
+            click.echo(
+                "Check that the message arrived. Proxmox VE gives mail to root the severity `unknown`, so a matcher "
+                f"for errors or warnings drops it. To pass it on to a target, run:\n  {MATCHER}",
+                err=True,
+            )
 
 
 @alerts.group("routes", invoke_without_command=True)

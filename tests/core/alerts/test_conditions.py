@@ -66,10 +66,9 @@ def test_mutes_of_findings_mute_the_alert(cause: CauseEntry, mute: Mute) -> None
     assert [each.muted for each in of_causes([cause], [replace(mute, subject="b")])] == [False]
 
 
-def test_proxmox_reports_single_luns_itself() -> None:
+def test_nothing_is_left_to_proxmox_without_its_report() -> None:
     causes = [SWITCH, replace(SWITCH, id="lun:x", kind="lun")]
-    assert [each.by_proxmox for each in of_causes(causes, by_proxmox=True)] == [False, True]
-    assert [each.by_proxmox for each in of_causes(causes)] == [False, False]
+    assert [each.by_proxmox for each in of_causes(causes, by_proxmox=True)] == [False, False]
 
 
 def test_a_healthy_cluster_has_no_conditions() -> None:

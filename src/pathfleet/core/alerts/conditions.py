@@ -9,12 +9,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.core.doctor.findings import PATHS, PROXMOX, Examined, Match, Rule, Severity, filled
+from pathfleet.core.alerts import by_proxmox
+from pathfleet.core.doctor.findings import PATHS, Examined, Match, Rule, Severity, filled
 from pathfleet.core.doctor.harm import Harm, harm
-from pathfleet.core.doctor.problems import Problem, in_use, title
+from pathfleet.core.doctor.problems import Concerned, Problem, in_use, title
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.fabric.causes import UNSTEADY
-from pathfleet.core.fabric.document import OF_UNKNOWN
+from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.users import without_users
 from pathfleet.core.matrix.reason import shortened
 
@@ -32,8 +33,6 @@ _ROLLOUT_SECONDS: Final = 180
 _OF_STORE: Final = tuple(rule.code for rule in RULES if rule.cause == "store")
 #: One loss of paths can turn from one of these into another, or into a cause.
 _OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
-#: Proxmox VE 9.3 reports these itself, LUN by LUN.
-_OF_PROXMOX: Final = ("lun", "path", *(rule.code for rule in RULES if PROXMOX in rule.groups))
 #: More LUNs with one problem are one alert, because the record has a size limit.
 _LUNS_ALONE: Final = 50
 
@@ -42,7 +41,7 @@ class Condition(Struct, frozen=True):
     """A problem that exists now. `since`: epoch seconds, None if it is older than the agent.
 
     It must last for `delay` seconds before it is reported. `settled`: only a further failure can change it.
-    `by_proxmox`: notifications of Proxmox VE report it too. `evidence`: the effect without its users.
+    `by_proxmox`: notifications of Proxmox VE report each of its cells too. `evidence`: the effect without its users.
     `short_id`, `action` and `note` are those of its problem.
     """
 
@@ -123,7 +122,7 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             _delay(problem, comes_back=UNSTEADY + problem.id in causes),
             problem.settled,
             problem.mute is not None,
-            examined.by_proxmox and kind in _OF_PROXMOX,
+            _is_by_proxmox(problem, cause, examined),
             (cause or problem).luns,
             problem.cause,
             problem.short_id,
@@ -136,6 +135,13 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             found.setdefault(each.id, each)
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
+
+
+def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:
+    if cause and (cause.state != "down" or cause.disks):
+        return False
+    failures = ((each.reason if cause else problem.code, each) for each in problem.cells)
+    return (cause.kind if cause else problem.code) in by_proxmox.KINDS and by_proxmox.is_notified(failures, examined)
 
 
 def harm_of(conditions: Iterable[Condition], problems: Iterable[Problem], examined: Examined) -> tuple[Harm, ...]:
@@ -189,6 +195,7 @@ def _lun_by_lun(
             remedy=rule.finding(alone, {}).remedy if whole.luns[1:] else problem.remedy,
             nodes=nodes,
             luns=(wwid,),
+            by_proxmox=_is_by_proxmox(replace(problem, cells=(Concerned(nodes, (wwid,), ""),)), None, examined),
         )
 
 

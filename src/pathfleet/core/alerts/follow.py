@@ -10,6 +10,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.alerts import by_proxmox
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition
 from pathfleet.core.alerts.record import Alert, Event, Item, Message, Record
 from pathfleet.core.alerts.room import fitted
@@ -29,6 +30,8 @@ _SOON_SECONDS: Final = 20
 #: Nodes find these one after the other. Further ones are announced at most this often.
 _LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
 _SPREAD_SECONDS: Final = 60
+#: Proxmox VE renews its report every 10 s. An alert that was left to it is sent if the report lacks it for this time.
+_UNSHOWN_SECONDS: Final = 25
 _SHOWN: Final = 20
 _LUNS_SHOWN: Final = 50
 _PREFIXES: Final[Mapping[Event, str]] = {"begin": "", "end": "Resolved: ", "reminder": "Still open: "}
@@ -56,7 +59,7 @@ def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
     now = replace(now, conditions=fitted(now.conditions, record.alerts))
     present = {each.id: each for each in now.conditions if not each.muted}
-    alerts = {**_current(record.alerts, present, now.time), **_absent(record.alerts, now)}
+    alerts = {**_current(record.alerts, present, now), **_absent(record.alerts, now)}
     alerts, begun = _announced(alerts, present, now)
     alerts, ended = _ended({**alerts, **_muted(record.alerts, now)}, now)
     reminders = dict(_reminders(alerts, record.reminded, now))
@@ -68,15 +71,16 @@ def follow(record: Record, now: Now) -> Record:
     )
 
 
-def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: int) -> dict[str, Alert]:
+def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: Now) -> dict[str, Alert]:
     """Return the alerts of current problems. A new one needs a settled condition."""
     found = {}
     for name, each in present.items():
         before = known.get(name)
         if before and before.message:
-            found[name] = replace(before, over=None) if before.over else before
+            unshown = (before.unshown or now.time) if _owed(each, before, now.routes) else None
+            found[name] = replace(before, over=None, unshown=unshown)
         elif before or each.settled:
-            began = before.since if before else min(now, each.since or now)
+            began = before.since if before else min(now.time, each.since or now.time)
             found[name] = Alert(each.title, each.kind, each.severity, began, each.nodes)
     return found
 
@@ -110,7 +114,15 @@ def _announced(
 ) -> tuple[dict[str, Alert], list[Message]]:
     """Announce the problems that have lasted long enough or became errors. They replace the alerts they include."""
     new = {name: each for name, each in present.items() if each.settled and _is_news(each, alerts[name], now.time)}
+    late = {
+        name: each
+        for name, each in present.items()
+        if each.settled and name not in new and now.time - (alerts[name].unshown or now.time) >= _UNSHOWN_SECONDS
+    }
     due = _due({name: alerts[name].since + each.delay for name, each in new.items()}, alerts, now.time)
+    wanted = {name: _wanting(new[name], now.routes) for name in due}
+    wanted |= {name: _owed(each, alerts[name], now.routes) for name, each in late.items()}
+    new, due = new | late, {*wanted}
     heirs = {name: now.heir(name) for name, each in alerts.items() if each.message and name not in present}
     after, messages = dict(alerts), list[Message]()
     for name in due:
@@ -123,10 +135,10 @@ def _announced(
             title=each.title,
             severity=each.severity,
             nodes=each.nodes,
+            is_left=each.by_proxmox and any(route.is_proxmox for route in now.routes.values()),
             items=(item, *included),
             spread=now.time if _has_spread(each, alerts[name]) else alerts[name].spread,
         )
-    wanted = {name: _wanting(new[name], now.routes) for name in due}
     for told, to in _shared(wanted, after, now):
         earlier = [alerts[name].title for name, heir in heirs.items() if heir in told]
         parts = _beginning([replace(new[name], since=each.since) for name, each in told.items()], now)
@@ -135,9 +147,8 @@ def _announced(
     for name in due:
         sent = (each.id for each in messages if after[name].items[0] in each.alerts)
         to = tuple(dict.fromkeys((*after[name].to, *wanted[name])))
-        after[name] = replace(
-            after[name], message=after[name].message or next(sent, message_id("begin", name)), to=to, muted=None
-        )
+        message = after[name].message or next(sent, message_id("begin", name))
+        after[name] = replace(after[name], message=message, to=to, muted=None, unshown=None)
     for name, heir in heirs.items():
         if heir and heir in present and heir in after and after[heir].message:
             after[heir] = _with(heir, after[heir], name, after.pop(name), now)
@@ -234,6 +245,20 @@ def _wanting(condition: Condition, routes: Mapping[str, Route]) -> tuple[str, ..
     )
 
 
+def _owed(condition: Condition, alert: Alert, routes: Mapping[str, Route]) -> tuple[str, ...]:
+    """Return the routes that did not get an announced alert because of notifications that no longer cover it.
+
+    Release 0.3 leaves alerts to Proxmox VE by their kind, and does not record it.
+    """
+    if condition.kind not in by_proxmox.KINDS:
+        return ()
+    return tuple(
+        name
+        for name in _wanting(condition, routes)
+        if routes[name].is_proxmox and (alert.is_left or name not in alert.to)
+    )
+
+
 def message_id(event: str, *about: str) -> str:
     """Return the Message-ID of an event. It is always the same, so that mail clients show a repetition once."""
     digest = hashlib.sha256("\n".join((event, *about)).encode()).hexdigest()
@@ -255,6 +280,7 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
     about += [f"{now.time} {to}"] if event == "reminder" else []
     about += [f"unmuted {each.muted}" for each in alerts.values() if each.muted and event == "begin"]
     about += [f"spread {each.spread}" for each in alerts.values() if each.spread and event == "begin"]
+    about += [f"unshown {each.unshown}" for each in alerts.values() if each.unshown and event == "begin"]
     about += ["worse"] if event == "begin" and any(each.message for each in alerts.values()) else []
     return Message(
         message_id(event, *about),

@@ -50,7 +50,8 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     """A problem. `since`: epoch seconds. `message`: the id of the message that announced it, to the routes `to`.
 
     `over`: when it was first absent. `items`: how it was announced, then the alerts that it replaced. `muted`: when
-    it was muted after that. `spread`: when further nodes were last announced.
+    it was muted after that. `spread`: when further nodes were last announced. `is_left`: its last announcement was
+    left to the notifications of Proxmox VE. `unshown`: since when these do not cover it.
     """
 
     title: str
@@ -64,6 +65,8 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     items: tuple[Item, ...] = ()
     muted: Time | None = None
     spread: Time | None = None
+    is_left: bool = False
+    unshown: Time | None = None
 
 
 class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
