@@ -31,9 +31,10 @@ from pathfleet.system.notify import Notifier
 from tests.api.site import running
 from tests.core.fabric.san import Fault
 from tests.patience import until
+from tests.ports import free_ports
 from tests.store.conftest import require_etcd
 from tests.store.etcd_peers import GeneratedPeers, topology
-from tests.store.etcd_servers import EtcdServers, free_ports
+from tests.store.etcd_servers import EtcdServers
 from tests.upgrade import previous
 
 MULTIPATH = "/cluster/multipath"
@@ -277,7 +278,8 @@ async def test_three_holders_report_a_failed_store_once(cluster, monkeypatch):
     monkeypatch.setattr(loop, "ALIVE_SECONDS", 0.5)
     *three, plain = await _three_holders(cluster, monkeypatch)
     await until(lambda: all(each.routes for each in cluster.alerts[:3]))
-    cluster.etcd.kill()
+    async with cluster.alerts[0]._store.lock(record.FILE):  # as while it sends
+        cluster.etcd.kill()
     await until(lambda: all(each.outage.accepted for each in cluster.alerts[:3]), seconds=60)
     assert "store-unavailable" in [each["code"] for each in (await plain.data(f"{MULTIPATH}/status"))["problems"]]
     cluster.etcd.start()

@@ -32,8 +32,9 @@ from pathfleet.store.etcd_url import Address, parse
 from pathfleet.store.etcd_watch import Watch
 from pathfleet.store.large import Seat
 from tests.patience import BUSY_SECONDS, until
+from tests.ports import free_ports
 from tests.store.conftest import ETCD, require_etcd
-from tests.store.etcd_servers import EtcdServers, free_ports
+from tests.store.etcd_servers import EtcdServers
 
 pytestmark = ETCD
 
@@ -841,3 +842,18 @@ async def test_the_doctor_counts_the_voters(three, prefix, monkeypatch, most, se
     async with store(three, prefix) as a:
         found = await doctor.of_node(a, NodeFacts("a", 1, Daemon.RUNNING), 1)
     assert [each.seen for each in found.findings if each.code == "too-many-voters"] == seen
+
+
+async def test_a_lock_that_was_held_when_etcd_failed_is_free_soon_after_its_return(tmp_path):
+    """After a restart, etcd gives each lease its whole time again."""
+    require_etcd()
+    with closing(EtcdServers(tmp_path / "etcd", 1)) as servers:
+        async with store(servers, "p", lease_seconds=3600) as a, store(servers, "p", "b") as b:
+            async with a.lock("x"):
+                servers.kill()
+            servers.start()
+            await asyncio.to_thread(servers.wait_ready)
+            async with b.lock("x", wait_seconds=BUSY_SECONDS):
+                with pytest.raises(LockBusy, match="'b'"):
+                    await a.lock("x", wait_seconds=0).__aenter__()
+                servers.kill()  # both stores close without etcd

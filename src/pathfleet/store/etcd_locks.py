@@ -8,7 +8,7 @@ import os
 import random
 import secrets
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from typing import Final
 
 import msgspec
@@ -34,6 +34,7 @@ from pathfleet.store.processes import is_abandoned, scope
 
 #: `lock` tries again after a random time in this range, so that waiting nodes do not all try at the same time.
 LOCK_POLL_SECONDS: Final = (0.05, 0.2)
+_REPEAT_SECONDS: Final = 1.0
 
 
 class _Holder(Struct, frozen=True):
@@ -74,6 +75,7 @@ class Locks:
         self._lease_seconds = lease_seconds
         self._deadline_seconds = deadline_seconds
         self._releases: set[asyncio.Task[None]] = set()
+        self._repeats: set[asyncio.Task[None]] = set()
 
     @asynccontextmanager
     async def hold(self, name: str, node: str, wait_seconds: float) -> AsyncIterator[None]:
@@ -88,9 +90,13 @@ class Locks:
                 await self._release(lease)
 
     async def close(self) -> None:
-        """Wait until all locks are released."""
+        """Wait until all locks are released, except those that a failed etcd still has."""
         if self._releases:
             await asyncio.wait(self._releases)
+        for each in self._repeats:
+            each.cancel()
+        if self._repeats:
+            await asyncio.wait(self._repeats)
 
     async def _acquire(self, name: str, node: str, leases: list[int], wait_seconds: float) -> float:
         """Take the lock with one of `leases`, and return the loop time at which the body must end.
@@ -133,14 +139,31 @@ class Locks:
         if not self._gateway.is_open:
             return
         # In its own task, so that it completes even if this task is canceled.
-        release = asyncio.create_task(self._revoke(lease))
+        release = asyncio.create_task(self._give_up(lease))
         self._releases.add(release)
         release.add_done_callback(self._releases.discard)
         await asyncio.shield(release)
 
-    async def _revoke(self, lease: int) -> None:
-        with suppress(StoreError):  # the lease expires anyway
+    async def _give_up(self, lease: int) -> None:
+        if not await self._revoke(lease):
+            repeat = asyncio.create_task(self._revoke_later(lease))
+            self._repeats.add(repeat)
+            repeat.add_done_callback(self._repeats.discard)
+
+    async def _revoke_later(self, lease: int) -> None:
+        """Revoke a lease when etcd is back. It would give the lease its whole time again, and delay all alerts."""
+        while True:
+            await asyncio.sleep(_REPEAT_SECONDS)
+            if not self._gateway.is_open or await self._revoke(lease):
+                return
+
+    async def _revoke(self, lease: int) -> bool:
+        """Return whether etcd has answered."""
+        try:
             await self._gateway.ask("lease/revoke", {"ID": str(lease)}, Nothing, until=self._until())
+        except StoreError as error:
+            return isinstance(error, EtcdRefused)  # such as for a lease that has expired
+        return True
 
     def _until(self) -> float:
         return asyncio.get_running_loop().time() + self._deadline_seconds
