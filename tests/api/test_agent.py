@@ -17,6 +17,7 @@ from pathfleet.core.report import node
 from pathfleet.store.sqlite import SQLiteStore
 from tests.fakes import FakeDaemon
 from tests.patience import until
+from tests.ports import free_ports
 from tests.replies import group, map_, path, reply
 
 WWID = "3600a098038314c6c6e3f4b6f4c6c5a30"
@@ -97,9 +98,7 @@ async def until_said(store: SQLiteStore) -> None:
 
 
 async def test_the_agent_publishes_its_address_and_fingerprint(tmp_path: Path) -> None:
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+    (port,) = free_ports(1)
     async with (
         FakeDaemon(str(tmp_path / "multipathd"), MAPS),
         agent(tmp_path, api_listen=f"127.0.0.1:{port}", api_address=f"localhost:{port}"),

@@ -16,7 +16,6 @@ import sys
 import time
 from collections.abc import AsyncIterator
 from pathlib import Path
-from socket import socket
 from typing import Any
 
 import httpx2
@@ -33,6 +32,7 @@ from pathfleet.lab.node import Node
 from pathfleet.lab.san import San
 from pathfleet.lab.sysfs_tree import Tree
 from tests.patience import until
+from tests.ports import free_ports
 
 SECONDS = float(os.environ.get("PATHFLEET_FAULT_SECONDS", "1"))
 #: The agent with a shorter poll interval.
@@ -68,7 +68,7 @@ class Host:
             "state-directory": f"{directory}/{self.name}",
             "multipathd-socket": node.multipathd_socket,
             "sysfs": f"{directory}/{self.name}.sysfs",
-            "api-listen": f"127.0.0.1:{_free_port()}",
+            "api-listen": f"127.0.0.1:{free_ports(1)[0]}",
             "api-socket": str(self.socket),
         }
         self.settings.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in lines.items()))
@@ -290,10 +290,3 @@ async def _caught_up(nodes: list[Host], listeners: list[Listener]) -> None:
             lambda status, its=listener: status and its.cells == cells(status) and its.connections >= 2,
             seconds=SETTLED_SECONDS,
         )
-
-
-def _free_port() -> int:
-    with socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 import signal
-import socket
 import subprocess
 import urllib.request
 from collections.abc import Iterable, Sequence
@@ -13,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.patience import block_until
+from tests.ports import free_ports
 
 PROGRAM = shutil.which("etcd")
 
@@ -115,12 +115,3 @@ class EtcdServers:
             *("--heartbeat-interval", "50", "--election-timeout", "500"),
             *self._options,
         ]
-
-
-def free_ports(count: int) -> list[int]:
-    """Return different free ports."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports: list[int] = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
-    return ports

@@ -6,7 +6,6 @@ import asyncio
 import io
 import json
 import os
-import socket
 import subprocess
 import sys
 import tarfile
@@ -20,6 +19,7 @@ import pytest
 from pathfleet.lab.node import Node
 from pathfleet.lab.sysfs_tree import Tree
 from tests.cli.commands import Ran, spawn
+from tests.ports import free_ports
 
 REPOSITORY = Path(__file__).parents[2]
 #: The last commit of 0.1.0.
@@ -54,7 +54,7 @@ class Member:
         """Prepare a node. `package`: the directory of the release, None for this one."""
         own = directory / node.name
         own.mkdir(exist_ok=True)
-        address = f"127.0.0.1:{_free_port()}"
+        address = f"127.0.0.1:{free_ports(1)[0]}"
         self.tree = Tree(node.kernel, own / "sys")
         self.tree.write()
         assert node.directory is not None
@@ -101,12 +101,6 @@ class Member:
     def log(self) -> str:
         """Return the logs of both processes."""
         return self._log.read_text()
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 async def _ended(process: asyncio.subprocess.Process) -> None:

@@ -18,6 +18,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+from tests.ports import free_ports
 from tests.vm.image import Image
 
 TOOLS = ("qemu-system-x86_64", "ssh", "setpriv")
@@ -201,7 +202,7 @@ class Machine(Guest):
         `code_mib`: the most memory for translated code. When it is full, the emulator translates all code again.
         The emulator accepts QMP commands on the unix socket `orders` in the guest's directory.
         """
-        super().__init__(image, Path(tempfile.mkdtemp(prefix="pathfleet-vm-")), _free_port())
+        super().__init__(image, Path(tempfile.mkdtemp(prefix="pathfleet-vm-")), free_ports(1)[0])
         self._qemu = self._start(memory_mib, code_mib, cpus, name, lans)
         try:
             if connected:
@@ -265,13 +266,6 @@ class Machine(Guest):
 def _card(number: int, lan: Lan) -> tuple[str, ...]:
     network = f"socket,id=lan{number},mcast={lan.group},localaddr=127.0.0.1"
     return ("-netdev", network, "-device", f"virtio-net-pci,netdev=lan{number},mac={lan.mac},romfile=")
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port: int = probe.getsockname()[1]
-        return port
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
