@@ -12,6 +12,7 @@ import sys
 import tarfile
 import tempfile
 import time
+from collections import defaultdict
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 from pathlib import Path
@@ -38,6 +39,7 @@ luns = [{ name = "lun", count = 1000, size = "100G" }]
 _START_SECONDS = 120
 _WARM_UP_SECONDS = 120  # past the examinations of the start
 _SAMPLE_SECONDS = 0.1
+_RENEWAL_SECONDS = 60
 #: Replaces the machine's devices and files by those in the directory $0.
 _ISOLATED = """
 set -e
@@ -57,7 +59,9 @@ class _Services:
         self._cpu: dict[str, float] = {}
         self._revisions: dict[str, int] = {}
         self.mib: list[float] = []
-        self.writes = self.written_bytes = 0
+        #: The time and the size of each write to the store, by key.
+        self._writes = defaultdict[str, list[tuple[float, int]]](list)
+        self._began = 0.0
         for name in ("dev", "run", "state", "sys/kernel"):
             (directory / name).mkdir(parents=True)
         Tree(node.kernel, directory / "sys").write()
@@ -109,8 +113,8 @@ class _Services:
             await asyncio.sleep(_SAMPLE_SECONDS)
 
     def begin(self) -> None:
-        self._cpu = self.cpu_seconds()
-        self._revisions = {key: revision for key, (revision, _) in self.stored().items()}
+        self._cpu, self._began = self.cpu_seconds(), time.monotonic()
+        self.mib.clear()
 
     def sample(self) -> None:
         children = [child for pid in self._pids.values() for child in process.descendants(pid)]
@@ -118,8 +122,17 @@ class _Services:
         for key, (revision, size) in self.stored().items():
             if self._revisions.get(key) != revision:
                 self._revisions[key] = revision
-                self.writes += 1
-                self.written_bytes += size
+                self._writes[key].append((time.monotonic(), size))
+
+    def _written(self) -> Iterator[int]:
+        """Yield the size of each write within one period.
+
+        For a value that is renewed, the period begins at a renewal. Otherwise the phase would decide about one write.
+        """
+        for writes in self._writes.values():
+            renewals = [at for at, _ in writes[1:] if self._began - _RENEWAL_SECONDS < at <= self._began]
+            start = max(renewals, default=self._began)
+            yield from (size for at, size in writes if start < at <= start + PERIOD_SECONDS)
 
     def cpu_seconds(self) -> dict[str, float]:
         used = {service: process.cpu_seconds(pid) for service, pid in self._pids.items()}
@@ -128,14 +141,14 @@ class _Services:
 
     def used(self) -> dict[tuple[str, str, float | None], float]:
         """Return each measurement by its name, its unit and the target for its ratio."""
-        cpu = self.cpu_seconds()
+        cpu, written = self.cpu_seconds(), [*self._written()]
         return {
             **{(f"CPU of the {name}", "s", None): seconds for name, seconds in cpu.items()},
             ("CPU", "s", 1.3): sum(cpu.values()),
             ("mean RSS", "MiB", 1.1): fmean(self.mib),
             ("peak RSS", "MiB", 1.1): max(self.mib),
-            ("writes to the store", "", 1): self.writes,
-            ("written to the store", "KiB", 1): self.written_bytes / 1024,
+            ("writes to the store", "", 1): len(written),
+            ("written to the store", "KiB", 1): sum(written) / 1024,
         }
 
 
@@ -164,17 +177,21 @@ async def _measured(directory: Path) -> list[dict[tuple[str, str, float | None],
             for services, key in zip(both, (report.KEY, examination.KEY), strict=True):
                 await stack.enter_async_context(services.running())
                 await services.published(key)
-        await asyncio.sleep(_WARM_UP_SECONDS)
+        await _sample(both, _WARM_UP_SECONDS)
         for services in both:
             services.begin()
-        end = time.monotonic() + PERIOD_SECONDS
-        while time.monotonic() < end:
-            await asyncio.sleep(_SAMPLE_SECONDS)
-            for services in both:
-                services.sample()
+        await _sample(both, PERIOD_SECONDS)
         if not both[1].cpu_seconds()["children"]:
             raise RuntimeError("no examination ran LVM during the interval; is lvm2 installed?")
         return [services.used() for services in both]
+
+
+async def _sample(both: list[_Services], seconds: float) -> None:
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        await asyncio.sleep(_SAMPLE_SECONDS)
+        for services in both:
+            services.sample()
 
 
 def _released(directory: Path) -> Path:
