@@ -452,6 +452,14 @@ async def test_without_quorum_nothing_is_changed(host: Host) -> None:
     assert host.tree() == before
 
 
+async def test_without_quorum_a_node_with_the_configuration_has_not_failed(host: Host) -> None:
+    await Follower(await filled(MemoryStore("pve1")), host.applier).once()
+    outcome = await Follower(await filled(NoQuorum("pve1")), host.applier).once()
+    assert (outcome.digest, outcome.error) == (DIGEST, None)
+    outcome = await Follower(await filled(NoQuorum("pve1"), CFG + b"\nwwid: 3600f\n"), host.applier).once()
+    assert (outcome.digest, "without quorum" in (outcome.error or "")) == (DIGEST, True)
+
+
 async def test_an_invalid_file_is_rejected_with_its_line_and_changes_nothing(
     host: Host,
 ) -> None:

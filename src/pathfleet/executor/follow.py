@@ -167,7 +167,7 @@ class Follower:
         if self._reporter is not None and self._reporter.exists():
             return await self._unchanged(_BY_PROXMOX)
         if not cluster.members.quorate:
-            return await self._unchanged("not applied: without quorum, the cluster configuration may be outdated")
+            return await self._without_quorum(cluster)
         try:
             if (recovered := await self._applier.recover()) is not None:
                 log.warning("apply-recovered what=%s", recovered)
@@ -186,6 +186,14 @@ class Follower:
         except Refused as error:
             return await self._unchanged(str(error))
         return await self._in_turn(plan, cluster)
+
+    async def _without_quorum(self, cluster: Cluster) -> Outcome:
+        """Change nothing. That is no failure if the node has the last configuration that it can read."""
+        with contextlib.suppress(DiskTrouble, Refused):
+            plan = await self._wanted(cluster)
+            if plan.digest == await self._applier.digest() and await self._applier.has(plan):
+                return Outcome(plan.digest)
+        return await self._unchanged("not applied: without quorum, the cluster configuration may be outdated")
 
     async def _yield(self) -> Outcome:
         """Apply nothing, because Proxmox VE does; return which of pathfleet's files remain."""
