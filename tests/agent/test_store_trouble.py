@@ -105,7 +105,8 @@ async def test_values_that_pmxcfs_lost_are_published_again(tmp_path: Path, monke
     with closing(Pmxcfs(tmp_path)) as pve:
         pve.join("a")
         store, reader = (
-            PmxcfsStore(pve.mount, node=node, service=pve.service("a"), poll_seconds=0.05) for node in ("a", None)
+            PmxcfsStore(pve.mount_of("a"), node=node, service=pve.service("a"), poll_seconds=0.05)
+            for node in ("a", None)
         )
         async with members(tmp_path, store), reader:
             await _published(reader, b"optimal")

@@ -193,7 +193,7 @@ class PmxcfsCluster:
         if not self._lost:
             self.pmxcfs.join(on)
         return PmxcfsStore(
-            self._mount,
+            self.pmxcfs.mount_of(on),
             node=node,
             service=self.pmxcfs.service(on),
             prefixes=self.prefixes,

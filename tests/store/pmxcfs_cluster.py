@@ -77,11 +77,22 @@ class Pmxcfs:
         self.nodes: dict[str, int] = {}
         self.parts: list[set[str]] = []
         self._tag = f"pathfleet-test-{os.getpid()}-{secrets.token_hex(4)}"
+        self._unmounted = directory / "unmounted"
+        self._unmounted.mkdir(parents=True)
         (self.mount / "priv" / "lock").mkdir(parents=True)
         (self.mount / "local").symlink_to("nodes/local")
 
     def service(self, node: str) -> str:
         return f"{self._tag}-{node}"
+
+    def mount_of(self, node: str) -> Path:
+        """Return the mount as a node sees it: an empty directory while its pmxcfs is stopped."""
+        return self.mount.with_name(f"pve-of-{node}")
+
+    def _mount(self, node: str, what: Path) -> None:
+        link = self.mount.with_name("link")
+        link.symlink_to(what)
+        link.replace(self.mount_of(node))
 
     def join(self, node: str) -> Server:
         """Return the node's server. A new node joins the largest partition."""
@@ -92,11 +103,13 @@ class Pmxcfs:
 
     def start(self, *nodes: str) -> None:
         for node in nodes:
+            self._mount(node, self.mount)
             self.servers[node] = Server(node, self.service(node), self.mount, self.expiry_seconds)
         self.tell_view()
 
     def stop(self, *nodes: str) -> None:
         for node in nodes:
+            self._mount(node, self._unmounted)
             self.servers.pop(node).stop()
         self.tell_view()
 

@@ -184,7 +184,9 @@ class Pmxcfs:
 
     def on_view(self, members: dict[str, Any], peers: list[str]) -> str:
         """Update the reachable peers, given by their services."""
-        self.clinfo += members != self.members
+        if members != self.members:
+            self.clinfo += 1
+            self.lock_since = {}  # the nodes synchronize their files, after which all locks count as new
         self.members, self.peers = members, peers
         self.of_peers = {node: self.of_peers[node] for node in self.of_peers if node in members.get("nodelist", {})}
         return "ok"

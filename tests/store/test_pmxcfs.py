@@ -68,7 +68,7 @@ async def opened(pve: Pmxcfs) -> AsyncIterator[Opener]:
             pve.join(node)
             return await stack.enter_async_context(
                 PmxcfsStore(
-                    pve.mount,
+                    pve.mount_of(node),
                     node=None if reads else node,
                     service=pve.service(node),
                     lease_seconds=LEASE,
@@ -603,6 +603,27 @@ class TestFiles:
         await a.swap("pathfleet/tokens", b"x", None)
         assert (pve.mount / "pathfleet" / "tokens").read_bytes() == b"x"
 
+    async def test_keep_an_abandoned_lock_longer_while_nodes_join(self, pve: Pmxcfs, a: PmxcfsStore) -> None:
+        (pve.mount / "priv" / "lock" / "file-x").mkdir()
+        with pytest.raises(LockBusy):
+            await a.lock("x", wait_seconds=LEASE / 2).__aenter__()
+        start = time.monotonic()
+        pve.join("b")
+        async with a.lock("x", wait_seconds=BUSY_SECONDS):
+            assert time.monotonic() - start > pve.expiry_seconds
+
+    async def test_are_unknown_on_a_node_while_its_pmxcfs_restarts(
+        self, pve: Pmxcfs, opened: Opener, a: PmxcfsStore
+    ) -> None:
+        b = await opened("b")
+        revision = await a.swap("multipath.cfg", b"x", None)
+        pve.stop("a")
+        with pytest.raises(StoreUnavailable, match="not mounted"):
+            await a.read("multipath.cfg")
+        assert await b.read("multipath.cfg") is not None
+        pve.start("a")
+        assert await a.swap("multipath.cfg", b"y", revision)
+
     async def test_below_a_missing_mount_are_an_error(self, pve: Pmxcfs, a: PmxcfsStore) -> None:
         (pve.mount / "local").unlink()
         for call in (a.read("multipath.cfg"), a.swap("multipath.cfg", b"x", None), a.lock("x").__aenter__()):
@@ -786,7 +807,7 @@ class TestAMount:
 
     async def test_without_a_directory_for_locks_names_that(self, pve: Pmxcfs, a: PmxcfsStore) -> None:
         shutil.rmtree(pve.mount / "priv")
-        with pytest.raises(StoreUnavailable, match=f"{pve.mount}/priv/lock: No such file"):
+        with pytest.raises(StoreUnavailable, match=f"{pve.mount_of('a')}/priv/lock: No such file"):
             await a.swap("multipath.cfg", b"x", None)
 
 
