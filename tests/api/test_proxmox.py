@@ -10,6 +10,7 @@ import pytest
 from pathfleet.cluster import proxmox_change
 from pathfleet.cluster.proxmox_change import Timing
 from pathfleet.core.config import configuration
+from pathfleet.store import File
 from tests.api.site import Site
 from tests.api.test_tasks import served
 from tests.cluster.hosts import WWID, San
@@ -60,3 +61,27 @@ async def test_a_rename_needs_a_confirmation_because_proxmox_ve_renames_every_ma
         done = await here.client.post(path, json={**body, "renames": renames})
         assert done.status_code == 200, done.text
         assert b"alias other" in here.memory.files["multipath.cfg"].content
+
+
+async def test_the_removal_of_a_lun_can_confirm_its_renames(tmp_path: Path) -> None:
+    san = San()
+    async with served(tmp_path, san) as here:
+        on_proxmox(here, san)
+        content = f"wwid: {WWID}\n\talias db\n".encode()
+        here.memory.files["multipath.cfg"] = File(content, "9")
+        path, query = f"/cluster/multipath/wwid/{WWID}", {"digest": configuration.digest(content), "force": 1}
+        assert (await here.client.delete(path, params=query)).status_code == 400
+        renames = [f"{node}/{WWID}/db/{WWID}" for node in san.hosts]
+        done = await here.client.delete(path, params={**query, "renames": renames})
+        assert done.status_code == 200, done.text
+
+
+async def test_an_unconfirmed_rename_through_nodes_is_a_warning(tmp_path: Path) -> None:
+    san = San()
+    async with served(tmp_path, san) as here:
+        on_proxmox(here, san)
+        content = f"wwid: {WWID}\n\talias db\n".encode()
+        here.memory.files["multipath.cfg"] = File(content, "9")
+        body = {"digest": configuration.digest(content), "nodes": "a"}
+        done = (await here.client.put(f"/cluster/multipath/wwid/{WWID}", json=body)).json()["data"]
+    assert "Proxmox VE renames maps without a confirmation: db on b" in done["warnings"]

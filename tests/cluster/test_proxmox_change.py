@@ -18,7 +18,7 @@ from pathfleet.cluster.nodes import Step, Stopped
 from pathfleet.cluster.proxmox_change import Timing, write
 from pathfleet.core.config import configuration
 from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage.tasks import ReadSetup, Task
+from pathfleet.core.storage.tasks import Holders, MapUse, ReadSetup, Task
 from pathfleet.errors import BadRequest, Conflict, Refused, Unreachable
 from pathfleet.executor.naming import read_setup
 from pathfleet.executor.proxmox import ProxmoxWork
@@ -68,6 +68,8 @@ class Cluster:
     async def do(self, node: str, task: Task[R]) -> R:
         if node not in self.hosts:
             raise Unreachable(f"node {node} does not run pathfleet")
+        if isinstance(task, Holders):
+            return MapUse("dm-0")  # type: ignore[return-value]
         if isinstance(task, ReadSetup):
             host = self.hosts[node]
             files, wwids = Files(host.etc, host.state), Wwids(host.etc, host.state, late_seconds=0)

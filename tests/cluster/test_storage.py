@@ -205,7 +205,9 @@ async def test_on_proxmox_ve_9_3_its_own_command_changes_the_storages() -> None:
         san.pvesh = Pvesh(store)
         await storage.make(store, san, Plan("vms", WWID, "vms", "a"))
         known = (await storage.read(store)).storages.storages
-        assert known["vms"].properties == {"vgname": "vms", "content": "images,rootdir", "shared": "1"}
+        assert known["vms"].properties == {"vgname": "vms", "content": "rootdir,images", "shared": "1"}
+        same = {"content": "images,rootdir", "disable": "0"}
+        await storage.change(store, san, lambda text: storagecfg.change(text, "vms", same))
         await storage.change(store, san, lambda text: storagecfg.change(text, "vms", {"nodes": "a"}, ["content"]))
         changed = (await storage.read(store)).storages.storages["vms"]
         assert (changed.nodes, changed.content) == (frozenset({"a"}), frozenset())
@@ -214,11 +216,20 @@ async def test_on_proxmox_ve_9_3_its_own_command_changes_the_storages() -> None:
     assert san.pvesh.calls == ["create /storage", "set /storage/vms", "delete /storage/vms"]
 
 
-@pytest.mark.parametrize("odd", [{"vgname": "a+b"}, {"vgname": "v"}, {"content": "none"}, {"nodes": "a,b-"}])
+@pytest.mark.parametrize(
+    "odd",
+    [
+        {"vgname": "a+b"},
+        {"vgname": "v"},
+        {"content": "none"},
+        {"nodes": "a,b-"},
+        *({"name": each} for each in ("a", "1a", "local")),
+    ],
+)
 async def test_no_group_is_created_for_a_storage_that_proxmox_ve_rejects(odd: dict[str, str]) -> None:
     san = San()
     async with opened(san, storages="") as store:
         store.is_proxmox = True
-        with pytest.raises(BadRequest, match=next(iter(odd))):
+        with pytest.raises(BadRequest, match="storage" if "name" in odd else next(iter(odd))):
             await storage.make(store, san, replace(Plan("vms", WWID, "vms", "a"), **odd))
     assert san.steps("CreateGroup") == []

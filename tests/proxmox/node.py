@@ -12,7 +12,7 @@ from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.store import Store
 from pathfleet.system.multipathd import Multipathd
 from tests.proxmox import sections, status
-from tests.proxmox.pvesh import ENTRIES, OVERRIDES, STORAGES
+from tests.proxmox.pvesh import ENTRIES, OVERRIDES, STORAGES, entries_in
 from tests.proxmox.sections import Sections
 from tests.proxmox.status import Reporter, Seen
 
@@ -47,7 +47,7 @@ class Pvestatd:
         """Apply the configuration if it changed, then report."""
         if not self.is_active:
             return
-        entries, storages = sections.read(await self._read(ENTRIES)), sections.read(await self._read(STORAGES))
+        entries, storages = entries_in(await self._read(ENTRIES)), sections.read(await self._read(STORAGES))
         if self._apply(entries, await self._read(OVERRIDES)):
             await self._reconfigured()
         self._seen = await self._status(entries, storages)
@@ -61,7 +61,7 @@ class Pvestatd:
 
     async def _read(self, name: str) -> str:
         file = await self._store.read(name)
-        return file.content.decode() if file else ""
+        return file.content.decode(errors="replace") if file else ""
 
     def _apply(self, entries: Sections, overrides: str) -> bool:
         """Write the drop-ins and add WWIDs. Return whether anything changed. No WWID is ever removed."""

@@ -7,6 +7,7 @@ import json
 import re
 from collections.abc import Callable, Mapping
 
+from pathfleet.errors import LockBusy
 from pathfleet.store import File, Store
 from pathfleet.system.program import Ended
 from tests.proxmox import sections
@@ -19,7 +20,7 @@ _PROPERTIES = {
     "alias": r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}",
     "nodes": _NODES,
     "no-path-retry": r"queue|fail|[0-9]+",
-    "paths-expected": r"[1-9][0-9]*",
+    "paths-expected": r"\+?0*[1-9][0-9]*",
 }
 _BOOLEAN = r"(?i:[01]|on|off|yes|no|true|false)"
 _OF_STORAGES = {"content": ".*", "nodes": _NODES, "disable": _BOOLEAN}
@@ -33,7 +34,27 @@ _STORAGE_TYPES = {
     },
     "iscsi": {**_OF_STORAGES, "portal": ".+", "target": ".+", "managed-multipath": _BOOLEAN},
     "nvmeof": {**_OF_STORAGES, "subsysnqn": ".+", "portals": ".+"},
+    "dir": {**_OF_STORAGES, "path": "/.*", "prune-backups": ".+", "shared": _BOOLEAN},
+    "nfs": {**_OF_STORAGES, "path": "/.*", "server": ".+", "export": "/.*"},
 }
+#: The types of which only the reader and the writer are imitated.
+_KEPT = ("btrfs", "cephfs", "cifs", "esxi", "iscsidirect", "lvmthin", "pbs", "rbd", "zfs", "zfspool")
+_FILES = ("backup", "images", "import", "iso", "rootdir", "snippets", "vztmpl")
+#: The content that each type supports, and its default.
+_CONTENT = {
+    "lvm": (("images", "rootdir"), "images"),
+    "iscsi": (("images", "none"), "images"),
+    "nvmeof": (("images", "none"), "images"),
+    "dir": ((*_FILES, "none"), "images,rootdir"),
+    "nfs": (_FILES, "images"),
+}
+_LOCAL = {
+    "path": "/var/lib/vz",
+    "content": "backup,images,iso,rootdir,snippets,vztmpl",
+    "prune-backups": "keep-all=1",
+}
+_REQUIRED = ("export", "path", "portal", "portals", "server", "subsysnqn", "target", "vgname")
+_SWITCHES = ("disable", "managed-multipath", "saferemove", "shared", "snapshot-as-volume-chain", "tagged_only")
 _ANY_STORAGE = {key for schema in _STORAGE_TYPES.values() for key in schema}
 _FIXED = {"vgname", "base", "portal", "target", "subsysnqn"}
 #: The options of each command.
@@ -54,22 +75,36 @@ class ApiError(Exception):
     """What the API answers instead of a result."""
 
 
-class Pvesh:
-    """Runs the command on a store's files, as `system.program.Runner`. `calls` are the commands in order."""
+class BadParameter(ApiError):
+    """The API rejects a parameter. `pvesh` then prints its usage too."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, name: str, why: str) -> None:
+        super().__init__(f"400 Parameter verification failed.\n{name}: {why}")
+
+
+class Pvesh:
+    """Runs the command on a store's files, as `system.program.Runner`. `calls` are the commands in order.
+
+    `lock_seconds`: how long it waits for a lock.
+    """
+
+    def __init__(self, store: Store, *, lock_seconds: float = 10.0) -> None:
         self._store = store
+        self._lock_seconds = lock_seconds
         self.calls: list[str] = []
 
     async def __call__(self, program: str, *arguments: str, **_: object) -> Ended:
         assert program == "pvesh"
         action, path, *options = arguments
-        given = {key.removeprefix("--"): value for key, value in zip(options[::2], options[1::2], strict=True)}
+        # a service has no locale, so each byte outside ASCII becomes a replacement character
+        words = [each.encode().decode("ascii", errors="replace") for each in options]
+        given = {key.removeprefix("--"): value for key, value in zip(words[::2], words[1::2], strict=True)}
+        usage = f"pvesh {action} <api_path> [OPTIONS] [FORMAT_OPTIONS]\n"
         known = next((each for form, each in _OPTIONS.items() if re.fullmatch(form, f"{action} {path}")), None)
         if known is None:
             return Ended(1, "", f"No '{action}' handler defined for '{path}'\n")
         if unknown := given.keys() - known - {"output-format"}:
-            return Ended(255, "", f"Unknown option: {min(unknown)}\n400 unable to parse option\n")
+            return Ended(255, "", f"Unknown option: {min(unknown)}\n400 unable to parse option\n{usage}")
         if action == "get":
             return await self._storage(path.removeprefix("/storage/"))
         self.calls.append(f"{action} {path}")
@@ -83,24 +118,37 @@ class Pvesh:
                 assert path.startswith("/cluster/multipath/wwid")
                 name = path.removeprefix("/cluster/multipath/wwid").strip("/")
                 await self._change(ENTRIES, given, lambda text: entry(text, action, name, given))
-        except ApiError as error:
-            return Ended(255, "", f"{error}\n")
+        except BadParameter as error:
+            return Ended(255, "", f"{error}\n{usage}")
+        except ApiError as error:  # Perl exits with the last errno, such as that of a missing file
+            return Ended(2, "", f"{error}\n")
         return Ended(0, "", "")
 
     async def _storage(self, name: str) -> Ended:
         file = await self._store.read(STORAGES)
-        kind, properties = sections.read(file.content.decode() if file else "").get(name, ("", {}))
+        content = file.content if file else b""
+        kind, properties = storages_in(content.decode("latin-1")).get(name, ("", {}))
         if not kind:
-            return Ended(255, "", f"storage '{name}' does not exist\n")
-        return Ended(0, json.dumps({"storage": name, "type": kind, **properties}), "")
+            return Ended(2, "", f"storage '{name}' does not exist\n")
+        typed = {key: int(value) if key in _SWITCHES else value for key, value in properties.items()}
+        return Ended(0, json.dumps({"storage": name, "type": kind, "digest": _digest(content), **typed}), "")
 
     async def _change(self, name: str, given: dict[str, str], edit: Callable[[str], str]) -> None:
-        async with self._store.lock(name):
-            file = await self._store.read(name)
-            content = file.content if file else b""
-            if given.pop("digest", None) not in (None, hashlib.sha1(content, usedforsecurity=False).hexdigest()):
-                raise ApiError(_MODIFIED)
-            await self._store.swap(name, _as_perl_writes(edit(content.decode("latin-1"))), _revision(file))
+        try:
+            async with self._store.lock(name, wait_seconds=self._lock_seconds):
+                file = await self._store.read(name)
+                content = file.content if file else b""
+                if given.pop("digest", None) not in (None, _digest(content)):
+                    raise ApiError(_MODIFIED)
+                await self._store.swap(name, _as_perl_writes(edit(content.decode("latin-1"))), _revision(file))
+        except LockBusy as error:
+            lock = f"file-{name.replace('.', '_')}"
+            progress = f"trying to acquire cfs lock '{lock}' ...\n" * 9
+            raise ApiError(f"{progress}update failed: cfs-lock '{lock}' error: got lock request timeout") from error
+
+
+def _digest(content: bytes) -> str:
+    return hashlib.sha1(content, usedforsecurity=False).hexdigest()
 
 
 def _as_perl_writes(text: str) -> bytes:
@@ -112,23 +160,27 @@ def _revision(file: File | None) -> str | None:
     return file.revision if file else None
 
 
+def entries_in(text: str) -> sections.Sections:
+    """Return the entries of multipath.cfg without unknown sections, unknown properties and invalid values."""
+    found: sections.Sections = {}
+    for wwid, (kind, values) in sections.read(text).items():
+        if kind == "wwid" and is_wwid(wwid):
+            valid = {key: value for key, value in values.items() if re.fullmatch(_PROPERTIES.get(key, "(?!)"), value)}
+            nodes = {"nodes": ",".join(sections.names(valid["nodes"]))} if "nodes" in valid else {}
+            found[wwid] = kind, valid | nodes
+    return found
+
+
 def entry(text: str, action: str, name: str, given: Mapping[str, str]) -> str:
-    """Return multipath.cfg after a change of an entry. Unknown sections and properties are lost."""
-    known = {wwid: found for wwid, found in sections.read(text).items() if found[0] == "wwid" and is_wwid(wwid)}
-    entries = {
-        wwid: {key: value for key, value in values.items() if re.fullmatch(_PROPERTIES.get(key, "(?!)"), value)}
-        for wwid, (_, values) in known.items()
-    }
-    for properties in entries.values():
-        if "nodes" in properties:
-            properties["nodes"] = ",".join(sections.names(properties["nodes"]))
+    """Return multipath.cfg after a change of an entry. What `entries_in` leaves out is lost."""
+    entries = {wwid: values for wwid, (_, values) in entries_in(text).items()}
     values = dict(given)
     if action == "create":
         name = values.pop("wwid")
         if not is_wwid(name) or name.startswith(("eui.", "uuid.", "nvme.")):
-            raise ApiError(f"invalid WWID '{name}'")
+            raise BadParameter("wwid", f"invalid WWID '{name}'")
         if name in entries:
-            raise ApiError(f"multipath entry for '{name}' already exists")
+            raise BadParameter("wwid", f"WWID '{name}' already has an explicit multipath entry")
         entries[name] = {}
     elif name not in entries:
         raise ApiError(f"WWID '{name}' has no explicit multipath entry")
@@ -146,8 +198,10 @@ def _set(properties: dict[str, str], values: dict[str, str], schema: Mapping[str
         if key in gone:
             raise ApiError(f"unable to set and delete property '{key}' at the same time")
         if not re.fullmatch(schema.get(key, "(?!)"), value, re.DOTALL):
-            raise ApiError(f"Parameter verification failed.\n{key}: invalid format")
+            raise BadParameter(key, "value does not match the regex pattern")
         properties[key] = ",".join(sections.names(value)) if key == "nodes" else value
+        if key in _SWITCHES:
+            properties[key] = str(int(value.lower() in ("1", "on", "yes", "true")))
     for key in gone:
         if key not in schema or key in _FIXED:
             raise ApiError(f"unable to delete option '{key}'")
@@ -161,16 +215,33 @@ def _refuse_taken(entries: Mapping[str, Mapping[str, str]], name: str) -> None:
             raise ApiError(f"alias '{taken.pop()}' is already in use")
 
 
+def storages_in(text: str) -> sections.Sections:
+    """Return the storages of known types with their supported content. `local` always exists."""
+    known = {name: each for name, each in sections.read(text).items() if each[0] in (*_STORAGE_TYPES, *_KEPT)}
+    if known.get("local", ("",))[0] != "dir":
+        known["local"] = "dir", {**_LOCAL}
+    known["local"][1].pop("nodes", None)
+    for kind, properties in known.values():
+        if kind in _CONTENT:
+            properties["content"] = _supported(kind, properties.get("content")) or _CONTENT[kind][1]
+    return known
+
+
+def _supported(kind: str, content: str | None) -> str:
+    return ",".join(each for each in sections.names(content) if each in _CONTENT[kind][0])
+
+
 def storage(text: str, action: str, name: str, given: Mapping[str, str]) -> str:
     """Return storage.cfg after a change of a storage."""
-    known = {each: found for each, found in sections.read(text).items() if found[0] in (*_STORAGE_TYPES, "dir")}
-    values = dict(given)
+    known, values = storages_in(text), dict(given)
     if action == "create":
         name, kind = values.pop("storage"), values.pop("type")
+        if not re.fullmatch(r"[a-zA-Z][a-zA-Z0-9._-]*[a-zA-Z0-9]", name):
+            raise BadParameter("storage", f"invalid format - storage ID '{name}' contains illegal characters")
         if name in known:
             raise ApiError(f"storage ID '{name}' already defined")
         if kind not in _STORAGE_TYPES or (kind == "lvm" and "vgname" not in values):
-            raise ApiError("Parameter verification failed.")
+            raise BadParameter("type", "unknown, or a required option is missing")
         if "base" in values and known.get(values["base"].partition(":")[0], ("",))[0] not in ("iscsi", "nvmeof"):
             raise ApiError("unsupported base type")
         known[name] = kind, {}
@@ -183,33 +254,45 @@ def storage(text: str, action: str, name: str, given: Mapping[str, str]) -> str:
     else:
         kind, properties = known[name]
         _set(properties, values, _STORAGE_TYPES[kind])
-    return sections.write(known)
+        properties["content"] = _supported(kind, properties.get("content"))
+    return _rewritten(known, sections.read(text))
+
+
+def _rewritten(known: sections.Sections, written: sections.Sections) -> str:
+    for each, (_, properties) in known.items():
+        for key in properties.keys() & {"content", "nodes"}:
+            properties[key] = _shuffled(properties[key], written.get(each, ("", {}))[1].get(key))
+    return sections.write(known, _REQUIRED)
+
+
+def _shuffled(value: str, before: str | None) -> str:
+    """Return a list in another order than before. The real order is random."""
+    backward = ",".join(reversed(sections.names(value)))
+    return ",".join(sections.names(value)) if backward == before else backward
 
 
 def is_wwid(text: str) -> bool:
-    return re.fullmatch(r"(?!-|\d+:-?\d+$)[a-zA-Z0-9._:-]{1,128}", text) is not None
+    return re.fullmatch(r"(?!-|\d+:-?\d)[a-zA-Z0-9._:-]{1,128}", text) is not None
 
 
 def checked(text: str) -> str:
     """Return the overrides as they are stored. Only braces and the names of sections are checked."""
-    open_: list[str] = []
+    depth = 0
     for line in text.split("\n"):
-        words = re.sub(r'"[^"]*"', "x", line).partition("#")[0].split()
-        if "{" not in words and "}" not in words:
-            continue
-        if words == ["}"] and open_:
-            open_.pop()
-        elif len(words) == 2 and words[1] == "{":
-            if "multipaths" in (words[0], *open_):
-                raise ApiError("multipath overrides: configure LUNs in multipath.cfg, not a multipaths block")
-            if not open_ and words[0] not in _TOP_LEVEL:
-                raise ApiError(f"multipath overrides: unknown section '{words[0]}'")
-            open_.append(words[0])
-        else:
-            raise ApiError("multipath overrides: misplaced or unbalanced braces")
-    if open_:
-        raise ApiError("multipath overrides: unbalanced braces")
+        words = re.findall(r"\w+|\S", re.split("[#!]", re.sub(r'"[^"]*"|[^\x00-\x7f]', " ", line))[0])
+        if words[:1] == ["multipaths"]:
+            raise BadParameter("overrides", "configure LUNs in multipath.cfg, not a multipaths block")
+        if words == ["}"] and depth:
+            depth -= 1
+        elif words[1:] and words[-1] == "{" and not {"{", "}"} & {*words[:-1]} and re.fullmatch(r"\w+", words[-2]):
+            if words[-2] == "multipaths" or not (depth or words[-2] in _TOP_LEVEL):
+                raise BadParameter("overrides", f"unknown section '{words[-2]}'")
+            depth += 1
+        elif {"{", "}"} & {*words}:
+            raise BadParameter("overrides", "misplaced or unbalanced braces")
+    if depth:
+        raise BadParameter("overrides", "unbalanced braces")
     if len(text) > 128 * 1024:
-        raise ApiError("overrides: value may only be 131072 characters long")
+        raise BadParameter("overrides", "value may only be 131072 characters long")
     body = text.rstrip() if text.strip() else ""
     return f"{body}\n" if body else ""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 
 #: By id: the type and the properties.
 Sections = dict[str, tuple[str, dict[str, str]]]
@@ -25,11 +26,14 @@ def read(text: str) -> Sections:
     return found
 
 
-def write(sections: Sections) -> str:
-    return "".join(
-        f"{kind}: {name}\n" + "".join(f"\t{key} {value}\n" for key, value in sorted(properties.items())) + "\n"
-        for name, (kind, properties) in sections.items()
-    )
+def write(sections: Sections, required: Collection[str] = ()) -> str:
+    """Return a file: first `disable`, without a value and only if it is on, then the required properties."""
+    text = ""
+    for name, (kind, properties) in sections.items():
+        text += f"{kind}: {name}\n" + ("\tdisable\n" if properties.get("disable") == "1" else "")
+        keys = sorted(properties.keys() - {"disable"}, key=lambda key: (key not in required, key))
+        text += "".join(f"\t{key} {properties[key]}\n" for key in keys if properties[key]) + "\n"
+    return text
 
 
 def names(text: str | None) -> list[str]:

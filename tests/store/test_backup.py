@@ -26,6 +26,7 @@ from tests.cli.commands import run
 from tests.cluster.test_proxmox_change import QUICK, running
 from tests.executor.apply_bench import wwid
 from tests.fakes import MemoryStore
+from tests.proxmox import pvesh
 
 LUN = "3600a098038314c6c6e3f4b6f4c6c5a30"
 FILES = {
@@ -82,6 +83,26 @@ async def test_a_backup_goes_into_each_empty_store_and_out_again(a, store):
     await a.swap(routes.FILE, b'{"routes', (await a.read(routes.FILE)).revision)
     moved = await store_files.repair(a)
     assert ((await a.read(moved[routes.FILE])).content, await a.read(routes.FILE)) == (b'{"routes', None)
+
+
+async def test_a_storage_that_proxmox_ve_only_rewrote_needs_no_restore(store):
+    store.is_proxmox = True
+    saved = (
+        "dir: local\n\tpath /var/lib/vz\n\tcontent backup,iso\n\nlvm: vms\n\tvgname vms\n\tnodes a,b\n\tdisable 0\n"
+    )
+    await store.swap("storage.cfg", pvesh.storage(saved, "set", "vms", {}).encode(), None)
+    for text, differing in ((saved, []), (saved.replace("a,b", "a"), ["vms"])):
+        planned = await restore.plan(store, Offline(), replace(SAVED, files={"storage.cfg": text.encode()}))
+        assert [each.split()[1] for each in planned.shown.warnings if "not restored" in each] == differing
+
+
+async def test_a_restore_on_proxmox_ve_names_the_settings_that_it_leaves_out(store):
+    store.has_proxmox_multipath = True
+    text = f"wwid: {LUN}\n\talias vm+prod\n\tnodes a\n\nwwid: eui.00a0\n"
+    planned = await restore.plan(store, Offline(), replace(SAVED, files={"multipath.cfg": text.encode()}))
+    assert planned.configuration.after.configuration.wwids == {LUN: {"nodes": "a"}}
+    lost = [each.partition(" is not restored")[0] for each in planned.shown.warnings if "not restored" in each]
+    assert lost == [f"alias vm+prod of LUN {LUN}", "the WWID eui.00a0"]
 
 
 class Failing(MemoryStore):

@@ -47,7 +47,7 @@ Renames = Annotated[
     tuple[Annotated[str, Meta(pattern=renames.PATTERN)], ...],
     Meta(
         description="Confirmed renames from a dry run, each as NODE/WWID/BEFORE/AFTER. All other maps keep their"
-        " names."
+        " names. Proxmox VE 9.3 cannot keep them, so there the change is refused, unless the rename is `implied`."
     ),
 ]
 
@@ -111,6 +111,7 @@ class Removal(Struct, frozen=True, rename="kebab", kw_only=True):
     dry_run: DryRun = False
     comment: Comment = None
     at_once: AtOnce = False
+    renames: Renames = ()
 
 
 def _field(row: Property) -> tuple[str, Any, Any]:
@@ -265,7 +266,7 @@ async def carried_out(
 ) -> Changed:
     """Preview a change, and write it unless it is a dry run."""
     plan = await prepared
-    confirmed = [renames.read(text) for text in how.renames] if isinstance(how, Change) else []
+    confirmed = [renames.read(text) for text in how.renames]
     work = config_write.carry_out(
         call.service.store, Executors(call), plan, lambda _: confirmed, _log,
         dry_run=how.dry_run, no_canary=how.no_canary or how.at_once is True, naming=naming,

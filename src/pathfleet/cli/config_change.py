@@ -110,7 +110,11 @@ def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
     if how.output == "table":
         print_changes(planned)
     review = planned.review
-    if review.renames:
+    if review.renames and review.renames == review.implied:
+        if not (how.yes or confirm.asks(output=how.output)):
+            warn(config_write.unasked(review.renames))
+        confirm.ask("Rename these maps?", yes=how.yes, output=how.output)
+    elif review.renames:
         if not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
             raise Refused("nothing was changed, because the change renames maps; confirm that with --yes")
     elif (
@@ -369,7 +373,7 @@ def alias(ctx: click.Context, wwid: str, alias: str, how: How) -> None:
 
 
 @click.command()
-@click.option("--yes", is_flag=True, help="Write the change instead of only showing it.")
+@click.option("--yes", is_flag=True, help="Write the change and rename maps, instead of only showing it.")
 @click.option("--force", is_flag=True, help="Remove LUNs that a storage uses.")
 @confirm.dry_run_option
 @no_canary_option
@@ -382,7 +386,7 @@ def clear(ctx: click.Context, *, yes: bool, force: bool, no_canary: bool, output
     Nodes remove the files and allowlist entries of pathfleet, and use only their own files again. Maps in use stay
     until they are closed.
     """
-    how = How(None, no_canary, dry_run or not yes, output, agreed=True)
+    how = How(None, no_canary, dry_run or not yes, output, yes)
     carry_out(ctx, lambda store: config.plan_clear(store, force=force), how)
     if not yes:
         click.echo("run the command with --yes to write this", err=True)

@@ -82,8 +82,9 @@ def import_(
     """Import the multipath files of this node for all nodes. Reads multipath.conf, conf.d, wwids and bindings.
 
     Shows the result, what cannot be imported, and the effects on each node, then asks before it writes. A second
-    question confirms new names for maps; with --yes, maps keep their names. Existing settings of the cluster and the
-    files of the node stay. With --output json or yaml, it writes only with --yes.
+    question confirms new names for maps; with --yes, maps keep their names. Proxmox VE 9.3 cannot keep them, so there
+    --yes confirms the new names. Existing settings of the cluster and the files of the node stay. With --output json
+    or yaml, it writes only with --yes.
     """
     current = local.settings(ctx)
     is_copy = node_files not in (None, local_root(ctx))
@@ -108,7 +109,10 @@ def import_(
         return
     if yes or (output == "table" and click.confirm("Write this for the whole cluster?", err=True)):
         renames = found.review.renames
-        chosen = renames if renames and not yes and confirmed("Rename the listed maps?") else ()
+        is_confirmed = plan.before.by_proxmox if yes else bool(renames) and confirmed("Rename the listed maps?")
+        if renames and plan.before.by_proxmox and not is_confirmed:
+            raise Refused("nothing was changed, because Proxmox VE would rename the listed maps")
+        chosen = renames if is_confirmed else ()
         nodes = Peers(current)
 
         async def written(store: Store) -> None:

@@ -8,10 +8,13 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli import local, render
-from pathfleet.cli.config_change import confirmed, print_step, print_text, warn
+from pathfleet.cli.config_change import confirmed, print_review, print_step, print_text, warn
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster import migration
+from pathfleet.cluster.config_effects import Review
 from pathfleet.cluster.migration import Planned
+from pathfleet.core.config.migration import cause
+from pathfleet.core.config.renames import Rename
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -25,11 +28,12 @@ class Migrated(Struct, frozen=True):
     nodes: tuple[str, ...]
     staying: dict[str, str]
     warnings: tuple[str, ...] = ()
+    renames: tuple[Rename, ...] = ()
 
 
 @click.command()
 @click.option("--dry-run", is_flag=True, help="Only show what changes.")
-@click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
+@click.option("--yes", is_flag=True, help="Migrate without asking, also if maps get other names.")
 @render.output_option()
 @click.pass_context
 def migrate(ctx: click.Context, *, dry_run: bool, yes: bool, output: str) -> None:
@@ -38,7 +42,8 @@ def migrate(ctx: click.Context, *, dry_run: bool, yes: bool, output: str) -> Non
     Run it after an upgrade to version 9.3, on one node.
 
     Proxmox VE gets the settings of all LUNs and the names of their maps. Then each node removes the files of
-    pathfleet. A node on which a map would fail or get another name keeps them. You can run the command again.
+    pathfleet. A node on which a map would fail, or get a name that the preview does not list, keeps them. You can
+    run the command again.
     """
     nodes = Peers(local.settings(ctx))
 
@@ -49,11 +54,14 @@ def migrate(ctx: click.Context, *, dry_run: bool, yes: bool, output: str) -> Non
             _print(planned, diff)
         is_needed = planned.plan.changes or planned.nodes
         if not dry_run and is_needed:
-            if not (yes or (output == "table" and confirmed("Move the configuration to Proxmox VE?"))):
+            question = f"Move the configuration to Proxmox VE{', and rename these maps' if planned.renames else ''}?"
+            if not (yes or (output == "table" and confirmed(question))):
                 raise Refused("nothing was changed; confirm the migration with --yes")
             await migration.migrate(store, nodes, planned, print_step)
         done = not dry_run and bool(is_needed)
-        return Migrated(done, diff, planned.migration.ending, planned.nodes, planned.staying, planned.cautions)
+        return Migrated(
+            done, diff, planned.migration.ending, planned.nodes, planned.staying, planned.cautions, planned.renames
+        )
 
     found = local.in_store(ctx, work, writing=not dry_run)
     sentence = "Proxmox VE has the whole configuration" if found.done or not (found.diff or found.nodes) else ""
@@ -70,7 +78,11 @@ def _print(planned: Planned, diff: list[str]) -> None:
         warn(f"Proxmox VE does not support {setting}, so it ends")
     for node, renames in planned.migration.renames.items():
         for each in renames:
-            warn(f"on {node}, map {each.name} gets the name {each.wanted}, because other nodes use another one")
+            why = cause(planned.migration.content, node, each)
+            warn(f"on {node}, map {each.name} gets the name {each.wanted}, because {why}")
+    if planned.renames:
+        print_review(Review(renames=planned.renames))
+        render.print_line("to keep a name, first set it as `alias` of the LUN in /etc/multipath.conf of the node")
     if planned.nodes:
         render.print_line(f"remove the files of pathfleet on {', '.join(planned.nodes)}")
     for node, why in planned.staying.items():

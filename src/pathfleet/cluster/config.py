@@ -103,6 +103,8 @@ async def plan_files(
     """
     _refuse_stale("the configuration", before.combined_digest, digest)
     after = replace(before, content=files.content, overrides_content=files.overrides)
+    if before.by_proxmox and after.content != before.content and after.configuration.has_defaults:
+        after = _edited(after, after.overrides, lambda same: same)  # Proxmox VE would drop them from multipath.cfg
     if not force:
         await _refuse_used(store, before.configuration.wwids.keys() - after.configuration.wwids.keys())
     return await _examined(store, before, after, strict=before.overrides_content != files.overrides)
@@ -134,6 +136,8 @@ async def plan_clear(store: Store, *, force: bool = False) -> Plan:
     before = await read(store)
     if not force:
         await _refuse_used(store, before.configuration.wwids)
+    if before.by_proxmox:
+        proxmox_files.refuse_unsupported(configuration.parse(""), before.configuration)
     return Plan(before, replace(before, content=b"", overrides_content=b""), creates=before.revision is None)
 
 

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import proxmox
+from pathfleet.cluster import luns, proxmox
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, ask
@@ -17,8 +17,10 @@ from pathfleet.core import typed
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.effects import Configured, Effect, Effects, Setup
 from pathfleet.core.config.map_changes import some
+from pathfleet.core.config.names import Kept, Seen
 from pathfleet.core.config.outranking import Outranked
 from pathfleet.core.config.renames import Rename
+from pathfleet.core.matrix import column
 from pathfleet.core.storage import tasks
 from pathfleet.errors import BadRequest, Malformed, PathfleetError
 from pathfleet.store import Store
@@ -56,7 +58,8 @@ class Review(Struct, frozen=True, rename="kebab"):
     `unknown` has the nodes whose effects are unknown, with the reason. `outranked` has the changed settings that some
     maps do not use. `on-one-node` has the new LUNs of the allowlist that only one of several nodes has, with that
     node. `dangers` has by node the lines of local files that do harm when multipathd reads them again. `cautions`
-    names open maintenance windows and LUNs that lack paths.
+    names open maintenance windows and LUNs that lack paths. `implied` are those of the `renames` that Proxmox VE does
+    even if a script does not confirm them: they follow from `nodes`, or their node does not respond.
     """
 
     effects: tuple[OnNodes, ...] = ()
@@ -66,6 +69,7 @@ class Review(Struct, frozen=True, rename="kebab"):
     on_one_node: dict[str, str] = {}
     dangers: dict[str, tuple[str, ...]] = {}
     cautions: tuple[str, ...] = ()
+    implied: tuple[Rename, ...] = ()
 
     @property
     def warnings(self) -> tuple[str, ...]:
@@ -127,17 +131,47 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
                 continue
             why = f"{kept.wanted!r} is the name of {kept.taken} on node {node}{CHOOSE_ANOTHER}"
             raise BadRequest({"alias": why})
-    new = tuple(
-        Rename(node, kept.wwid, kept.name, kept.wanted) for node, each in found.items() for kept in each.renames
-    )
-    if len(new) <= _USED_BY:
-        new = tuple(await asyncio.gather(*(_with_users(nodes, rename) for rename in new)))
+    renamed = {node: each.renames for node, each in found.items()}
+    if plan.after.by_proxmox and errors:
+        renamed |= await _renamed_by_reports(store, plan, errors)
+    new = await with_users(nodes, renamed)
     unknown = {node: _why(error) for node, error in errors.items()} | dict.fromkeys(older, _WITHOUT_PROXMOX)
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     alone = {wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1}
     dangers = {node: each.dangers for node, each in found.items() if each.dangers}
     against = await cautions(store) if plan.changes or new else ()
-    return Review(_together(found), new, unknown, _outranked(found), alone, dangers, against)
+    return Review(
+        _together(found), new, unknown, _outranked(found), alone, dangers, against, _implied(plan, new, errors)
+    )
+
+
+async def _renamed_by_reports(store: Store, plan: Plan, silent: Collection[str]) -> dict[str, tuple[Kept, ...]]:
+    """Return the renames on nodes that do not respond, by their last reports. Proxmox VE needs no pathfleet there."""
+    values = await store.all_values()
+    setups = {node: Setup(Seen(_map_names(values.get(node, {})))) for node in silent}
+    found = await asyncio.to_thread(_effects, plan, setups, {}, None)
+    return {node: each.renames for node, each in found.items()}
+
+
+def _map_names(values: Mapping[str, bytes]) -> dict[str, str]:
+    theirs = column.read(values).proxmox
+    mapped = (each for each in (theirs.luns if theirs else ()) if each.paths_total and not each.native)
+    return luns.map_names(values) | {each.wwid: each.name or each.wwid for each in mapped}
+
+
+def _implied(plan: Plan, found: Collection[Rename], silent: Collection[str]) -> tuple[Rename, ...]:
+    if not plan.after.by_proxmox:
+        return ()
+    old, new = plan.before.luns().wwids, plan.after.luns().wwids
+
+    def changes(wwid: str, name: str) -> bool:
+        return old.get(wwid, {}).get(name) != new.get(wwid, {}).get(name)
+
+    return tuple(
+        each
+        for each in found
+        if each.node in silent or (changes(each.wwid, "nodes") and not changes(each.wwid, "alias"))
+    )
 
 
 def _nodes_of(answers: Mapping[str, Setup]) -> dict[str, set[str]]:
@@ -166,13 +200,13 @@ def _outranked(found: Mapping[str, Effects]) -> tuple[OutrankedOn, ...]:
 def _effects(
     plan: Plan, answers: Mapping[str, Setup], confirmed: renames.Confirmed, naming: str | None
 ) -> dict[str, Effects]:
-    versions = {setup.version for setup in answers.values()}
-    before, after = (_configured(current, versions) for current in (plan.before, plan.after))
     if plan.after.by_proxmox:
         return {
-            node: effects.of_proxmox(setup, before[setup.version], after[setup.version])
+            node: effects.of_proxmox(setup, *(_configured(each, None, node) for each in (plan.before, plan.after)))
             for node, setup in answers.items()
         }
+    versions = {setup.version for setup in answers.values()}
+    before, after = ({each: _configured(files, each) for each in versions} for files in (plan.before, plan.after))
     return {
         node: effects.of(
             setup, before[setup.version], after[setup.version], confirmed=confirmed.get(node, {}), naming=naming
@@ -181,9 +215,8 @@ def _effects(
     }
 
 
-def _configured(current: Current, versions: Collection[str | None]) -> dict[str | None, Configured]:
-    wwids = frozenset(current.configuration.wwids)
-    return {version: Configured(current.drop_ins(version), wwids) for version in versions}
+def _configured(current: Current, version: str | None, node: str | None = None) -> Configured:
+    return Configured(current.drop_ins(version, node), frozenset(current.luns(node).wwids))
 
 
 def _together(found: Mapping[str, Effects]) -> tuple[OnNodes, ...]:
@@ -193,6 +226,12 @@ def _together(found: Mapping[str, Effects]) -> tuple[OnNodes, ...]:
         for effect in each.effects:
             on.setdefault(effect, []).append(node)
     return tuple(OnNodes(nodes, effect.about, effect.what) for effect, nodes in on.items())
+
+
+async def with_users(nodes: Nodes, renamed: Mapping[str, Collection[Kept]]) -> tuple[Rename, ...]:
+    """Return the renames of some maps by node, with the users of each map."""
+    new = tuple(Rename(node, each.wwid, each.name, each.wanted) for node, maps in renamed.items() for each in maps)
+    return new if len(new) > _USED_BY else tuple(await asyncio.gather(*(_with_users(nodes, each) for each in new)))
 
 
 async def _with_users(nodes: Nodes, rename: Rename) -> Rename:

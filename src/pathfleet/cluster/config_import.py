@@ -89,6 +89,8 @@ async def plan(store: Store, files: NodeFiles, *, without: Collection[str] = ())
     merged = merge.merge(_proposal(files, without, oldest), current.configuration, current.overrides)
     if not current.by_proxmox and (why := await old_releases.why_unread(store, "0.3")):
         merged = merge.without(merged, old_releases.NEWEST, f"{why}, and import again")
+    if current.by_proxmox:
+        merged = merge.for_proxmox(merged, current.configuration)
     planned = await config.plan_both(store, current, merge.text(merged, current.text), merged.overrides)
     return Import(replace(planned, warnings=(*merged.warnings, *planned.warnings)), merged.left)
 

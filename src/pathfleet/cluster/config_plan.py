@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core import proxmox_rules
 from pathfleet.core.config import configuration, properties, proxmox, render, reservations
 from pathfleet.core.config.advice import QUEUEING, queues_indefinitely
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
@@ -18,7 +19,7 @@ from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.syntax import Diagnostic
 from pathfleet.core.paths import arrays
 from pathfleet.core.report.node import NodeInfo
-from pathfleet.core.storage.proxmox_tasks import writable
+from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, writable
 from pathfleet.errors import BadRequest
 from pathfleet.store import checked_content
 
@@ -27,6 +28,7 @@ Published = dict[str, NodeInfo | None]
 
 #: This release supports every property. The warnings of a plan name what other nodes leave out.
 _EVERYTHING = "0.14.99"
+_UNREAD = "if Proxmox VE cannot read that either, it removes it when it writes the file"
 
 
 class BadOverrides(BadRequest, code="bad-overrides"):
@@ -99,10 +101,14 @@ class Current(Struct, frozen=True):
         """The digest that nodes must report, None if nothing is configured."""
         return None if self.configuration.empty and not self.overrides.strip() else self.combined_digest
 
-    def drop_ins(self, version: str | None) -> DropIns:
+    def luns(self, node: str | None = None) -> Configuration:
+        """Return the LUNs that a node applies, or any node. Only Proxmox VE limits a LUN to its `nodes`."""
+        return proxmox.on_node(proxmox.as_read(self.text), node) if self.by_proxmox else self.configuration
+
+    def drop_ins(self, version: str | None, node: str | None = None) -> DropIns:
         """Return the drop-ins of a node with this version of multipath-tools."""
         if self.by_proxmox:
-            return DropIns(proxmox.settings_of(self.configuration, self.overrides))
+            return DropIns(proxmox.settings_of(self.luns(node), self.overrides))
         return render.render(self.configuration, self.overrides, self.combined_digest, version=version)
 
 
@@ -150,6 +156,8 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
     """
     for content in (after.content, after.overrides_content):
         checked_content(content)
+    if after.by_proxmox and after.content != before.content:
+        proxmox.refuse_unsupported(after.configuration, before.configuration)
     findings = check(after, known)
     if strict and any(finding.severity == "error" for finding in findings):
         raise BadOverrides(findings)
@@ -164,12 +172,15 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
     if after.by_proxmox and after.overrides_content != before.overrides_content:
         if not after.overrides.isascii():
             warnings.append("overrides: Proxmox VE can store only ASCII, so other characters in comments are replaced")
-        after = replace(after, overrides_content=writable(after.overrides).encode())
+        after = replace(after, overrides_content=for_proxmox(after.overrides))
     for problems, outcome in (
         (configured.problems, "nodes do not apply the file until you correct that"),
         (configured.skipped, "nodes apply the rest"),
     ):
-        warnings += [f"{FILE}, line {each.line}: {each.message}; {outcome}" for each in problems]
+        warnings += [
+            f"{FILE}, line {each.line}: {each.message}; {_UNREAD if after.by_proxmox else outcome}"
+            for each in problems
+        ]
     warnings += [*_risky(before.configuration, configured), *_twins(before.configuration, configured)]
     versions = _versions(known)
     for version in sorted({*versions.values()}, key=lambda version: version or ""):
@@ -182,6 +193,27 @@ def examined(before: Current, after: Current, known: Published, *, strict: bool 
             if properties.may_be_backported(version, properties.BY_NAME[name])
         ]
     return Plan(before, after, tuple(warnings))
+
+
+def for_proxmox(overrides: str) -> bytes:
+    """Return the overrides as Proxmox VE will store them. Raises BadRequest if it cannot."""
+    text = writable(overrides)
+    if len(text) > TEXT_LIMIT:
+        why = f"pathfleet passes at most {TEXT_LIMIT} characters to Proxmox VE; shorten the overrides"
+        raise BadRequest({"content": why})
+    refuse_rejected(text)
+    return text.encode()
+
+
+def refuse_rejected(overrides: str) -> None:
+    """Raise BadOverrides if Proxmox VE rejects them."""
+    if findings := _rejected(overrides):
+        raise BadOverrides(findings)
+
+
+def _rejected(overrides: str) -> tuple[Diagnostic, ...]:
+    found = proxmox_rules.in_overrides(overrides)
+    return tuple(Diagnostic("rejected-by-proxmox", "error", line, 1, why) for line, why in found)
 
 
 def _refuse_taken_alias(findings: Collection[Diagnostic], before: Current, known: Published) -> None:
@@ -229,7 +261,7 @@ def check(current: Current, known: Published) -> tuple[Diagnostic, ...]:
     for info in known.values():
         told = {**(info.arrays if info else {}), **told}
     of_luns = {wwid: arrays.array_of(wwid, told) for wwid in configured.wwids}
-    return lint(
+    found = lint(
         current.overrides,
         versions=sorted({version for version in _versions(known).values() if version}),
         allow_listed=tuple(configured.wwids),
@@ -237,6 +269,9 @@ def check(current: Current, known: Published) -> tuple[Diagnostic, ...]:
         arrays={wwid: array for wwid, array in of_luns.items() if array},
         has_defaults=current.by_proxmox,
     )
+    if not current.by_proxmox or any(each.severity == "error" for each in found):
+        return found
+    return tuple(sorted((*found, *_rejected(current.overrides)), key=lambda each: each.line))
 
 
 def _versions(known: Published) -> dict[str, str | None]:

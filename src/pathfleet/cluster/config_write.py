@@ -36,13 +36,23 @@ async def carry_out(
     if dry_run:
         return planned
     confirmed = confirm(planned)
-    if kept := [f"{each.before} on {each.node}" for each in _unconfirmed(planned.review, confirmed)]:
-        warning = f"maps keep their names, because `renames` does not confirm new ones: {some(kept)}"
+    if unconfirmed := _unconfirmed(planned.review, confirmed):
+        warning = f"maps keep their names, because `renames` does not confirm new ones: {_listed(unconfirmed)}"
+        warning = unasked(unconfirmed) if plan.before.by_proxmox else warning
         planned = replace(planned, warnings=(*planned.warnings, warning))
     if not (plan.changes or confirmed):
         return planned
     await write(store, nodes, plan, planned.review, tell, no_canary=no_canary, confirmed=confirmed)
     return replace(planned, written=True)
+
+
+def unasked(renames: Collection[Rename]) -> str:
+    """Return the warning about implied renames that were not confirmed."""
+    return f"Proxmox VE renames maps without a confirmation: {_listed(renames)}"
+
+
+def _listed(renames: Collection[Rename]) -> str:
+    return some([f"{each.before} on {each.node}" for each in renames])
 
 
 def _unconfirmed(review: Review, confirmed: Collection[Rename]) -> list[Rename]:
@@ -63,14 +73,15 @@ async def write(
 ) -> None:
     """Write a plan with the effects in `review`. `confirmed` are the maps that may get another name.
 
-    Proxmox VE cannot keep the names of other maps. Raises Refused if a rename is not confirmed there, Conflict if a
-    file has changed since the plan was made, Stopped if the former files were restored because a node suffered;
-    StoreError.
+    Proxmox VE cannot keep the names of other maps. Raises Refused if a rename is neither confirmed nor implied there,
+    Conflict if a file has changed since the plan was made, Stopped if the former files were restored because a node
+    suffered; StoreError.
     """
     if not plan.before.by_proxmox:
         await config.write(store, plan, no_canary=no_canary, confirmed=confirmed)
         return
-    if missing := _unconfirmed(review, confirmed):
-        names = ", ".join(f"{each.before} on {each.node}" for each in missing[:3])
-        raise Refused(f"nothing was changed, because Proxmox VE would rename maps ({names}); confirm these renames")
-    await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary)
+    if missing := _unconfirmed(review, (*confirmed, *review.implied)):
+        raise Refused(
+            f"nothing was changed, because Proxmox VE would rename maps ({_listed(missing)}); confirm these renames"
+        )
+    await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary, renames=review.renames)

@@ -123,16 +123,17 @@ async def compare(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str,
 
 
 async def _compared(current: Current, nodes: Iterable[str], ask: Ask) -> dict[str, _Compared | str]:
-    def of(answer: Effective) -> _Compared:
-        drop_ins = current.drop_ins(answer.version)
+    def of(answer: Effective, node: str | None) -> _Compared:
+        drop_ins = current.drop_ins(answer.version, node)
         return drift.differences(drop_ins, answer.text), drift.by_devices(drop_ins, answer)
 
     answers, errors = await asked(nodes, ask)
     # most nodes give the same answer
-    found = await asyncio.to_thread(lambda: {each: of(each) for each in {*answers.values()}})
+    cases = {node: (each, node if current.by_proxmox else None) for node, each in answers.items()}
+    found = await asyncio.to_thread(lambda: {each: of(*each) for each in {*cases.values()}})
     return {
         **{node: str(error) for node, error in errors.items()},
-        **{node: found[each] for node, each in answers.items()},
+        **{node: found[each] for node, each in cases.items()},
     }
 
 

@@ -12,12 +12,15 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import config, proxmox, proxmox_change
 from pathfleet.cluster.caution import cautions
-from pathfleet.cluster.config_plan import Plan
+from pathfleet.cluster.config_effects import with_users
+from pathfleet.cluster.config_plan import BadOverrides, Plan, for_proxmox, refuse_rejected
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core import typed
 from pathfleet.core.config.migration import Migration, migration
+from pathfleet.core.config.proxmox import out_of_reach
+from pathfleet.core.config.renames import Rename
 from pathfleet.core.config.render import DropIns
-from pathfleet.core.storage.proxmox_tasks import HandOver, writable
+from pathfleet.core.storage.proxmox_tasks import HandOver
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.errors import Refused
 from pathfleet.store import Store
@@ -26,7 +29,8 @@ from pathfleet.store import Store
 class Planned(Struct, frozen=True):
     """The plan, and the `nodes` that remove their drop-ins of pathfleet. `staying`: why others may keep theirs.
 
-    `cautions` names open maintenance windows and LUNs that lack paths.
+    `cautions` names open maintenance windows and LUNs that lack paths. `renames` are those of the migration, with the
+    users of the maps.
     """
 
     plan: Plan
@@ -34,31 +38,45 @@ class Planned(Struct, frozen=True):
     nodes: tuple[str, ...]
     staying: dict[str, str]
     cautions: tuple[str, ...] = ()
+    renames: tuple[Rename, ...] = ()
 
 
 _TOO_OLD: Final = "it needs Proxmox VE 9.3 or later; upgrade it, then run this again"
 
 
 async def plan(store: Store, nodes: Nodes) -> Planned:
-    """Return the planned migration. Raises Refused if Proxmox VE does not configure multipath; StoreError."""
+    """Return the planned migration.
+
+    Raises Refused if Proxmox VE does not configure multipath, or cannot take over; StoreError.
+    """
     before = await config.read(store)
     if not before.by_proxmox:
         raise Refused(
             "Proxmox VE does not configure multipath in this cluster, so the configuration of pathfleet stays in use;"
             " upgrade a node to Proxmox VE 9.3 or later first"
         )
+    if unread := out_of_reach(before.configuration.wwids):
+        raise Refused(unread)
+    try:
+        refuse_rejected(before.overrides)
+    except BadOverrides as error:
+        line, why = error.findings[0].line, error.findings[0].message
+        raise Refused(
+            f"overrides, line {line}: {why}; correct that first: `pathfleet config overrides edit`"
+        ) from error
     setups, errors = await ask(nodes, typed.in_order((await store.members()).nodes), ReadSetup())
     older = await proxmox.older_nodes(store)
     found = migration(before.text, before.overrides, setups)
     after = replace(before, content=found.content.encode(errors="surrogateescape"))
     if found.overrides != before.overrides:
-        after = replace(after, overrides_content=writable(found.overrides).encode())
+        after = replace(after, overrides_content=for_proxmox(found.overrides))
     found = replace(found, renames={node: each for node, each in found.renames.items() if node not in older})
     left = [node for node, setup in setups.items() if setup.names.ours != DropIns()]
     staying = {node: str(error) for node, error in errors.items()}
     staying |= {node: _TOO_OLD for node in left if node in older}
     changed, handing = Plan(before, after), tuple(node for node in left if node not in older)
-    return Planned(changed, found, handing, staying, await cautions(store) if changed.changes or handing else ())
+    against = await cautions(store) if changed.changes or handing else ()
+    return Planned(changed, found, handing, staying, against, await with_users(nodes, found.renames))
 
 
 async def migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> None:
@@ -73,6 +91,7 @@ async def migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> N
     for group in (planned.nodes[:1], planned.nodes[1:]):
         answers, errors = await asked(group, lambda node: nodes.do(node, HandOver(renames.get(node, {}))))
         for node in answers:
-            tell(Step(node, "removed the drop-ins of pathfleet; all maps kept their names and paths"))
+            kept = "paths, and have the announced names" if renames.get(node) else "names and paths"
+            tell(Step(node, f"removed the drop-ins of pathfleet; all maps kept their {kept}"))
         if errors:
             raise stop("removing the drop-ins of pathfleet", errors, tell, has_without=False)

@@ -7,7 +7,7 @@ that an open maintenance window explains does not count.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import Final
 
@@ -21,10 +21,12 @@ from pathfleet.cluster.config_record import recorded
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import Nodes, Step, Stopped, Tell, ask
 from pathfleet.cluster.patience import RESTART_SECONDS, patiently
-from pathfleet.core.config import configuration, record
 from pathfleet.core.config import proxmox as files
+from pathfleet.core.config import record
+from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.effective import merged
 from pathfleet.core.config.map_changes import some
+from pathfleet.core.config.renames import Rename
 from pathfleet.core.evidence import Grounds
 from pathfleet.core.fabric.planned_loss import planned_losses
 from pathfleet.core.matrix.worse import worse
@@ -32,7 +34,7 @@ from pathfleet.core.storage import proxmox_tasks
 from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, ChangeProxmox, EndTrial, TrySettings
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.typed import in_order
-from pathfleet.errors import CannotTell, Conflict, PathfleetError, Refused, StoreError
+from pathfleet.errors import BadRequest, CannotTell, Conflict, PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 from pathfleet.system.waiting import finished
 
@@ -57,9 +59,18 @@ class Unwatched(CannotTell, code="unwatched"):
 
 
 async def write(
-    store: Store, nodes: Nodes, plan: Plan, tell: Tell, *, no_canary: bool = False, timing: Timing | None = None
+    store: Store,
+    nodes: Nodes,
+    plan: Plan,
+    tell: Tell,
+    *,
+    no_canary: bool = False,
+    timing: Timing | None = None,
+    renames: Collection[Rename] | None = None,
 ) -> None:
     """Try a plan on one node, write it, and watch all nodes. With `no_canary`, no node tries it first.
+
+    `renames` are those of the preview. If they are given, the trial renames no other map.
 
     Undoes the change if it fails, if a node suffers, or if this is cancelled. Raises Refused or Conflict if nothing
     was changed, Stopped if the change was undone, Unwatched if its effect is unknown; StoreError.
@@ -70,7 +81,7 @@ async def write(
     watch = await _Watch.begun(store, nodes, plan, tell) if is_watched else None
     try:
         if not no_canary:
-            await finished(change.try_first())
+            await finished(change.try_first(renames))
         await finished(change.write())
         doubts.append(await finished(change.end_trial(waits=True)))
         if watch:
@@ -91,7 +102,10 @@ async def write(
 
 
 class _Watch:
-    """Compares all nodes with their state `before` a change. The `answering` ones also responded to a task then."""
+    """Compares all nodes with their state `before` a change. The `answering` ones also responded to a task then.
+
+    The change removes the LUNs in `gone`, and takes the entries in `left` (node and WWID) from single nodes.
+    """
 
     def __init__(
         self,
@@ -102,6 +116,7 @@ class _Watch:
         *,
         answering: Collection[str],
         gone: Collection[str],
+        left: Collection[tuple[str, str]],
     ) -> None:
         self._store = store
         self._nodes = nodes
@@ -110,6 +125,7 @@ class _Watch:
         self._matrix = before.document()
         self._answering = answering
         self._gone = gone
+        self._left = left
         self._sight = Grounds.of(_reporting(before), "no report from")
         self._is_planned = False
 
@@ -119,7 +135,12 @@ class _Watch:
         before = await live.look(store)
         answers, _ = await ask(nodes, _reporting(before), ReadSetup())
         gone = plan.before.configuration.wwids.keys() - plan.after.configuration.wwids.keys()
-        return cls(store, nodes, tell, before, answering=[*answers], gone=gone)
+        left = {
+            (node, wwid)
+            for node in before.columns
+            for wwid in plan.before.luns(node).wwids.keys() - plan.after.luns(node).wwids.keys()
+        }
+        return cls(store, nodes, tell, before, answering=[*answers], gone=gone, left=left)
 
     async def run(self, timing: Timing) -> str | None:
         """Watch all nodes. Return why the result is unknown, if it is. Raises Stopped if something stays worse."""
@@ -155,8 +176,8 @@ class _Watch:
         now = await live.look(self._store)
         self._sight = self._sight.seeing(_reporting(now), time)
         matrix = now.document()
-        found = [*worse(self._matrix, matrix, without=self._gone)]
-        planned = planned_losses(self._before.fabric, now.fabric) if found else ()
+        found = [*worse(self._matrix, matrix, without=self._gone, planned=self._left)]
+        planned = {*self._left, *(planned_losses(self._before.fabric, now.fabric) if found else ())}
         left = [*worse(self._matrix, matrix, without=self._gone, planned=planned, away=now.fabric.planned.nodes)]
         self._is_planned = left != found
         return left
@@ -189,19 +210,30 @@ class _Change:
         #: Proxmox VE may have written something.
         self._wrote = False
 
-    async def try_first(self) -> None:
-        """Try the new settings on the node. A drop-in can add and change settings, but not remove any."""
-        before, after = (
-            files.settings_of(each.configuration, each.overrides, self._node)
-            for each in (self._plan.before, self._plan.after)
-        )
-        if merged((after,)).items() <= merged((before,)).items():
+    async def try_first(self, renames: Collection[Rename] | None) -> None:
+        """Try the new settings on the node. A drop-in can add and change settings, but not remove any.
+
+        It outranks all other files, so it has no alias except new ones that take effect.
+        """
+        old, new = (each.luns(self._node).wwids for each in (self._plan.before, self._plan.after))
+        named = {each.wwid: each.after for each in renames or () if each.node == self._node}
+        luns = {wwid: dict(values.items() - old.get(wwid, {}).items()) for wwid, values in new.items()}
+        for wwid in () if renames is None else luns.keys() - named.keys():
+            luns[wwid].pop("alias", None)
+        changed = Configuration(wwids={wwid: values for wwid, values in luns.items() if values or wwid not in old})
+        after = files.settings_of(changed, self._plan.after.overrides, self._node)
+        if merged((after,)).items() <= merged((self._plan.before.drop_ins(None, self._node).baseline,)).items():
             return
         if len(after) > TEXT_LIMIT:
             raise Refused(f"the settings exceed {TEXT_LIMIT} characters and cannot be tried first; use --no-canary")
-        await self._nodes.do(self._node, TrySettings(after))
+        await self._nodes.do(self._node, TrySettings(after, self._by_trial(named, after)))
         self._tried = True
         self._tell(Step(self._node, "tried the settings: multipathd and all maps work"))
+
+    def _by_trial(self, named: Mapping[str, str], text: str) -> dict[str, str]:
+        """Return the renames that the overrides can cause in a trial. An alias that ends lasts until the write."""
+        aliased = self._plan.before.luns(self._node).aliases
+        return {wwid: name for wwid, name in named.items() if wwid not in aliased and "user_friendly_names" in text}
 
     async def end_trial(self, *, waits: bool = False) -> str | None:
         """End the trial, if there is one. With `waits`, first wait for Proxmox VE, and return it if that is late."""
@@ -250,6 +282,9 @@ class _Change:
             now = await self._read()
             former = record.undone(now.files, before.files, after.files)
             wanted = replace(now, content=former.content, overrides_content=former.overrides)
+            if wanted.overrides != now.overrides and not wanted.overrides.isascii():
+                with suppress(BadRequest):  # `pvesh` would turn each byte into a replacement character
+                    wanted = replace(wanted, overrides_content=proxmox_tasks.writable(wanted.overrides).encode())
             with written_by(comment="undid a change that failed"):
                 was_written = await self._carry_out(now, wanted)
         except PathfleetError as error:
@@ -283,7 +318,4 @@ def _for_multipathd(current: Current) -> object:
 
 
 def _entries(current: Current) -> dict[str, dict[str, str]]:
-    return {
-        wwid: {name: value for name, value in values.items() if name in files.OF_LUNS}
-        for wwid, values in configuration.parse(current.text).wwids.items()
-    }
+    return {wwid: {**values} for wwid, values in current.luns().wwids.items()}

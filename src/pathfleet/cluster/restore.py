@@ -93,9 +93,10 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = Fals
     """Return what a restore would write. Raises Busy, and what `config.plan_files` and `preview` do."""
     current = await config.read(store)
     planned = Plan(current, current)
-    if (files := _configuration(backup, current)) != current.files:
+    files, warnings = _configuration(backup, current)
+    if files != current.files:
         planned = await config.plan_files(store, current, files, force=force)
-    others, warnings, damaged = [], [], backup.damaged
+    others, damaged = [], backup.damaged
     for name, content in backup.files.items():
         if name not in store_files.LASTING:
             warnings.append(f"{name} is not restored: it needs pathfleet {backup.release}")
@@ -166,7 +167,7 @@ async def _removals(store: Store, nodes: Nodes, each: Replacement) -> list[str]:
 def _left_to_proxmox(each: Replacement) -> Iterator[str]:
     now, saved = _storages(each)
     for name, storage in saved.items():
-        if name not in now or (now[name].kind, now[name].properties) != (storage.kind, storage.properties):
+        if name not in now or _meaning(now[name]) != _meaning(storage):
             properties = "".join(f", {key} {value}" for key, value in storage.properties.items())
             yield (
                 f"storage {name} is not restored, because Proxmox VE owns {each.name}; set it with `pvesm`:"
@@ -174,9 +175,19 @@ def _left_to_proxmox(each: Replacement) -> Iterator[str]:
             )
 
 
-def _configuration(backup: Backup, current: Current) -> record.Files:
-    """Return the saved configuration in the form of this cluster: Proxmox VE has the defaults in the overrides."""
+def _meaning(storage: storagecfg.Storage) -> object:
+    return storagecfg.meaning(storage.kind, storage.properties)
+
+
+def _configuration(backup: Backup, current: Current) -> tuple[record.Files, list[str]]:
+    """Return the saved configuration in the form of this cluster, with warnings about what that lacks.
+
+    Proxmox VE has the defaults in the overrides.
+    """
     text, overrides = ((backup.files.get(name) or b"").decode(errors="surrogateescape") for name in _CONFIGURATION)
+    luns, there = configuration.parse(text).wwids, current.configuration.wwids
+    lost = [*proxmox.ignored(luns, there)] if current.by_proxmox and luns != there else []
+    text = proxmox.without(text, lost)
     if current.by_proxmox and not backup.by_proxmox:
         proxmox.refuse_luns(overrides)
         text, overrides = proxmox.edited(text, overrides, lambda same: same)
@@ -185,7 +196,8 @@ def _configuration(backup: Backup, current: Current) -> record.Files:
     content = text.encode(errors="surrogateescape")
     if current.by_proxmox and configuration.parse(text).wwids == current.configuration.wwids:
         content = current.content  # Proxmox VE writes the same LUNs in its own order
-    return record.Files(content, overrides.encode(errors="surrogateescape"))
+    warnings = [f"{each} is not restored, because Proxmox VE does not support it" for each in lost]
+    return record.Files(content, overrides.encode(errors="surrogateescape")), warnings
 
 
 async def write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *, no_canary: bool = False) -> None:

@@ -83,7 +83,7 @@ def _edited(store: Store, before: Current, edit: Callable[[str], str]) -> str:
     text = edit(before.text)
     if store.is_proxmox:
         for each in _changes(before, text):
-            storagecfg.check_for_proxmox(each.values)
+            storagecfg.check_for_proxmox(each.values, each.id)
     return text
 
 

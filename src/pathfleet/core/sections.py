@@ -20,6 +20,7 @@ from pathfleet.errors import PathfleetError
 _BLANKS = " \t\r\f\v"
 _WORD = re.compile(r"\S+", re.ASCII)
 _KEY_AND_VALUE = re.compile(r"(\S+)\s*(.*)", re.ASCII | re.DOTALL)
+_BETWEEN = re.compile(r"[;,\s\0]+", re.ASCII)
 
 
 class Problem(Struct, frozen=True):
@@ -247,3 +248,8 @@ def settle(section: Section, check: Callable[[str, str | None], str]) -> tuple[d
         except PathfleetError as error:
             problems.append(Problem(found.line, str(error)))
     return values, problems
+
+
+def listed(value: str) -> list[str]:
+    """Return the words of a value that is a list, such as `nodes`."""
+    return [word for word in _BETWEEN.split(value) if word]

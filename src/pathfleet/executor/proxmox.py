@@ -52,6 +52,12 @@ async def unavailable(_: AnyProxmoxTask) -> object:
     raise Refused("Proxmox VE does not configure multipath on this node")
 
 
+def _required(maps: Mapping[str, Verdict], renames: Mapping[str, str]) -> dict[str, str]:
+    """Return the names that maps must have after a change, by WWID."""
+    found = {wwid: renames.get(wwid, verdict.map.name) for wwid, verdict in maps.items()}
+    return {wwid: name for wwid, name in found.items() if name != names.NEW}
+
+
 class ProxmoxWork:
     """Runs the tasks of `core.storage.proxmox_tasks` on this node.
 
@@ -111,7 +117,7 @@ class ProxmoxWork:
         if isinstance(task, ChangeProxmox):
             await self._change(task)
         elif isinstance(task, TrySettings):
-            await self._try(task.text)
+            await self._try(task.text, task.renames)
         elif isinstance(task, Unlist):
             await self._unlist(task)
         elif isinstance(task, HandOver):
@@ -154,13 +160,12 @@ class ProxmoxWork:
         if errors := [found for found in findings if found.severity == "error"]:
             raise Refused(f"line {errors[0].line}: {errors[0].message}; nothing was changed")
 
-    async def _try(self, text: str) -> None:
+    async def _try(self, text: str, renames: Mapping[str, str]) -> None:
         await self._refuse_errors(text)
         async with self._alone():
             with self._files.locked():
                 pid, before = await self._before(DropIns(text))
-                aliases = names.given(DropIns(text))
-                required = {wwid: aliases.get(wwid, verdict.map.name) for wwid, verdict in before.items()}
+                required = _required(before, {**renames, **names.given(DropIns(text))})
                 if await asyncio.to_thread(self._files.trial) is not None:
                     raise Busy(_BUSY)
                 if self._expiry is not None:
@@ -175,7 +180,7 @@ class ProxmoxWork:
                 ours = await asyncio.to_thread(self._files.on_disk)
                 if ours != DropIns():
                     pid, before = await self._before(DropIns())
-                    required = {wwid: renames.get(wwid, verdict.map.name) for wwid, verdict in before.items()}
+                    required = _required(before, renames)
                     # if this process stops before the end, the next one restores the files
                     await asyncio.to_thread(self._files.note_attempt, Attempt(None, daemon_ran=True))
                     await asyncio.to_thread(self._files.write, None, None)

@@ -2,17 +2,32 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from pathfleet.core.storage.proxmox_tasks import PATHS, SETTABLE, ChangeProxmox
-from pathfleet.errors import BadRequest, Conflict, Malformed, NotFound, Refused
+from pathfleet.errors import BadRequest, Busy, Conflict, Malformed, NotFound, PathfleetError, Refused
 from pathfleet.system import program
-from pathfleet.system.program import Runner
+from pathfleet.system.program import Ended, Runner
 
 #: It starts a Perl interpreter and waits up to 10 s for a lock.
 _SECONDS: Final = 40.0
+#: Lines that do not tell why it failed: progress, usage, warnings about the locale and about other parts of a file.
+_NOISE: Final = re.compile(
+    r"trying to acquire |400 Parameter verification failed|(USAGE: )?pvesh |perl: warning|\s|$"
+    r"|file \S+ line \d+|ipcc_send_rec\[[23]\]|storage does not support content type '(?!none)"
+)
+_LOCKED: Final = re.compile(r"cfs-lock 'file-(\S+)_(cfg|conf)' error: got lock request timeout")
+#: What to do, by a part of the error.
+_AWAY: Final = {
+    "no quorum": "the cluster has no quorum; start enough nodes for a majority (see `pvecm status`)",
+    **dict.fromkeys(
+        ("filesystem not online", "ipcc_send_rec"), "pmxcfs does not run; run `systemctl start pve-cluster`"
+    ),
+}
 
 
 class Pvesh:
@@ -22,19 +37,17 @@ class Pvesh:
         self._run = run
 
     async def change(self, task: ChangeProxmox) -> None:
-        """Carry out a change. Raises BadRequest, Conflict if the file has changed, Refused, NotFound, NotDone."""
+        """Carry out a change.
+
+        Raises BadRequest, Conflict if the file has changed, Busy if it is locked, Refused, NotFound, NotDone.
+        """
         if unknown := {*task.values, *task.delete} - SETTABLE[task.kind]:
             raise BadRequest(dict.fromkeys(sorted(unknown), f"pathfleet does not set this of a {task.kind}"))
         if task.kind == "storage" and await self._type_of(task) != "lvm":
             raise BadRequest({"type": "pathfleet adds and changes only storages of type lvm"})
         done = await self._run("pvesh", *_arguments(task), deadline_seconds=_SECONDS)
-        if done.code == 0:
-            return
-        if "detected modified configuration" in done.complaint:
-            raise Conflict(f"{task.kind} {task.id}: the file has changed since it was read; nothing was changed")
-        why = f"Proxmox VE rejected the change of {task.kind} {task.id or 'text'}: {done.said}"
-        is_absent = "does not exist" in done.complaint or "has no explicit multipath entry" in done.complaint
-        raise NotFound(why) if is_absent else Refused(why)
+        if done.code != 0:
+            raise _error(task, done)
 
     async def _type_of(self, task: ChangeProxmox) -> object:
         """Return the type of a storage. The agent's user must not change any other one."""
@@ -43,11 +56,29 @@ class Pvesh:
         path = f"{PATHS[task.kind]}/{task.id}"
         found = await self._run("pvesh", "get", path, "--output-format", "json", deadline_seconds=_SECONDS)
         if found.code != 0:
-            raise NotFound(f"cannot read storage {task.id}: {found.said}")
+            raise _error(task, found)
         try:
             return msgspec.json.decode(found.out, type=dict[str, object]).get("type")
         except msgspec.DecodeError as error:
             raise Malformed(f"`pvesh get {path}` printed no JSON object: {error}") from error
+
+
+def _error(task: ChangeProxmox, done: Ended) -> PathfleetError:
+    """Return the error of a failed call. The exit code tells nothing, because Perl exits with its last errno."""
+    lines = [line for line in done.complaint.split("\n") if not _NOISE.match(line)]
+    said = replace(done, complaint="\n".join(lines) or done.complaint).said
+    what = "the overrides" if task.kind == "overrides" else f"{task.kind} {task.id}"
+    if "detected modified configuration" in said:
+        return Conflict(f"{what}: the file has changed since it was read; nothing was changed")
+    if lock := _LOCKED.search(said):
+        return Busy(
+            f"cannot change {what}: another process holds the lock of {lock[1]}.{lock[2]}; try again. The lock of a"
+            " process that has ended expires after two minutes, or later if nodes leave and join"
+        )
+    if why := next((why for part, why in _AWAY.items() if any(part in line for line in lines)), None):
+        return Refused(f"cannot change {what}: {why}")
+    why = f"Proxmox VE rejected the change of {what}: {said}"
+    return NotFound(why) if "does not exist" in said or "has no explicit multipath entry" in said else Refused(why)
 
 
 def _arguments(task: ChangeProxmox) -> list[str]:

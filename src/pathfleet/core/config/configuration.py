@@ -14,7 +14,7 @@ from functools import lru_cache
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core import sections, typed
+from pathfleet.core import proxmox_rules, sections, typed
 from pathfleet.core.config.properties import check, check_together, check_wwid, settable, unknown
 from pathfleet.core.sections import Problem, Section, Sections
 from pathfleet.errors import BadValue, NotFound
@@ -125,7 +125,14 @@ def _newer(section: Section, *, hints: int) -> dict[int, Problem]:
 
 def _values(section: Section) -> tuple[dict[str, str], list[Problem]]:
     wwid = section.id if section.kind == _WWID else None
-    return sections.settle(section, lambda key, value: check(key, value or "", wwid=wwid))
+    return sections.settle(section, lambda key, value: check(key, _plain(key, value or ""), wwid=wwid))
+
+
+def _plain(key: str, value: str) -> str:
+    """Return a number that Proxmox VE accepts for a LUN in the spelling of pathfleet."""
+    if key in ("no-path-retry", "paths-expected") and value[-1:].isdigit() and proxmox_rules.accepts(key, value):
+        return value.lstrip("+0") or "fail"
+    return value
 
 
 def _repeated_aliases(counting: Collection[Section], wwids: Mapping[str, dict[str, str]]) -> list[Problem]:

@@ -96,10 +96,17 @@ def of(
 def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
     """Return the effects on a node that Proxmox VE configures. It renames maps that are in use too."""
     setup = replace(setup, names=proxmox.without_drop_ins(setup.names))
-    renames = names.renamed(setup.names, before.drop_ins, after.drop_ins)
+    # until the migration, the files of pathfleet outrank those of Proxmox VE
+    ours = filter(None, (setup.names.ours.baseline, setup.names.ours.overrides, setup.names.ours.names))
+    renames = names.renamed(replace(setup.names, later=(*setup.names.later, *ours)), before.drop_ins, after.drop_ins)
+    staying = [
+        each.name for each in names.renamed(setup.names, before.drop_ins, after.drop_ins) if each not in renames
+    ]
     free = tuple(each for each in renames if each.taken is None)
     taken = tuple(each for each in renames if each.taken is not None)
     effects = *_queueing(setup, before, after), *_luns(setup, before, after)
+    if staying:
+        effects += (Effect("names", f"maps keep their names until `pathfleet config migrate`: {some(staying)}"),)
     dangers = _dangers(setup, after, "correct this first, because Proxmox VE reconfigures multipathd")
     return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from pathfleet.core.config import configuration, properties
+from pathfleet.core.config import configuration, properties, proxmox
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.proposal import Left, Proposal
 from pathfleet.errors import BadValue
@@ -76,6 +76,18 @@ def without(proposal: Proposal, settings: Collection[tuple[str, str]], why: str)
     defaults = rest(proposal.defaults, "")
     wwids = {wwid: rest(values, f" of LUN {wwid}") for wwid, values in proposal.wwids.items()}
     return Proposal(defaults, wwids, proposal.overrides, tuple(left), proposal.warnings)
+
+
+def for_proxmox(proposal: Proposal, there: Configuration) -> Proposal:
+    """Return a proposal that reports what Proxmox VE cannot add to a configuration as not imported."""
+    wwids, left = {wwid: {**values} for wwid, values in proposal.wwids.items()}, [*proposal.left]
+    for each in proxmox.ignored(proposal.wwids, there.wwids):
+        if each.name == "wwid":
+            del wwids[each.wwid]
+        else:
+            del wwids[each.wwid][each.name]
+        left.append(Left(_CLUSTER, None, str(each), "Proxmox VE does not support it; the files of the node keep it"))
+    return Proposal(proposal.defaults, wwids, proposal.overrides, tuple(left), proposal.warnings)
 
 
 def _kept(what: str, ours: str) -> Left:

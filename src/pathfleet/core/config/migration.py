@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from msgspec import Struct
 
+from pathfleet.core import proxmox_rules
 from pathfleet.core.config import configuration, names, proxmox
 from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.names import Kept
@@ -16,7 +17,7 @@ from pathfleet.core.config.render import DropIns
 class Migration(Struct, frozen=True):
     """The files of Proxmox VE afterward. `ending`: settings that Proxmox VE cannot express.
 
-    `renames` are maps by node that get another name, because nodes use different names for one LUN.
+    `renames` are maps by node that get another name, because Proxmox VE cannot give them their current one.
     """
 
     content: str
@@ -27,11 +28,8 @@ class Migration(Struct, frozen=True):
 
 def migration(text: str, overrides: str, setups: Mapping[str, Setup]) -> Migration:
     """Return the migration of both files. `setups` are those of the nodes. Raises BadValue for an alias in use."""
-    ending, before = [], text
-    for wwid, values in configuration.parse(text).wwids.items():
-        if other := [name for name in values if name not in proxmox.OF_LUNS]:
-            ending += [f"{name} {values[name]} of LUN {wwid}" for name in other]
-            text = configuration.set_wwid(text, wwid, {}, other)
+    before, ending = text, [*proxmox.ignored(configuration.parse(text).wwids)]
+    text = proxmox.without(text, ending)
     text, overrides = proxmox.edited(text, overrides, lambda shown: shown)
     for _ in range(2):  # without the configured alias, a local file can name the map
         for wwid, name in [*_needed(text, overrides, setups)]:
@@ -39,7 +37,19 @@ def migration(text: str, overrides: str, setups: Mapping[str, Setup]) -> Migrati
     if not configuration.parse(text).wwids:
         text = before  # Proxmox VE writes the file only with an entry, and ignores the rest of it
     renames = {node: found for node, found in _renames(text, overrides, setups).items() if found}
-    return Migration(text, overrides, tuple(ending), renames)
+    return Migration(text, overrides, tuple(map(str, ending)), renames)
+
+
+def cause(text: str, node: str, kept: Kept) -> str:
+    """Return why a map gets another name with this multipath.cfg of Proxmox VE."""
+    luns = proxmox.as_read(text)
+    if not proxmox_rules.accepts("alias", kept.name) and kept.name != kept.wwid:
+        return "Proxmox VE does not accept its name as an alias"
+    if kept.wwid not in luns.wwids and not proxmox.can_add(kept.wwid):
+        return "Proxmox VE does not accept its WWID"
+    if kept.wwid in luns.wwids.keys() - proxmox.on_node(luns, node).wwids.keys():
+        return "Proxmox VE applies an alias only on the `nodes` of the LUN"
+    return "other nodes or a local file use another name"
 
 
 def _named(text: str, wwid: str, name: str) -> str:
@@ -53,20 +63,22 @@ def _named(text: str, wwid: str, name: str) -> str:
 
 
 def _needed(text: str, overrides: str, setups: Mapping[str, Setup]) -> Iterator[tuple[str, str]]:
-    """Yield the LUNs whose maps would get another name, with the current one, if all nodes use the same."""
+    """Yield the LUNs whose maps would get another name, with the current one, if an alias can keep it on all nodes."""
     used: defaultdict[str, set[str]] = defaultdict(set)
     for setup in setups.values():
         for wwid, name in setup.names.maps.items():
             used[wwid].add(name)
     renamed = {kept.wwid for found in _renames(text, overrides, setups).values() for kept in found}
+    entries = proxmox.as_read(text).wwids
     for wwid in sorted(renamed):
-        if len(used[wwid]) == 1:
-            yield wwid, next(iter(used[wwid]))
+        name, *others = used[wwid]
+        if not others and proxmox_rules.accepts("alias", name) and (wwid in entries or proxmox.can_add(wwid)):
+            yield wwid, name
 
 
 def _renames(text: str, overrides: str, setups: Mapping[str, Setup]) -> dict[str, tuple[Kept, ...]]:
     """Return the maps that get another name once the drop-ins of pathfleet are gone."""
-    configured = configuration.parse(text)
+    configured = proxmox.as_read(text)
     return {
         node: names.misnamed(
             proxmox.without_drop_ins(setup.names), DropIns(proxmox.settings_of(configured, overrides, node))

@@ -19,6 +19,9 @@ from pathfleet.core.config.syntax import Assignment, Section, Tree
 #: The old and the new name of LUNs, by WWID.
 Renames = Mapping[str, tuple[str, str]]
 
+#: Stands for a name that multipathd has yet to choose.
+NEW = "a new name"
+
 _FRIENDLY = "user_friendly_names"
 #: This entry of /dev/mapper is not a device of a user.
 _RESERVED = "control"
@@ -120,7 +123,7 @@ def misnamed(seen: Seen, drop_ins: DropIns) -> tuple[Kept, ...]:
     for wwid, name in seen.maps.items():
         possible = _possible(wwid, then, seen.bindings)
         if name not in possible:
-            new = min(each or "a new name" for each in possible)
+            new = min(each or NEW for each in possible)
             found.append(Kept(wwid, name, new, owners.get(new)))
     return tuple(found)
 

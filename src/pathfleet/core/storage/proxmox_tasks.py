@@ -14,6 +14,7 @@ from typing import Annotated, Final, Literal
 import msgspec
 from msgspec import Meta, Struct
 
+from pathfleet.core.storage.storagecfg import meaning
 from pathfleet.core.storage.tasks import Done, Task
 from pathfleet.core.storage.volumes import Wwid
 from pathfleet.errors import BadRequest
@@ -64,10 +65,12 @@ class TrySettings(Task[Done], frozen=True, tag="try-settings"):
     """Add settings to the files of this node, and remove them if anything gets worse.
 
     Callers hold no lock of the store. `EndTrial` ends the trial; else the executor ends it after some minutes.
+    `renames`: maps that get another name, by WWID, besides those with an alias in the text.
     """
 
     deadline_seconds = 70.0
     text: Text
+    renames: dict[Wwid, str] = msgspec.field(default_factory=dict)
 
     def __str__(self) -> str:
         return f"TrySettings({len(self.text)} characters)"
@@ -120,9 +123,13 @@ def changes(
         old = before.get(name)
         if old is None:
             yield ChangeProxmox(kind, "create", name, dict(values))
-        elif old != values:
+        elif old != values and (kind != "storage" or _of_storage(old) != _of_storage(values)):
             new = {key: value for key, value in values.items() if old.get(key) != value}
             yield ChangeProxmox(kind, "set", name, new, tuple(sorted(old.keys() - values.keys())))
+
+
+def _of_storage(values: Mapping[str, str]) -> object:
+    return meaning(values.get("type", ""), values)
 
 
 def writable(overrides: str) -> str:

@@ -8,7 +8,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
-from pathfleet.core import sections, typed
+from pathfleet.core import proxmox_rules, sections, typed
 from pathfleet.core.config import properties
 from pathfleet.core.sections import Problem, Section
 from pathfleet.core.storage import volumes
@@ -25,16 +25,26 @@ SETTABLE: Final = ("content", "disable", "nodes", "saferemove")
 _REQUIRED: Final[Mapping[str, tuple[str, ...]]] = {
     "multipath": (), "lvm": ("vgname",), "iscsi": ("portal", "target")
 }  # fmt: skip
-_ID = re.compile(r"[a-z][a-z0-9\-_.]*[a-z0-9]", re.IGNORECASE | re.ASCII)
-_VOLUME = re.compile(r"([a-z][a-z0-9\-_.]*[a-z0-9]):(.+)", re.IGNORECASE | re.ASCII)
-_NODE = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9\-]*[a-zA-Z0-9])?", re.ASCII)
+_VOLUME = re.compile(rf"({proxmox_rules.STORAGE}):(.+)")
+#: Without a value, they are on.
+_SWITCHES: Final = frozenset((
+    "create-base-path", "create-subdirs", "disable", "fuse", "krbd", "managed-multipath", "mkdir", "nocow",
+    "nowritecache", "saferemove", "shared", "skip-cert-verification", "snapshot-as-volume-chain", "sparse",
+    "tagged_only",
+))  # fmt: skip
+#: The order of their parts has no meaning.
+_SETS: Final = ("bwlimit", "content", "content-dirs", "nodes", "portals", "prune-backups")
+#: The content that Proxmox VE writes for a storage without one, unless that is `images`.
+_USUAL_CONTENT: Final = {
+    **dict.fromkeys(("btrfs", "dir", "lvmthin", "zfspool"), "images,rootdir"),
+    **dict.fromkeys(("cephfs", "pbs"), "backup"),
+    "esxi": "import",
+}
 #: The names of volumes that are LUNs, by the type of their storage.
 _BASES: Final = {
     "iscsi": re.compile(r"\d+\.\d+\.\d+\.(dm-uuid-(part\d+-)?mpath-|scsi-)(?P<wwid>.+?)(-part\d+)?", re.ASCII),
     "nvmeof": re.compile(r"nvme-(?P<wwid>.+)"),
 }
-_PROXMOX_GROUP = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*[A-Za-z0-9]")
-_BETWEEN = re.compile(r"[;,\s\0]+", re.ASCII)
 
 # what a new value must look like; `(?!\n)`: a plain `$` also matches before a final line end
 _NEW_ID: Final = r"^[A-Za-z][A-Za-z0-9_.-]{0,61}[A-Za-z0-9]$(?!\n)"
@@ -106,7 +116,7 @@ def parse(text: str) -> Storages:
     problems = list(found.problems)
     known: list[Section] = []
     for section in found.sections:
-        if _ID.fullmatch(section.id):
+        if proxmox_rules.accepts("storage", section.id):
             known.append(section)
         else:
             problems.append(Problem(section.line, f"{section.id[:60]!r} is an invalid storage name"))
@@ -125,32 +135,44 @@ def parse(text: str) -> Storages:
 
 
 def _check(key: str, value: str | None) -> str:
-    if key in ("disable", "shared", "saferemove", "tagged_only", "managed-multipath"):
+    if key in _SWITCHES:
         value = "1" if value is None else value
         if value not in ("0", "1"):
             raise BadValue(key, value, "`0`, `1`")
     if value is None:
         raise BadValue(key, "", "a value")
-    if key == "nodes" and not all(_NODE.fullmatch(node) for node in _list(value)):
+    if key == "nodes" and not all(proxmox_rules.accepts("nodes", node) for node in sections.listed(value)):
         raise BadValue(key, value, "node names separated by commas")
     if key == "base" and volume(value) is None:
         raise BadValue(key, value, "a volume, STORAGE:NAME")
     return value
 
 
-def _list(value: str) -> list[str]:
-    return [word for word in _BETWEEN.split(value) if word]
+def meaning(kind: str, values: Mapping[str, str]) -> dict[str, object]:
+    """Return properties in a form that stays the same when Proxmox VE rewrites the file.
+
+    It shuffles lists, adds the default content, and drops `disable 0` and content that the type does not support.
+    """
+    found: dict[str, object] = {"type": kind}
+    for key, value in {"content": _USUAL_CONTENT.get(kind, "images"), **values}.items():
+        if key in _SETS:
+            parts = frozenset(sections.listed(value))
+            is_limited = key == "content" and kind in ("lvm", "lvmthin")
+            found[key] = parts & {*proxmox_rules.OF_LVM, "none"} if is_limited else parts
+        elif (key, value) != ("disable", "0"):
+            found[key] = value
+    return found
 
 
 def _storage(section: Section, values: dict[str, str]) -> Storage:
     return Storage(
         kind=section.kind,
         id=section.id,
-        nodes=frozenset(_list(values["nodes"])) if "nodes" in values else None,
+        nodes=frozenset(sections.listed(values["nodes"])) if "nodes" in values else None,
         disabled=values.get("disable") == "1",
         base=values.get("base"),
         vgname=values.get("vgname"),
-        content=frozenset(_list(values.get("content", ""))),
+        content=frozenset(sections.listed(values.get("content", ""))),
         properties=values,
     )
 
@@ -182,11 +204,13 @@ def add(text: str, kind: str, name: str, properties: Mapping[str, str]) -> str:
     return sections.parse(text, fold=True).add(kind, name, dict(properties), required=_REQUIRED[kind]).render()
 
 
-def check_for_proxmox(values: Mapping[str, str]) -> None:
-    """Raise BadValue for properties of an lvm storage that are valid elsewhere, but not on Proxmox VE."""
-    if (group := values.get("vgname")) and not _PROXMOX_GROUP.fullmatch(group):
-        raise BadValue("vgname", group, "on Proxmox VE, 2 or more letters and digits, with `-`, `_`, `.` between them")
-    if "none" in _list(values.get("content", "")):
+def check_for_proxmox(values: Mapping[str, str], name: str | None = None) -> None:
+    """Raise BadValue for a name or properties of an lvm storage that are valid elsewhere, but not on Proxmox VE."""
+    if name == proxmox_rules.LOCAL and "vgname" in values:
+        raise BadValue("storage", name, "on Proxmox VE, another name, because it always has this storage")
+    if "vgname" in values:
+        proxmox_rules.check("vgname", values["vgname"])
+    if not proxmox_rules.OF_LVM.issuperset(sections.listed(values.get("content", ""))):
         raise BadValue("content", values["content"], "on Proxmox VE, `images` and `rootdir`")
 
 

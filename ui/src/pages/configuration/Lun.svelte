@@ -55,7 +55,7 @@
     let digest = current.index?.digest ?? "";
     write = {
       title: t.removal(now?.["alias"] ?? wwid),
-      send: (how) => del("/cluster/multipath/wwid/{wwid}", { path: { wwid }, query: { digest, force, "dry-run": how["dry-run"], "no-canary": how["no-canary"], comment: how.comment ?? undefined } }),
+      send: (how) => del("/cluster/multipath/wwid/{wwid}", { path: { wwid }, query: { digest, force, renames: how.renames, "dry-run": how["dry-run"], "no-canary": how["no-canary"], comment: how.comment ?? undefined } }),
       made: () => digest,
       now: () => current.index?.digest ?? "",
       rebase: () => ((digest = current.index?.digest ?? ""), true),

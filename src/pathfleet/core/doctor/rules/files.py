@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import groupby
 
 from msgspec.structs import replace
 
@@ -282,9 +283,12 @@ def settings_ignored_by_proxmox(examined: Examined) -> Iterator[Match]:
     defaults = [name for name, value in examined.configuration.defaults.items() if kept.get(name) != value]
     if defaults:
         yield Match("cluster", "cluster", f"defaults: {listed(defaults)}")
-    for wwid, values in examined.configuration.wwids.items():
-        if other := [name for name in values if name not in proxmox.OF_LUNS]:
-            yield Match("lun", wwid, listed(other))
+    for wwid, found in groupby(proxmox.ignored(examined.configuration.wwids), lambda each: each.wwid):
+        # of the properties that it has, only the value is the trouble
+        shown = (
+            f"{each.name} {each.value}" if each.name in (*proxmox.OF_LUNS, "wwid") else each.name for each in found
+        )
+        yield Match("lun", wwid, listed(shown))
 
 
 @rule(
