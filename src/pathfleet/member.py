@@ -25,6 +25,7 @@ from pathfleet.cluster.accept import end_with_problems
 from pathfleet.cluster.access import Access, new_secret
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.fabric_notes import keep_ids
+from pathfleet.cluster.forgotten import end_with_returns
 from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import end_expired
@@ -111,6 +112,8 @@ class Member:
             "fabric-ids": partial(keep_ids, store, live),
             "maintenance": partial(end_expired, store, live),
         }
+        if store.is_proxmox:
+            duties["forgotten"] = partial(end_with_returns, store, live)
         on_store: dict[str, Body] = {"live": live.run, **duties}
         record: Body = recorder.run
         if holders:

@@ -18,6 +18,7 @@ import pytest
 from pathfleet import __version__
 from pathfleet.cli import pathfleet
 from pathfleet.cluster import access, store_files
+from pathfleet.core import forgotten
 from pathfleet.core.alerts import record as alerts
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
@@ -157,6 +158,7 @@ class Site:
             ran = self.types(line)
             assert ran.code == 0, (line, ran)
         self.put(renames.FILE, renames.encode({"pve1": {self.lun: ("mpatha", "old")}}))
+        self.put(forgotten.FILE, forgotten.encode({"former": 1}))
         shutil.copy("cluster.db", "whole.db")
 
     def reset(self, line=""):

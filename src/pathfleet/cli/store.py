@@ -16,14 +16,15 @@ from pathfleet import saved
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.config_change import no_canary_option, print_changes, print_step, print_text, warn
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import backup, config_record, restore, store_files
+from pathfleet.cluster import backup, config_record, forgotten, restore, store_files
 from pathfleet.cluster.author import written_by
 from pathfleet.cluster.check import check
 from pathfleet.cluster.config_effects import Changed
 from pathfleet.core import typed
 from pathfleet.core.fabric import notes, windows
 from pathfleet.errors import NotFound, Refused
-from pathfleet.store import Store, checked_file, not_a_member, open_store, still_online
+from pathfleet.settings import Settings
+from pathfleet.store import Member, Store, checked_file, not_a_member, open_store, still_online
 
 _AFTER_REPAIR = {
     windows.FILE: "open maintenance windows are forgotten; start them again before anyone takes out another part",
@@ -179,17 +180,17 @@ def show_(ctx: click.Context, name: str) -> None:
 def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool) -> None:
     """Remove a node that is gone for good from the store.
 
-    Refused while it is online. Should its agent run again, it is there again. On Proxmox VE, which has its own list of
-    nodes, `pvecm delnode NODE` does this. Exit code: 0, or 69.
+    Refused while its agent runs. Should its agent run again, it is there again. On Proxmox VE, the node stays in the
+    cluster, and only its agent is forgotten. Exit code: 0, or 69.
     """
 
     async def work(opened: Store) -> str:
         members = (await opened.members()).nodes
         name = typed.node(node, members)
-        if opened.is_proxmox:
-            raise Refused(f"Proxmox VE manages the list of nodes; run `pvecm delnode {shlex.quote(name)}`")
         if name not in members:
             raise not_a_member(name, typed.hint(name, members))
+        if opened.is_proxmox:
+            return await _forget_agent(opened, name, members[name], local.settings(ctx), dry_run=dry_run, yes=yes)
         if members[name].online:
             raise still_online(name)
         if dry_run:
@@ -200,6 +201,25 @@ def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool) -> None:
         return f"removed node {name}; it returns if its agent starts again"
 
     render.print_line(local.in_store(ctx, work, writing=not dry_run))
+
+
+async def _forget_agent(
+    opened: Store, name: str, member: Member, current: Settings, *, dry_run: bool, yes: bool
+) -> str:
+    """Forget the agent of a Proxmox VE node, and return the result in words."""
+    if name != current.node or current.api_socket_file.exists():  # an agent removes its socket when it stops
+        await forgotten.refuse_reporting(opened, name, member, int(time.time()))
+    effect = (
+        f"Its paths and guests are not seen. While {name} is online, `impact` cannot tell for parts that it may use."
+        if member.online is not False
+        else f"If it is gone for good, also run `pvecm delnode {shlex.quote(name)}`."
+    )
+    if dry_run:
+        return f"would forget the agent of node {name}; nothing was changed. {effect}"
+    confirm.ask(render.clean(f"Forget the agent of node {name}? {effect}"), yes=yes)
+    async with config_record.noted(opened, f"forgot the agent of node {name}"):
+        await forgotten.forget(opened, name, int(time.time()))
+    return f"forgot the agent of node {name} until it reports again. {effect}"
 
 
 def _print(url: str, rows: list[tuple[str, str, str, str]]) -> None:

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, config_record, rollout_state
+from pathfleet.cluster import config, config_record, forgotten, rollout_state
 from pathfleet.cluster.config_plan import Current
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
@@ -91,20 +91,21 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
     `applied`, because scripts wait for that at the end of a rollout, and `reason` tells if they differ.
     """
     current, known = await config.read(store), await rollout_state.read(store)
-    members = await store.members()
-    values = await (
-        store.values_of(members.nodes, applied.KEY) if isinstance(store, LargeStore) else store.all_values()
+    members = (await store.members()).nodes
+    values: Mapping[str, Mapping[str, bytes]] = await (
+        store.values_of(members, applied.KEY) if isinstance(store, LargeStore) else store.all_values()
     )
+    members, values = await forgotten.current(store, members, values)
     now, digest = int(time.time()), current.wanted_digest
     changed = await _changed_at(store) if current.by_proxmox else 0
 
     def row(name: str) -> NodeDrift:
-        member, of_node = members.nodes.get(name, Member(online=False)), values.get(name, {})
+        member, of_node = members.get(name, Member(online=False)), values.get(name, {})
         if current.by_proxmox:
             return _row_by_proxmox(name, member, of_node, now, changed)
         return _row(name, member, of_node, digest, now)
 
-    rows = {name: row(name) for name in typed.in_order({*members.nodes, *values})}
+    rows = {name: row(name) for name in typed.in_order({*members, *values})}
     rows = rows if current.by_proxmox else _with_waits(rows, known, digest)
     if ask is not None and not (briefly and (len(rows) > _BRIEFLY or not (digest or current.by_proxmox))):
         which = [name for name, row in rows.items() if row.state is Standing.APPLIED or not briefly]

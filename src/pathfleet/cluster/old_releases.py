@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Final
 
+from pathfleet.cluster import forgotten
 from pathfleet.core.config import applied
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.config.properties import POLICY
@@ -48,7 +49,7 @@ async def refuse_unread(store: Store, names: Collection[str]) -> None:
 
 async def why_unread(store: Store, since: str) -> str | None:
     """Return the members that may be older than a release with the remedy, None without any. Raises StoreError."""
-    members, values = (await store.members()).nodes, await store.all_values()
+    members, values = await forgotten.current(store, (await store.members()).nodes, await store.all_values())
     doubts = {name: _doubt(member, values.get(name, {}), since) for name, member in members.items()}
     if told := [f"{name} {doubt}" for name, doubt in doubts.items() if doubt is not None]:
         return (

@@ -7,6 +7,7 @@ import operator
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from pathfleet.core import forgotten
 from pathfleet.core.config import configuration
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes, windows
@@ -23,6 +24,7 @@ FILES: Final = (
     mutes.FILE,
     notes.FILE,
     windows.FILE,
+    forgotten.FILE,
 )
 _PROBLEMS_SHOWN = 10
 
@@ -42,11 +44,13 @@ class ClusterFiles:
         self.mutes: tuple[mutes.Mute, ...] = ()
         self.mutes_trouble: str | None = None
         self.defect: str | None = None
+        self.forgotten: forgotten.Forgotten = {}
         self._by_proxmox = False
         self._reported: tuple[tuple[proxmox.Lun, ...], ...] = ()
 
     def take(self, files: Mapping[str, bytes]) -> Expectations:
         """Take all of FILES that exist. Return where LUNs are expected."""
+        self.forgotten = forgotten.salvage(files.get(forgotten.FILE))
         try:
             self.mutes, self.mutes_trouble = mutes.decode(files.get(mutes.FILE)), None
         except Malformed as error:

@@ -20,13 +20,14 @@ from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Problem, Unchecked, in_turn, judged, problems, unchecked
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.forgotten import is_forgotten
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.change import CausesChange, CellChange, LunChange, Matrix, WarningsChange
 from pathfleet.core.matrix.change import Change as MatrixChange
 from pathfleet.core.matrix.clock import WrongClock, wrong_clock
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.matrix import Cell, Document, NodeRow, State
-from pathfleet.core.report import proxmox
+from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
 
@@ -91,13 +92,15 @@ class View:
     `online` has all members, each with None if its state is unknown. A node in `captured` is judged at that time
     (epoch seconds), so its values never become stale. `followed` is the status of a view that has watched the same
     cluster for longer: its causes count, and what it knows about the store and a rollout. `own` is the node whose
-    clock gives the time. `captures` has the nodes of an audit.
+    clock gives the time. `captures` has the nodes of an audit. `forgotten` has the members whose agent was removed,
+    as `online` does.
     """
 
     def __init__(self, own: str | None = None) -> None:
         self._own = own
         self._clock: WrongClock | None = None
         self.online: Mapping[str, bool | None] = {}
+        self.forgotten: Mapping[str, bool | None] = {}
         self.source = Source()
         self.captured: Mapping[str, int] = {}
         self.captures: Mapping[str, Captured] | None = None
@@ -156,7 +159,10 @@ class View:
 
     def update(self, now: float, nodes: Iterable[str] | None = None) -> list[Change]:
         """Judge all nodes at `now`, or only these `nodes`. Return the changes of matrix and causes."""
-        known, columns = {*self.online, *self._published}, self.matrix.columns
+        if (gone := self._forgotten()) != self.forgotten:
+            self.forgotten, self._problems_for, nodes = gone, None, None
+        unseen = {node for node, online in gone.items() if not (online and self._published_by(node).proxmox)}
+        known, columns = {*self.online, *self._published} - unseen, self.matrix.columns
         judged = [self._column(node, int(now)) for node in sorted(known if nodes is None else known & {*nodes})]
         clock = wrong_clock(self._own, {**columns, **{each.node: each for each in judged}}.values(), int(now))
         if clock != self._clock:
@@ -168,7 +174,9 @@ class View:
         if (expected := self.files.follow(columns.values())) is not None:
             changes += self.matrix.expect(expected)
         is_lost = bool(self.source.troubles) or not self.source.quorate
-        began, ended = self.fabric.follow(columns, now, is_first=not self.source.is_complete, is_store_lost=is_lost)
+        self.fabric.forgotten = gone
+        of_san = {node: each for node, each in columns.items() if node not in gone} if gone else columns
+        began, ended = self.fabric.follow(of_san, now, is_first=not self.source.is_complete, is_store_lost=is_lost)
         changes += [CausesChange(began, ended)] if began or ended else []
         before, self._warnings = self._warnings, (*self.source.troubles, *self.files.problems)
         changes += [WarningsChange(self._warnings)] if self._warnings != before else []
@@ -176,8 +184,26 @@ class View:
             self._notice(change)
         return [*changes]
 
+    def _forgotten(self) -> dict[str, bool | None]:
+        nodes = self.files.forgotten
+        infos = {node: self._published.get(node, _NOTHING).info for node in nodes if node in self.online}
+        return {
+            node: self.online[node]
+            for node, info in infos.items()
+            if is_forgotten(node, nodes, info.time if info else 0)
+        }
+
+    def _published_by(self, node: str) -> Published:
+        """Return the values of a node. Of a forgotten one, only those of Proxmox VE count."""
+        found = self._published.get(node, _NOTHING)
+        if node not in self.forgotten:
+            return found
+        values = {key: each for key, each in found.values.items() if key == report.KEY and found.proxmox}
+        theirs, before = Published(proxmox=found.proxmox, values=values), self.matrix.columns.get(node)
+        return before.published if before and before.published == theirs else theirs
+
     def _column(self, node: str, now: int) -> Column:
-        online, published = self.online.get(node, False), self._published.get(node, _NOTHING)
+        online, published = self.online.get(node, False), self._published_by(node)
         if node == self.source.unaccepted:
             published = replace(published, trouble=column.UNACCEPTED)
         before, now = self.matrix.columns.get(node), self.captured.get(node, now)
@@ -234,6 +260,7 @@ class View:
             planned=self.fabric.planned,
             weaknesses=self.fabric.weaknesses,
             captures=self.captures,
+            forgotten=tuple(sorted(self.forgotten)),
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:

@@ -182,6 +182,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     captures: Mapping[str, Captured] | None = None
     #: While a node examines itself, its last result.
     earlier: Examination | None = None
+    #: The members of a Proxmox VE cluster whose agent was removed.
+    forgotten: tuple[str, ...] = ()
 
     @cached_property
     def results(self) -> Mapping[str, Examination]:

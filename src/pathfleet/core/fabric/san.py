@@ -54,6 +54,8 @@ class Fabric:
         #: The stored maintenance windows, and why they are unknown.
         self.windows: tuple[Window, ...] = ()
         self.windows_trouble: str | None = None
+        #: Members without a column because their agent was removed, each with whether it is online.
+        self.forgotten: Mapping[str, bool | None] = {}
         self._placed: tuple[Window, ...] = ()
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
@@ -156,7 +158,18 @@ class Fabric:
         if self.windows_trouble:
             raise Malformed(self.windows_trouble)
         ended = (maintenance.entry(each) for each in reversed(self._placed) if each.ended is not None)
-        return [*self.planned.windows, *ended]
+        found = [*self.planned.windows, *ended]
+        return [replace(each, warnings=unseen) for each in found] if (unseen := self._unseen) else found
+
+    @property
+    def _unseen(self) -> tuple[str, ...]:
+        """What each answer leaves out, in words."""
+        return tuple(f"{node} is forgotten, so its paths and guests are not seen" for node in in_order(self.forgotten))
+
+    @property
+    def _in_doubt(self) -> tuple[str, ...]:
+        """The nodes that may depend on any shared part."""
+        return (*self.unknown, *(node for node, online in self.forgotten.items() if online is not False))
 
     @property
     def stored_notes(self) -> Notes:
@@ -255,7 +268,7 @@ class Fabric:
         if not with_answers:
             return found
         parts = [part for part in self._graph.parts.values() if part.kind not in ("connection", "access")]
-        told = answers(self._graph, parts, seen.causes, found.unknown)
+        told = answers(self._graph, parts, seen.causes, self._in_doubt)
         doubted = {*told} if self.windows_trouble else self._silent().endangering(parts)
         doubted |= {part.id for part in parts if self.trouble and not part.node}
         told |= {part: "cannot-tell" for part in doubted if told[part] != "no"}
@@ -268,10 +281,10 @@ class Fabric:
     def impact(self, components: Iterable[str]) -> Impact:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
-        found = impact(self._graph, parts, self._seen.causes if self._seen else (), self.unknown)
+        found = impact(self._graph, parts, self._seen.causes if self._seen else (), self._in_doubt)
         found = self._silent().doubted(with_users(found, self.names.users), parts)
         unheard = self.guests(part.id for part in parts if part.kind == "node" and part.name in self.unknown)
-        found = replace(found, limits=(*(f"{text}." for text in unheard), *found.limits))
+        found = replace(found, limits=(*(f"{text}." for text in (*unheard, *self._unseen)), *found.limits))
         if self.windows_trouble and found.is_safe:
             found = replace(found, answer="cannot-tell", reason=self.windows_trouble)
         if self.trouble and found.is_safe and not all(part.node for part in parts):  # ids may mean other parts

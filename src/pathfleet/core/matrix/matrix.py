@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
 from typing import TYPE_CHECKING
@@ -192,7 +193,10 @@ def _of_proxmox(column: Column) -> Iterator[str]:
     """Yield warnings about a node on which Proxmox VE configures multipath."""
     theirs = column.published.proxmox
     if column.by_proxmox and column.published.info:
-        yield "its agent of pathfleet has stopped reporting; see `systemctl status pathfleet-agent` there"
+        yield (
+            "its agent of pathfleet has stopped reporting; see `systemctl status pathfleet-agent` there, or if it was"
+            f" removed, run `pathfleet store forget {shlex.quote(column.node)}`"
+        )
     if theirs and theirs.published.apply_error and column.proxmox_is_current:
         why = " ".join(theirs.published.apply_error.split())
         yield f"Proxmox VE has not applied its multipath configuration: {reason.shortened(why)}"

@@ -160,6 +160,19 @@ def node_without_agent(examined: Examined) -> Iterator[Match]:
 
 
 @rule(
+    "node-forgotten",
+    "info",
+    "The node is in the cluster, but an admin had its agent forgotten. Its paths and guests are not seen.",
+    "If NODE uses the SAN, install pathfleet there. If it is gone for good, run `pvecm delnode NODE`.",
+    title="pathfleet does not see {nodes}",
+    action="install pathfleet there",
+)
+def node_forgotten(examined: Examined) -> Iterator[Match]:
+    for node in examined.forgotten:
+        yield on_node(node, "the node is forgotten until an agent reports it again")
+
+
+@rule(
     "clock-skew",
     "warning",
     "The clock of the node differs from the others, so the ages of reports are wrong.",

@@ -1,0 +1,95 @@
+"""Forget the agent of a Proxmox VE node, which stays in the cluster, and end that when an agent reports it again."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Mapping
+from typing import Final
+
+from pathfleet.cluster.live import Live
+from pathfleet.core import forgotten
+from pathfleet.core.report import proxmox, report
+from pathfleet.core.wire import STALE
+from pathfleet.errors import Busy, PathfleetError
+from pathfleet.store import Member, Store, change_file
+
+log = logging.getLogger(__name__)
+
+_RETURN_SECONDS: Final = 5.0
+
+
+async def refuse_reporting(store: Store, name: str, member: Member, now: int) -> None:
+    """Raise Busy if the agent of another node may still run; StoreError."""
+    age = now - forgotten.last_report(await store.values(name))
+    if member.online is not False and abs(age) <= STALE:
+        raise Busy(
+            f"the agent of node {name} reported {max(age, 0)} s ago; remove pathfleet there, and try again {STALE} s"
+            " after its last report"
+        )
+
+
+async def forget(store: Store, name: str, now: int) -> None:
+    """Ignore what pathfleet has reported from a node. This node also clears it. Raises StoreError, Malformed."""
+    members, values = (await store.members()).nodes, await store.values(name)
+    until = max(now, forgotten.last_report(values))
+
+    def change(content: bytes | None) -> bytes | None:
+        known = {node: time for node, time in forgotten.decode(content).items() if node in members}
+        return forgotten.encode({**known, name: until})
+
+    await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
+    if name == store.node:  # then older releases lose them too
+        for key in values.keys() - _of_proxmox(values).keys():
+            await store.clear(key)
+
+
+async def current(
+    store: Store, members: Mapping[str, Member], values: Mapping[str, Mapping[str, bytes]]
+) -> tuple[Mapping[str, Member], Mapping[str, Mapping[str, bytes]]]:
+    """Return members and values without what is forgotten. Raises StoreError.
+
+    A forgotten node stays while it is online and Proxmox VE reports it.
+    """
+    file = await store.read(forgotten.FILE) if store.is_proxmox else None
+    nodes, members, values = forgotten.salvage(file.content if file else None), dict(members), dict(values)
+    for name in nodes:
+        if forgotten.is_forgotten(name, nodes, forgotten.last_report(values.get(name, {}))):
+            values[name] = _of_proxmox(values.get(name, {}))
+            if not (values[name] and name in members and members[name].online):
+                del values[name]
+                members.pop(name, None)
+    return members, values
+
+
+def _of_proxmox(values: Mapping[str, bytes]) -> dict[str, bytes]:
+    return {report.KEY: values[report.KEY]} if proxmox.wrote(values.get(report.KEY, b"")) else {}
+
+
+async def end_with_returns(store: Store, live: Live) -> None:
+    """Take nodes whose agent runs again out of the file, until cancelled. An error is logged once."""
+    logged = ""
+    while True:
+        await asyncio.sleep(_RETURN_SECONDS)
+        try:
+            await end_returned(store, live)
+        except PathfleetError as error:
+            if str(error) != logged:
+                log.warning("node-still-forgotten error=%s", error)
+            logged = str(error)
+
+
+async def end_returned(store: Store, live: Live) -> None:
+    """Take this node out of the file, and others with newer reports, whose agent may be of an older release."""
+    back = {
+        name: time
+        for name, time in live.files.forgotten.items()
+        if name == store.node or (name in live.view.online and name not in live.view.forgotten)
+    }
+
+    def change(content: bytes | None) -> bytes | None:
+        return forgotten.encode(dict(forgotten.decode(content).items() - back.items()))
+
+    if back and live.ready and not live.outage:
+        await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
+        await live.refresh()
