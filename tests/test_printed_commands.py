@@ -8,6 +8,7 @@ SOURCE = Path(__file__).parents[1] / "src/pathfleet"
 OPEN_COMMAND = re.compile(r"`(pathfleet|multipathd?|dmsetup|wipefs|chmod|chown|mv|rm|[lp]v[a-z]+|vg[a-z]+) [^`]*\Z")
 #: Words of pathfleet itself, and names that were checked or quoted before.
 PLAIN = {
+    ("api/forward.py", "rule"),
     ("cluster/maintenance.py", "other.id"),
     ("core/fabric/maintenance.py", "number"),
     ("cli/overview.py", "option"),

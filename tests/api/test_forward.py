@@ -2,18 +2,24 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import socket
 import ssl
+import time
 from asyncio import StreamReader, StreamWriter
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from pathfleet.api import forward
+from pathfleet.cluster import doctor
 from pathfleet.cluster.access import secret_for
+from pathfleet.core.facts import NodeFacts
 from pathfleet.core.paths.listing import Answer
+from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.store import File
 from pathfleet.system import certificates
@@ -247,6 +253,7 @@ async def test_a_late_response_is_a_gateway_timeout(behaviour: Behaviour, identi
         late = await here.get("/nodes/b/disks/multipath")
         assert late.status_code == 504
         assert "within 0.5 s" in late.json()["message"]
+        assert "firewall" not in late.json()["message"]
 
 
 async def test_a_node_that_has_not_read_the_new_secret_is_unreachable(identities: list[Identity]) -> None:
@@ -277,6 +284,46 @@ async def test_a_closed_port_is_unreachable() -> None:
     status, message = await _refused(info(api="https://127.0.0.1:1", certificate="00"))
     assert status == 503
     assert "cannot reach node b at https://127.0.0.1:1" in message
+    assert "check that pathfleet-agent runs there; if it does, a firewall probably blocks port 1:" in message
+
+
+@contextmanager
+def dropping() -> Iterator[int]:
+    """Give a port that ignores connections as a firewall does, because its backlog is full."""
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as server, socket.create_connection(server.getsockname()):
+        yield server.getsockname()[1]
+
+
+@pytest.mark.parametrize(
+    ("on_proxmox", "other", "rule"),
+    [
+        (True, "127.0.0.9", "--type in --action ACCEPT --proto tcp --dport PORT --source 127.0.0.0/24 --enable 1`"),
+        (True, "127.0.3.9", "--dport PORT --source 127.0.0.0/22 "),
+        (True, "127.9.0.1", "--dport PORT --source NETWORK_OF_THE_NODES "),
+        (False, "127.0.0.9", "--add-port=PORT/tcp && firewall-cmd --reload` or `ufw allow PORT/tcp` there"),
+    ],
+)
+async def test_a_dropped_connection_names_the_rule(other: str, rule: str, *, on_proxmox: bool) -> None:
+    with dropping() as port:
+        nodes = {"b": "127.0.0.1", "c": other}
+        said = {name: Speech(info=info(api=f"https://{ip}:{port}", certificate="00")) for name, ip in nodes.items()}
+        async with site(said, deadline_seconds=0.3) as here:
+            here.store.is_proxmox = on_proxmox
+            await here.live.refresh()
+            late = await here.get("/nodes/b/disks/multipath")
+            unexamined = await doctor.of_cluster(here.store, partial(_facts, here), time.time, here.live)
+    assert late.status_code == 504
+    assert (
+        f"accepted no connection within 0.3 s; if the node is up, a firewall probably blocks port {port}" in late.text
+    )
+    assert rule.replace("PORT", str(port)) in late.json()["message"]
+    assert [each.why for each in unexamined.unexamined if each.node == "b"] == [late.json()["message"]]
+
+
+async def _facts(here: Site, node: str) -> NodeFacts:
+    if node != "b":
+        return NodeFacts(node, int(time.time()), Daemon.RUNNING)
+    return await here.service.peers.ask(node, ("nodes", node, "doctor", "facts"), NodeFacts)
 
 
 async def test_a_node_without_an_api_is_unreachable() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import ssl
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, Generic, TypeVar
 from urllib.parse import quote, urlencode
@@ -17,6 +17,8 @@ from pathfleet.errors import Malformed, Unreachable
 
 T = TypeVar("T")
 
+#: Linux repeats an unanswered SYN four times or more within this time.
+_CONNECT_SECONDS: Final = 16.0
 #: How Python begins the text of an OSError.
 _NUMBER: Final = re.compile(r"\[Errno -?[0-9]+\] ")
 
@@ -46,7 +48,7 @@ def transport_errors() -> tuple[type[Exception], ...]:
 class Agent(Struct, frozen=True):
     """An agent, by the URL of its API or by its unix socket. `name` and `remedy` are for errors.
 
-    `limit` is the largest response in bytes.
+    `limit` is the largest response in bytes. `firewall` returns what to do if a firewall blocks the port.
     """
 
     name: str
@@ -55,6 +57,7 @@ class Agent(Struct, frozen=True):
     base: str = "http://agent"
     tls: ssl.SSLContext | bool = False
     socket: Path | None = None
+    firewall: Callable[[], str] | None = None
 
     async def ask(
         self,
@@ -72,16 +75,30 @@ class Agent(Struct, frozen=True):
         """
         url = self.base + "/api2/json" + "".join("/" + quote(part, safe="") for part in path)
         url += f"?{urlencode(query, doseq=True)}" if query else ""
+        firewall, until = self.firewall, asyncio.get_running_loop().time() + deadline_seconds
+        first_seconds = min(deadline_seconds, _CONNECT_SECONDS) if firewall else deadline_seconds
+
+        async def trace(event: str, _: object) -> None:
+            nonlocal firewall
+            if event == "connection.connect_tcp.complete" and not limit.expired():
+                firewall = None
+                limit.reschedule(until)
+
         try:
-            async with asyncio.timeout(deadline_seconds):
-                status, body = await self._exchange(url, content, headers)
+            async with asyncio.timeout(first_seconds) as limit:
+                status, body = await self._exchange(url, content, headers, trace)
         except TimeoutError:
+            if firewall:  # the kernel accepts connections even for an agent that hangs
+                raise NoAnswerInTime(
+                    f"{self.name} accepted no connection within {first_seconds:.3g} s; if the node is up, {firewall()}"
+                ) from None
             raise NoAnswerInTime(
                 f"{self.name} did not respond within {deadline_seconds:.3g} s; {self.remedy}"
             ) from None
         except transport_errors() as error:
             why = _NUMBER.sub("", str(error)) or type(error).__name__
-            raise Unreachable(f"cannot reach {self.name}: {why}; {self.remedy}") from error
+            remedy = f"{self.remedy}; if it does, {firewall()}" if firewall else self.remedy
+            raise Unreachable(f"cannot reach {self.name}: {why}; {remedy}") from error
         try:
             if status != 200:
                 return status, msgspec.json.decode(body, type=Failure)
@@ -90,7 +107,9 @@ class Agent(Struct, frozen=True):
             raise Malformed(f"{self.name} returned invalid data (status {status}): {error}") from error
         return status, reply.data
 
-    async def _exchange(self, url: str, content: bytes | None, headers: Mapping[str, str]) -> tuple[int, bytes]:
+    async def _exchange(
+        self, url: str, content: bytes | None, headers: Mapping[str, str], trace: object
+    ) -> tuple[int, bytes]:
         import httpx2  # noqa: PLC0415 - see `transport_errors`
 
         method = "GET" if content is None else "POST"
@@ -99,7 +118,7 @@ class Agent(Struct, frozen=True):
         # Ignore the environment: a proxy must not receive a node's secret.
         async with (
             httpx2.AsyncClient(transport=transport, trust_env=False, timeout=None) as client,
-            client.stream(method, url, headers=headers, content=content) as response,
+            client.stream(method, url, headers=headers, content=content, extensions={"trace": trace}) as response,
         ):
             if "content-encoding" in response.headers:
                 raise Malformed(f"{self.name} returned an unexpected encoding")

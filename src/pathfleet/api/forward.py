@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import hashlib
 import ssl
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from functools import partial
+from ipaddress import ip_network
 from typing import Final, TypeVar
 
 from pathfleet.api.exchange import Agent, Failure
@@ -30,6 +32,8 @@ ROLE_HEADER: Final = "X-Pathfleet-Role"
 CLIENT_HEADER: Final = "X-Pathfleet-Client"
 
 _MESSAGE_LIMIT: Final = 1000
+#: By IP version, the lengths that the prefix of a cluster's network can have, the usual one first.
+_PREFIXES: Final = {4: range(24, 15, -1), 6: range(64, 47, -1)}
 
 
 class Refusal(Unreachable, code="peer-cannot-tell"):
@@ -102,7 +106,8 @@ class Peers:
         an unknown node or object, Unreachable, and Malformed for invalid data.
         """
         base, tls = self._way_to(node, may_be_offline=may_be_offline)
-        agent = Agent(f"node {node} at {base}", "check that pathfleet-agent runs there", ANSWER_LIMIT, base, tls)
+        remedy, firewall = "check that pathfleet-agent runs there", partial(self._firewall, base)
+        agent = Agent(f"node {node} at {base}", remedy, ANSWER_LIMIT, base, tls, firewall=firewall)
         headers = {"Authorization": self.identity(node), ROLE_HEADER: role.value}
         seconds = deadline_seconds or self._deadline_seconds
         status, found = await agent.ask(path, kind, deadline_seconds=seconds, content=content, headers=headers)
@@ -110,9 +115,27 @@ class Peers:
             raise _error(node, status, found)
         return found
 
+    def _firewall(self, base: str) -> str:
+        """Return the rule that lets all nodes reach the port of an address."""
+        port = Endpoint.parse(base.partition("://")[2]).port
+        if self._live.view.source.on_proxmox:
+            infos = (each.published.info for each in self._live.columns.values())
+            # the ipset `management` and the alias `local_network` are invalid in a rule unless an admin defined them
+            source = _network_of(info.api for info in infos if info and info.api) or "NETWORK_OF_THE_NODES"
+            rule = f"--type in --action ACCEPT --proto tcp --dport {port} --source {source} --enable 1"
+            command = f"run `pvesh create /cluster/firewall/rules {rule}`"
+        else:
+            firewalld = f"firewall-cmd --permanent --add-port={port}/tcp && firewall-cmd --reload"
+            command = f"run `{firewalld}` or `ufw allow {port}/tcp` there"
+        return f"a firewall probably blocks port {port}: {command}"
+
     def _way_to(self, node: str, *, may_be_offline: bool) -> tuple[str, ssl.SSLContext | bool]:
         """Return the node's address and its TLS context. Raises NotFound, Unreachable."""
         column = self._live.columns.get(node)
+        if node in self._live.view.forgotten:
+            raise Unreachable(
+                f"node {node} is forgotten, so its paths and guests are not seen; install pathfleet there"
+            )
         if column is None:
             hint = typed.hint(node, self._live.columns)
             raise NotFound(f"no node {node!r} in this cluster{hint}; GET /nodes lists them")
@@ -133,6 +156,18 @@ class Peers:
                 f"node {node} has pathfleet {info.versions.pathfleet}, which is too old for this request: upgrade it"
             )
         return trusted(node, info, info.api)
+
+
+def _network_of(apis: Iterable[str]) -> str | None:
+    """Return the network that has all these addresses, None if they are names or far apart."""
+    try:
+        found = [Endpoint.parse(api.partition("://")[2]).ip for api in apis]
+    except ValueError:
+        return None
+    if not found or found[0] is None:
+        return None
+    networks = (ip_network((found[0], length), strict=False) for length in _PREFIXES[found[0].version])
+    return next((str(network) for network in networks if all(ip and ip in network for ip in found)), None)
 
 
 def trusted(node: str, info: PublishedNodeInfo, api: str) -> tuple[str, ssl.SSLContext | bool]:
