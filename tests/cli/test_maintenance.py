@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from pathfleet.store.sqlite import SQLiteStore
 from tests.cli.test_causes import SWITCH, Cluster
 
 WORK = ("--for", "2h", "--reason", "firmware")
@@ -25,6 +26,33 @@ async def test_an_unsafe_start_needs_force(cluster):
     forced = json.loads((await cluster.ask("maintenance", "start", "fabric:B", *WORK, "--force", "-o", "json")).out)
     assert (forced["impact"]["answer"], forced["window"]["forced"]) == ("no", True)
     assert "several are open" in (await cluster.ask("maintenance", "end")).err
+
+
+@pytest.mark.parametrize(
+    ("resources", "status", "steps"),
+    [
+        (b"vm: 100\n\tstate started\n", b'{"node_request":{"pve1":{"maintenance":1},"pve3":{}}}', ["enable"]),
+        (b"ct: 101\n", b'{"node_request":{"pve3":{"maintenance":1}}}', ["disable"]),
+        (b"vm: 100\n", b"{", ["enable", "disable"]),
+        (b"# vm: 100\n", b"{}", []),
+    ],
+)
+async def test_the_window_of_a_node_names_the_steps_for_ha(
+    cluster, tmp_path, monkeypatch, *, resources, status, steps
+):
+    monkeypatch.setattr(SQLiteStore, "is_proxmox", True)
+    async with SQLiteStore(tmp_path / "cluster.db", node="pve1") as store:
+        await store.swap("ha/resources.cfg", resources, None)
+        await store.swap("ha/manager_status", status, None)
+    assert "ha-manager" not in (await cluster.ask("maintenance", "start", "fabric:A", *WORK, "--dry-run")).err
+    started = await cluster.ask("maintenance", "start", "pve3", *WORK)
+    early = await cluster.ask("maintenance", "end", "--expect-outage", "--timeout", "0")
+    waited = await cluster.ask("maintenance", "wait", "--steady", "0")
+    ended = await cluster.ask("maintenance", "end", "--steady", "0")
+    assert [each.code for each in (started, early, waited, ended)] == [0, 2, 0, 0]
+    assert "ha-manager" not in early.out + waited.out
+    said = {"enable": started.err, "disable": ended.out}
+    assert [verb for verb in said if f"`ha-manager crm-command node-maintenance {verb} pve3`" in said[verb]] == steps
 
 
 async def test_the_reason_of_a_window_is_only_in_notes(cluster):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, TypeVar
 
 import click
@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from pathfleet.cli import causes, confirm, impact, local, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import in_use, live
+from pathfleet.cluster import ha, in_use, live
 from pathfleet.cluster import maintenance as windows
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import Started
@@ -99,7 +99,8 @@ def start(
         render.print_lines(impact.lines(impact.with_use(found.impact, san, current), san))
         covers = f"covers {listed(found.ports, _PORTS_NAMED)}" if found.ports else "covers no known port"
         render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
-    _warn(*(() if no_guests else found.guests), *found.warnings)
+    of_ha = _of_ha(ctx, ha.before_work, found.impact.components)
+    _warn(*(() if no_guests else found.guests), *found.warnings, *of_ha)
 
     async def work(store: Store) -> Started:
         return await windows.start(store, Live(store), parts, seconds, reason, force=force, no_guests=no_guests)
@@ -107,6 +108,7 @@ def start(
     if not (found.refusal(force=force, no_guests=no_guests) or dry_run):
         confirm.ask("Start the maintenance?", yes=yes, output=output)
         found = local.in_store(ctx, work)
+    found = replace(found, warnings=(*found.warnings, *of_ha))
     refusal = found.refusal(force=force, no_guests=no_guests)
     if new := found.window:
         _warn(*(each for each in found.guests if each not in told.guests))
@@ -118,6 +120,18 @@ def start(
     if no_guests and found.guests and answer != "no":
         answer = "no" if machines or san.has_guests(found.impact.components) else "cannot-tell"
     ctx.exit(impact.EXIT[answer] if refusal else 0)
+
+
+def _of_ha(
+    ctx: click.Context, steps: Callable[[Store, Sequence[str]], Awaitable[list[str]]], components: Sequence[str]
+) -> list[str]:
+    """Return the steps that the HA manager of Proxmox VE needs for the nodes among these parts."""
+    if not any(name.startswith("node:") for name in components):
+        return []
+    try:
+        return local.in_store(ctx, lambda store: steps(store, components), writing=False)
+    except StoreError as error:
+        return [f"cannot tell whether Proxmox VE's HA manager needs a step: {error}"]
 
 
 def _warn(*texts: str) -> None:
@@ -295,6 +309,9 @@ def _conclude(ctx: click.Context, found: MaintenanceWindow, why: str | None, out
         *(f"  {each.text}" for each in found.missing),
         *([_way_out(found, why)] if why else []),
     ]
+    if found.ended is not None and not (why or found.abandoned):
+        texts += _of_ha(ctx, ha.after_work, found.components)
+    _warn(*found.warnings)
     render.show(found, output, lambda: render.print_lines([(text, "")] for text in texts))
     is_unknown = found.missing and not any(each.initiator or each.paths for each in found.missing)
     ctx.exit(0 if why is None else impact.EXIT["cannot-tell" if is_unknown else "no"])
