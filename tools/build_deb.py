@@ -34,6 +34,7 @@ DOCUMENTS = "usr/share/doc/pathfleet"
 FILES = {
     "usr/lib/systemd/system/pathfleet-agent.service": "packaging/pathfleet-agent.service",
     "usr/lib/systemd/system/pathfleet-executor.service": "packaging/pathfleet-executor.service",
+    "usr/lib/systemd/system/pathfleet-until-guests-stop@.target": "packaging/pathfleet-until-guests-stop@.target",
     "usr/lib/sysusers.d/pathfleet.conf": "packaging/pathfleet.sysusers",
     "usr/share/lintian/overrides/pathfleet": "packaging/debian/lintian-overrides",
     f"{DOCUMENTS}/examples/pathfleet.toml": "packaging/pathfleet.toml",

@@ -33,8 +33,8 @@ def installed(directory: Path, name: str, drop_in: str | None) -> Path:
     return unit
 
 
-def analyze(*arguments: str | Path) -> subprocess.CompletedProcess[str]:
-    environment = {**os.environ, "SYSTEMD_LOG_LEVEL": "warning"}
+def analyze(*arguments: str | Path, log_level: str = "warning") -> subprocess.CompletedProcess[str]:
+    environment = {**os.environ, "SYSTEMD_LOG_LEVEL": log_level}
     command = ["systemd-analyze", *map(str, arguments)]
     return subprocess.run(command, capture_output=True, text=True, timeout=60, check=False, env=environment)
 
@@ -48,6 +48,40 @@ def test_systemd_accepts_the_unit_and_rates_its_exposure_below_the_limit(
     assert (verified.returncode, verified.stderr) == (0, "")
     rated = analyze("security", "--offline=true", f"--threshold={limit}", unit)
     assert rated.returncode == 0, rated.stdout[-400:]
+
+
+#: The units around guests, each with those that it starts after, as in Proxmox VE 9, libvirt and Pacemaker.
+AFTER = {
+    "multipathd": "",
+    "pve-cluster": "network.target",
+    "corosync": "network-online.target pve-cluster.service",
+    "pvedaemon": "corosync.service pve-cluster.service",
+    "pveproxy": "pve-cluster.service pvedaemon.service",
+    "pvestatd": "pve-cluster.service",
+    "pve-ha-crm": "pve-cluster.service corosync.service pvedaemon.service",
+    "pve-ha-lrm": "corosync.service pve-cluster.service pve-ha-crm.service pvedaemon.service pveproxy.service",
+    "pve-guests": "pveproxy.service pvestatd.service pve-ha-crm.service pve-ha-lrm.service",
+    "libvirt-guests": "network.target time-sync.target",
+    "pacemaker": "network.target time-sync.target corosync.service",
+}
+GUESTS = ("pve-guests", "pve-ha-lrm", "libvirt-guests", "pacemaker")
+
+
+def transaction(directory: Path, *more: str) -> tuple[set[str], dict[str, set[str]]]:
+    """Return the jobs of a boot that also starts `more`, and for each unit those that it is ordered after."""
+    ours = [installed(directory, name, None).name for name in ("agent", "executor")]
+    for target in PACKAGING.glob("*.target"):
+        shutil.copy(target, directory)
+    for name, after in AFTER.items():
+        (directory / f"{name}.service").write_text(f"[Unit]\nAfter={after}\n[Service]\nExecStart=/bin/true\n")
+    wanted = " ".join((*ours, *more, *(f"{name}.service" for name in AFTER)))
+    (directory / "boot.target").write_text(f"[Unit]\nWants={wanted}\n")
+    units = (directory / name for name in ("boot.target", *wanted.split()))
+    ran = analyze("verify", "--man=no", "--recursive-errors=one", *units, log_level="debug")
+    assert (ran.returncode, "ordering cycle" in ran.stderr) == (0, False)
+    dumps = (each.partition(":") for each in ran.stdout.split("-> Unit ")[1:])
+    ordered = {name: {*re.findall(r"^\s+After: (\S+)", dump, re.MULTILINE)} for name, _, dump in dumps}
+    return {*re.findall(r"Installed new job (\S+)/start", ran.stderr)}, ordered
 
 
 def rights(unit: Path) -> set[str]:
@@ -109,3 +143,18 @@ async def test_the_executor_adopts_no_record_of_the_agents_user(open_place: Path
     await hostile.run(f"import os, sys; os.chdir(sys.argv[1]); {plant}", state)
     Files(open_place, private).adopt(state)
     assert list(private.iterdir()) == []
+
+
+def test_guests_stop_before_pathfleet_but_do_not_wait_for_it_at_boot(tmp_path: Path) -> None:
+    targets = {}
+    for name in ("pathfleet-agent.service", "pathfleet-executor.service"):
+        (targets[name],) = re.findall(
+            r"^ExecStartPost=-\+systemctl start --no-block (\S+)$", (PACKAGING / name).read_text(), re.MULTILINE
+        )
+    jobs, after = transaction(tmp_path)
+    assert jobs >= targets.keys()
+    assert not jobs & {*targets.values()}
+    assert not {each for name in AFTER for each in after[f"{name}.service"] if "pathfleet" in each}
+    _, after = transaction(tmp_path, *targets.values())
+    assert all(name in after[target] for name, target in targets.items())
+    assert all(after[f"{name}.service"] >= {*targets.values()} for name in GUESTS)

@@ -108,7 +108,7 @@ def _add_units(tree: Path) -> None:
     units, users = tree / "etc/systemd/system", tree / "usr/lib/sysusers.d"
     units.mkdir(parents=True)
     users.mkdir(parents=True)
-    for unit in (REPOSITORY / "packaging").glob("*.service"):
+    for unit in (*(REPOSITORY / "packaging").glob("*.service"), *(REPOSITORY / "packaging").glob("*.target")):
         shutil.copy(unit, units)
     shutil.copy(REPOSITORY / "packaging/pathfleet.sysusers", users / "pathfleet.conf")
 
