@@ -16,7 +16,7 @@ from pathfleet.core.matrix.column import Published
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.health import Facts, judge
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import report
+from pathfleet.core.report import report, users
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store.sqlite import SQLiteStore
@@ -397,3 +397,15 @@ async def test_a_new_agent_replaces_all_values_of_the_last_one(tmp_path: Path) -
         assert "multipath.1" in await store.values("a")
         assert await Publisher(store).publish(ONE, INFO)
         assert set(await store.values("a")) == {"multipath", "multipath-detail", "pathfleet"}
+
+
+async def test_users_that_the_store_lost_are_back_before_the_report() -> None:
+    async with MemoryStore() as store:
+        publisher, value = Publisher(store), users.encode([users.User("guest", "VM 100", frozenset([WWID]))], 0)
+        await publisher.publish(many(1), INFO)
+        await store.put(users.KEY, value)
+        assert not publisher.misses(await store.values("a"))
+        store.memory.values.clear()
+        store.writes.clear()
+        await publisher.publish(many(1), INFO)
+    assert store.writes[0] == (users.KEY, value)

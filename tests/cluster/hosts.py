@@ -128,6 +128,8 @@ class San:
             case tasks.DeletePaths():
                 gone, host.paths = host.seen, {}
                 return tasks.Paths(gone)
+            case tasks.NoticeGroup():
+                return tasks.Done()
             case tasks.CreateGroup():
                 return tasks.MadeGroup(self._group(), adopted=False)
             case tasks.GroupStatus():

@@ -3,22 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster import lun_preview, storage
+from pathfleet.cluster import guests, lun_preview, storage
 from pathfleet.cluster.nodes import InUse
 from pathfleet.cluster.retire import retire
 from pathfleet.cluster.volumes import Volumes
 from pathfleet.core.guests import configs
 from pathfleet.core.guests.references import ADDRESS, NAME, marks, serving_images
 from pathfleet.core.storage import storagecfg
-from pathfleet.errors import CannotTell
+from pathfleet.core.storage.tasks import MapUse, ZeroVolume
+from pathfleet.errors import CannotTell, Malformed, StoreUnavailable
 from pathfleet.store.guest_files import read_below
-from tests.cluster.hosts import GIB, WWID, San, Told, opened
+from pathfleet.store.pmxcfs import PmxcfsStore
+from tests.cluster.hosts import GIB, WWID, Host, San, Told, opened
 from tests.fakes import MemoryStore
+from tests.store.conftest import require_libqb
+from tests.store.pmxcfs_cluster import Pmxcfs
 
 ISCSI = "iscsi: san\n\tportal 192.0.2.1\n\ttarget iqn.a\n\tcontent none\n\n"
 LVM = "lvm: vms\n\tvgname vms\n\tshared 1\n\n"
@@ -144,3 +148,65 @@ def test_a_volume_can_be_a_whole_lun(source: str, mark: tuple[str, str]) -> None
 def test_a_storage_offers_its_luns_unless_its_content_is_none() -> None:
     assert serving_images(STORAGES, {"iqn.a", "iqn.b", "iqn.c"}, ["fast"]) == ["open", "direct", "fast"]
     assert serving_images(STORAGES, {"iqn.d"}, ["san"]) == []
+
+
+async def test_any_link_of_udev_leads_to_the_lun(tmp_path: Path) -> None:
+    link = "/dev/disk/by-label/data"
+    async with cluster(San(), tmp_path, f"mp0: {link},mp=/data", kind="lxc") as store:
+        with pytest.raises(InUse, match=r"belongs to CT 100 on b as mp0.*`pct config 100`"):
+            await guests.refuse_lun(store, WWID, {"a": MapUse("dm-3", links=(link,))})
+
+
+@pytest.mark.parametrize(
+    ("kind", "line", "size", "command"),
+    [
+        ("qemu-server", "scsi2: vms:disk,size=1G", 64 * GIB, "qm disk resize 100 scsi2 64G"),
+        ("lxc", "rootfs: vms:disk,size=1G", GIB * 3 // 2, "pct resize 100 rootfs 1536M"),
+        ("qemu-server", "unused0: vms:disk", 64 * GIB, None),
+        ("qemu-server", "scsi2: vms:disk,size=1G", GIB, None),
+    ],
+)
+async def test_the_disk_of_a_guest_grows_with_proxmox_ve(
+    kind: str, line: str, size: int, command: str | None, tmp_path: Path
+) -> None:
+    san = San(volumes={"disk": GIB})
+    async with cluster(san, tmp_path, line, LVM, kind) as store:
+        _, warnings = await Volumes(store, san, "a").resizing("vms:disk", size)
+    assert [each.partition("run ")[2] for each in warnings] == ([f"`{command}` on b"] if command else [])
+
+
+@pytest.mark.parametrize(
+    ("value", "rate"), [("", 10 << 20), ("-1048576", 1 << 20), ("2m", 2 << 20), ("2M", 2_000_000)]
+)
+async def test_wiping_keeps_the_limit_of_proxmox_ve(value: str, rate: int, tmp_path: Path) -> None:
+    rates = []
+    san = San(volumes={"disk": GIB})
+    san.before = lambda _, task: rates.append(task.rate) if isinstance(task, ZeroVolume) else None
+    storages = f"{LVM.rstrip()}\n\tsaferemove 1\n" + (value and f"\tsaferemove_throughput {value}\n")
+    async with cluster(san, tmp_path, "", storages) as store:
+        await Volumes(store, san, "a").free("vms:disk", Told())
+    assert rates == [rate]
+
+
+async def test_the_other_nodes_notice_a_new_group(tmp_path: Path) -> None:
+    san = San({"a": Host(), "b": Host(), "c": Host()})
+    san.fails["c", "NoticeGroup"] = Malformed("unknown task")
+    async with cluster(san, tmp_path, "") as store:
+        made = await storage.make(store, san, storage.Plan("vms", WWID, "vms", "a"))
+    assert san.steps("NoticeGroup") == [("b", "NoticeGroup"), ("c", "NoticeGroup")]
+    assert made.warnings == ("node c may not see group vms yet: unknown task; run `pvscan --cache` there",)
+
+
+async def test_without_pmxcfs_there_is_no_answer_instead_of_no_guest(tmp_path: Path) -> None:
+    require_libqb()
+    with closing(Pmxcfs(tmp_path)) as pve:
+        pve.join("a")
+        file = pve.mount / "nodes/b/lxc/101.conf"
+        file.parent.mkdir(parents=True)
+        file.write_text("hostname: mail\n")
+        file.with_name("101.conf.tmp.77").touch()
+        async with PmxcfsStore(pve.mount, service=pve.service("a")) as store:
+            assert [each.title for each in (await guests.read(store)).guests] == ["CT 101 (mail)"]
+            (pve.mount / "local").unlink()
+            with pytest.raises(StoreUnavailable, match="not mounted"):
+                await guests.read(store)

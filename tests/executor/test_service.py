@@ -5,6 +5,7 @@ import logging
 import resource
 import stat
 import threading
+import time
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
@@ -343,6 +344,37 @@ async def test_a_doomed_volume_is_overwritten_to_its_end(host: Host, tmp_path: P
     assert done == tasks.Zeroed(100 << 20, 100 << 20)
     assert host.zeroed == [(1 << 20, 64 << 20), (65 << 20, 35 << 20)]
     assert host.tools.changes == ["lvchange -an vms/del-a"]
+
+
+@pytest.mark.parametrize(("offloaded", "pieces"), [("0", 4), ("33554432", 1)])
+async def test_zeros_that_the_node_must_send_keep_to_the_rate(
+    host: Host, tmp_path: Path, offloaded: str, pieces: int
+) -> None:
+    row = {**lvm_tools.volume("del-a", 4 << 20, active=True), "lv_path": str(tmp_path / "volume")}
+    (tmp_path / "volume").symlink_to(host.node.dev / "dm-3")
+    limit = host.node.sysfs / "class/block/dm-3/queue/write_zeroes_max_bytes"
+    limit.parent.mkdir(exist_ok=True)
+    limit.write_text(offloaded)
+    host.tools.ends["lvs"] = report("lv", row)
+    began = time.monotonic()
+    await host.executor.do(tasks.ZeroVolume("vms", "del-a", 0, 20 << 20))
+    assert len(host.zeroed) == pieces
+    assert pieces == 1 or time.monotonic() - began >= 0.2
+
+
+async def test_a_lun_has_the_links_of_its_map_and_its_paths(host: Host) -> None:
+    for name, device in (("by-uuid/1", "dm-3"), ("by-path/fc-1", "sdb"), ("by-uuid/2", "sdz")):
+        (host.node.dev / "disk" / name).parent.mkdir(parents=True, exist_ok=True)
+        (host.node.dev / "disk" / name).symlink_to(f"../../{device}")
+    links = (await host.executor.do(tasks.Holders(WWID))).links
+    assert [each for each in links if "by-id" not in each] == ["/dev/disk/by-path/fc-1", "/dev/disk/by-uuid/1"]
+
+
+async def test_a_new_group_is_scanned_with_the_hints_of_the_node(host: Host) -> None:
+    host.tools.ends["pvscan"] = Ended(0, "", "")
+    await host.executor.do(tasks.NoticeGroup(WWID))
+    assert host.tools.told[-1][1] == "pvscan"
+    assert "hints" not in host.tools.configs[-1]
 
 
 class Gate:

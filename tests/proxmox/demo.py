@@ -24,7 +24,9 @@ from pathfleet.executor.proxmox import ProxmoxWork
 from pathfleet.lab import executor, san_file
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.node import Node
+from pathfleet.lab.storage import guest_name
 from pathfleet.store import open_store, sqlite
+from pathfleet.store.guest_files import read_below
 from pathfleet.store.sqlite import SQLiteStore
 from pathfleet.system.dropins import Files
 from pathfleet.system.multipathd import Multipathd
@@ -54,6 +56,12 @@ class Shared(SQLiteStore):
     def has_proxmox_multipath(self) -> bool:  # type: ignore[override]
         return reporter(self.node).exists()
 
+    async def guests_revision(self) -> str | None:
+        return None
+
+    async def guest_files(self) -> dict[str, bytes | None]:
+        return read_below(DIRECTORY / "pve")
+
 
 class Cluster(Demo):
     """The hosts with their services. `cycle_seconds` is the interval of pvestatd."""
@@ -62,6 +70,7 @@ class Cluster(Demo):
 
     async def _fill_store(self) -> None:
         await super()._fill_store()
+        self._add_guests()
         vm = self.san.fabric.lun("vm1").wwid
         files = {
             storagecfg.FILE: "".join(
@@ -75,6 +84,14 @@ class Cluster(Demo):
             for name, content in files.items():
                 before = await store.read(name)
                 await store.swap(name, content.encode(), before.revision if before else None)
+
+    def _add_guests(self) -> None:
+        """Write the configuration of each guest. The one without an active volume is stopped, on the first node."""
+        for number, host in enumerate(("pve1", *self.san.nodes), 100):
+            disks = (f"scsi{at}: {name}:vm-{number}-disk-0\n" for at, name in enumerate(self.groups.by_name))
+            file = DIRECTORY / f"pve/nodes/{host}/qemu-server/{number}.conf"
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(f"name: {guest_name(number)}\n{''.join(disks)}")
 
     def store_of(self, host: str) -> Any:
         return open_store(self._settings(host).store_url, node=host)

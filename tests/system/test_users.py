@@ -111,3 +111,9 @@ def test_guests_are_kept_when_the_value_is_full():
     many = [User("mount", f"/srv/{number}", frozenset([f"{number:033}"])) for number in range(1000)]
     found = users.decode(users.encode([*many, User("guest", "VM 1", frozenset([MAP]))], 1))
     assert (found.users[0].name, len(found.users) + found.cut, found.cut > 0) == ("VM 1", 1001, True)
+
+
+def test_a_container_has_its_hostname(tmp_path):
+    files = {"etc/pve/lxc/104.conf": "hostname: mail\n\n[before]\nhostname: old\n"}
+    reader = host(tmp_path, ("/usr/bin/lxc-start", "-F", "-n", "104"), files)
+    assert found(reader) == ALWAYS | {("guest", "CT 104 (mail)", MAP)}

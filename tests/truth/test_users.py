@@ -5,14 +5,18 @@ import tempfile
 from pathlib import Path
 
 import msgspec
+import pytest
 
-from pathfleet.cluster import live, maintenance
+from pathfleet.cluster import guests, live, maintenance
 from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.cluster.nodes import InUse
 from pathfleet.core.report import node, users
+from pathfleet.core.storage.tasks import MapUse, PathSeen
 from pathfleet.lab import san_file
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict
-from pathfleet.store import open_store
+from pathfleet.store import change_file, open_store
+from pathfleet.store.sqlite import SQLiteStore
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.test_maintenance import in_lab, topology
@@ -82,3 +86,93 @@ def test_the_demo_has_guests_on_a_namespace():
 
     with tempfile.TemporaryDirectory() as directory:
         assert {"VM 101 (web)", "ns3"} <= timelapse.run(names(Path(directory)))
+
+
+@in_lab()
+async def test_the_guests_of_an_agent_that_has_just_started_are_unknown(site):
+    await site.store.put(users.KEY, users.encode((), 1))
+    assert (await live.look(site.store)).fabric.impact(["fabric:A"]).users_unknown == ("pve1",)
+
+
+def test_stopped_guests_are_named_where_they_cannot_start():
+    with tempfile.TemporaryDirectory() as directory:
+        timelapse.run(_stopped(Path(directory)))
+
+
+async def _stopped(directory):
+    files = {
+        "nodes/pve1/qemu-server/101.conf": b"scsi0: vm1:vm-101-disk-0\n",  # runs
+        "nodes/pve1/qemu-server/200.conf": b"name: cold\nscsi0: vm1:vm-200-disk-0\n",
+        "nodes/pve1/qemu-server/201.conf": b"scsi0: local:201/disk.raw\nunused0: vm1:vm-201-disk-0\n",
+        "nodes/pve2/lxc/202.conf": b"rootfs: vm2:vm-202-disk-0\n",
+    }
+    readings = []
+
+    class WithGuests(SQLiteStore):
+        async def guests_revision(self):
+            return str(len(files))
+
+        async def guest_files(self):
+            readings.append(len(files))
+            return files
+
+    demo = Demo.prepared(topology(), directory)
+    async with demo.running(), WithGuests.from_url(f"sqlite://{directory}/store/cluster.db", node="pve1") as store:
+        await asyncio.sleep(10)
+        seen = await live.look(store)
+        plain = seen.fabric.impact(["fabric:A", "fabric:B"])
+        assert (readings, plain.stopped) == ([], None)
+        await seen.read_guests()
+        await seen.read_guests()
+        found = seen.fabric.impact(plain.components)
+        assert (len(readings), found.answer, found.users) == (1, plain.answer, plain.users)
+        assert found.affected[-1] == "Stopped VM 200 (cold) on pve1 and CT 202 on pve2 could not start."
+        assert seen.fabric.impact(["fabric:A"]).stopped == ()
+        inflict(demo.san, "break", "pve1-hba0")
+        inflict(demo.san, "break", "pve1-hba1")
+        await asyncio.sleep(20)
+        seen = await live.look(store)
+        status = seen.document()
+        assert [each.name for each in status.causes[0].stopped] == ["VM 200 (cold)"]
+        assert status.causes[0].effect.endswith("Stopped VM 200 (cold) on pve1 cannot start.")
+        assert status.harm[0].text.endswith("; cannot start: VM 200 (cold)")
+        assert "VM 200" in Conditions(store, seen).current()[0].effect
+        files["nodes/pve1/lxc/203.conf"] = None
+        await seen.read_guests()
+        assert "203.conf cannot be read" in seen.document().causes[0].stopped_unknown[0]
+
+
+@pytest.mark.parametrize("transport", ["iscsi", "nvme"])
+def test_a_storage_with_images_offers_the_luns_of_its_target(transport):
+    with tempfile.TemporaryDirectory() as directory:
+        timelapse.run(_offered(Path(directory), transport))
+
+
+async def _offered(directory, transport):
+    files = {}
+
+    class WithGuests(SQLiteStore):
+        async def guests_revision(self):
+            return None
+
+        async def guest_files(self):
+            return files
+
+    demo = Demo.prepared(san_file.find(transport), directory)
+    async with demo.running(), WithGuests.from_url(f"sqlite://{directory}/store/cluster.db", node="x") as store:
+        await asyncio.sleep(10)
+        seen = await live.look(store)
+        graph = seen.fabric.graph(seen.notes)
+        wwid, target = graph.luns[0].luns[0], graph.targets[graph.first_of(graph.luns[0].paths).target].node
+        assert target.startswith(("iqn.", "nqn."))
+        text = {"iscsi": "iscsi: san\n\tportal 192.0.2.1\n\ttarget {}\n", "nvme": "nvmeof: san\n\tsubsysnqn {}\n"}
+        await change_file(store, "storage.cfg", lambda _: text[transport].format(target).encode())
+        with pytest.raises(InUse, match=r"storage san offers LUN .* `pvesm set san --content none`"):
+            await guests.refuse_lun(store, wwid, {})
+        await guests.refuse_lun(store, wwid, {}, force=True)
+        await change_file(store, "storage.cfg", lambda old: old + b"\tcontent none\n")
+        await guests.refuse_lun(store, wwid, {})
+        await change_file(store, "storage.cfg", lambda _: f"iscsidirect: direct\n\ttarget {target}\n".encode())
+        files["nodes/x/qemu-server/100.conf"] = b"scsi0: direct:lun7\n"
+        with pytest.raises(InUse, match="belongs to VM 100"):
+            await guests.refuse_lun(store, wwid, {"y": MapUse("dm-0", paths=(PathSeen("sda", "3:0:0:7", 1),))})

@@ -21,6 +21,7 @@ from pathfleet.system import executor as client
 from tests.api.site import Site, site
 from tests.api.test_tasks import Node
 from tests.cluster.hosts import GIB, WWID, Host, San, goes_down
+from tests.cluster.test_guests import WithGuests
 from tests.ui import scene
 from tests.ui.conftest import accessible, picture, signed_in
 
@@ -123,6 +124,20 @@ async def test_a_volume_can_only_grow(page: Page, here: Site, san: San) -> None:
     await page.get_by_role("button", name="Grow", exact=True).click()
     await expect(row(page, "scratch")).to_contain_text("768 MiB")
     assert san.volumes["scratch"] == 768 << 20
+
+
+async def test_the_disk_of_a_guest_has_the_command_of_proxmox_ve(page: Page, here: Site, tmp_path: Path) -> None:
+    file = tmp_path / "nodes/pve1/qemu-server/100.conf"
+    file.parent.mkdir(parents=True)
+    file.write_text("scsi1: vms:scratch\n")
+    async with WithGuests("pve1", here.memory) as store:
+        store.mount = tmp_path
+        object.__setattr__(here.service, "store", store)
+        await as_admin(page, here, "vms")
+        await page.get_by_role("button", name="Grow scratch").click()
+        await page.get_by_label("New size").fill("768M")
+        await expect(page.get_by_text("qm disk resize 100 scsi1 768M")).to_be_visible()
+        await accessible(page)
 
 
 async def test_the_web_ui_shows_the_command_that_frees_a_volume(page: Page, here: Site, san: San) -> None:

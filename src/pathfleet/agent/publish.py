@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from pathfleet.cluster.node_values import NodeValues
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import boot, node, nvme, proxmox, report
+from pathfleet.core.report import boot, node, nvme, proxmox, report, users
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import Details, detail_of
 from pathfleet.core.report.node import NodeInfo
@@ -38,6 +38,8 @@ class Publisher:
         booted: Boot | None = None,
     ) -> None:
         self._boot = booted and boot.encode(booted)
+        #: The last users that the store had. `agent.users` writes them.
+        self._users: bytes | None = None
         self._store = store
         self._values = NodeValues(store, clock=clock, wall_clock=wall_clock)
         self._key = report.KEY
@@ -55,6 +57,7 @@ class Publisher:
         self._values.recovered("reading")
         self._values.check(stored)
         await self._tell_boot(stored)
+        await self._restore_users(stored)
         if snapshot is not self._snapshot:
             self._snapshot, self._contents = snapshot, contents(snapshot, self._key, self._details_of)
         wanted: dict[str, Content | None] = {**self._contents, node.KEY: node.content(info)}
@@ -77,6 +80,16 @@ class Publisher:
             with suppress(Exception):  # the next value reports the error of the store
                 await self._store.put(boot.KEY, self._boot)
 
+    async def _restore_users(self, stored: Mapping[str, bytes]) -> None:
+        """Write lost users before the report: without them, readers take it that the node has no guests."""
+        if self._lost_users(stored) and self._users:
+            with suppress(Exception):  # the next value reports the error of the store
+                await self._store.put(users.KEY, self._users)
+
+    def _lost_users(self, stored: Mapping[str, bytes]) -> bool:
+        self._users = stored.get(users.KEY, self._users)
+        return self._users is not None and users.KEY not in stored
+
     @property
     def rejection(self) -> StoreError | None:
         """Why the store does not take values, None if it took the last one."""
@@ -84,7 +97,7 @@ class Publisher:
 
     def misses(self, stored: Mapping[str, bytes]) -> bool:
         """Return whether the store lost a written value. `stored` are this node's values in the store."""
-        return bool(self._values.missing(stored))
+        return self._lost_users(stored) or bool(self._values.missing(stored))
 
     async def _read(self) -> dict[str, bytes]:
         """Return this node's values in the store. Move the report first if Proxmox VE uses its key."""

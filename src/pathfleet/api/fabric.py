@@ -96,6 +96,7 @@ async def impact(call: Call, query: ImpactQuery) -> Impact:
     ready(call.service.live)
     if query.in_use and not call.principal.role.includes(Role.OPERATOR):
         raise Forbidden(f"in-use needs the role operator, not {call.principal.role}")
+    await call.service.live.read_guests()
     san = call.service.live.fabric
     found = san.impact(query.component)
     return await in_use.with_use(found, san.names, Executors(call)) if query.in_use else found

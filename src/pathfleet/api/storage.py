@@ -7,6 +7,7 @@ from shlex import quote
 from typing import Annotated, Literal
 
 from msgspec import UNSET, Meta, Struct, UnsetType
+from msgspec.structs import asdict
 
 from pathfleet.api.config_change import DryRun
 from pathfleet.api.luns import Names
@@ -98,11 +99,18 @@ class NewVolume(Struct, frozen=True, forbid_unknown_fields=True):
     vmid: Annotated[int, Meta(ge=100, le=999_999_999)] | UnsetType = UNSET
 
 
-class NewSize(Struct, frozen=True, forbid_unknown_fields=True):
+class NewSize(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
     """The new size of a volume, such as `64G`. It must not be smaller than the current one."""
 
     size: SizeText
     without: Names | UnsetType = UNSET
+    dry_run: DryRun = False
+
+
+class Resized(LogicalVolume, frozen=True):
+    """A logical volume. `warnings` name the command of Proxmox VE that grows the disk of a guest instead."""
+
+    warnings: tuple[str, ...] = ()
 
 
 class FreeQuery(Struct, frozen=True, rename="kebab"):
@@ -138,16 +146,18 @@ async def add(call: Call, body: NewStorage) -> dict[str, str]:
         key: value for key in ("base", "vgname", "nodes", "content") if (value := getattr(body, key)) is not UNSET
     }
     given = await resolved(store, given)
+    added = {"storage": body.storage, "type": body.type}
     if body.type == "lvm":
         if missing := [key for key in ("base", "vgname") if key not in given]:
             raise Unfit(dict.fromkeys(missing, "is required"))
         plan = Plan(body.storage, node=call.asked_node, saferemove=body.saferemove, **given)
-        await storages_.make(store, Executors(call), plan, digest=digest, without=body.without or ())
+        made = await storages_.make(store, Executors(call), plan, digest=digest, without=body.without or ())
+        added |= {"warning": "; ".join(made.warnings)} if made.warnings else {}
     else:
         await storages_.add(
             store, Executors(call), "multipath", body.storage, {"content": "images"} | given, digest=digest
         )
-    return {"storage": body.storage, "type": body.type}
+    return added
 
 
 @operation("PUT", "/storage/{storage}", needs=Role.ADMIN, summary="Change a storage", tag="storage")
@@ -248,10 +258,13 @@ async def allocate(call: Call, node: str, storage: str, body: NewVolume) -> str:
     summary="Grow a volume",
     tag="storage",
 )
-async def resize(call: Call, node: str, storage: str, volume: str, body: NewSize) -> LogicalVolume:
-    """Grow a volume, and return its new state."""
-    here = _volumes(call, node)
-    return await here.resize(f"{storage}:{volume}", size_in(body.size), without=body.without or ())
+async def resize(call: Call, node: str, storage: str, volume: str, body: NewSize) -> Resized:
+    """Grow a volume, and return its new state. A dry run returns the current one."""
+    here, volid, size = _volumes(call, node), f"{storage}:{volume}", size_in(body.size)
+    found, warnings = await here.resizing(volid, size)
+    if not body.dry_run:
+        found = await here.resize(volid, size, without=body.without or ())
+    return Resized(**asdict(found), warnings=warnings)
 
 
 @operation(

@@ -53,10 +53,13 @@ async def look(current: Settings) -> CausesDocument:
     return await library.seen(current, "causes", CausesDocument, lambda found: _fabric(found).causes(time.time()))
 
 
-async def fabric(current: Settings) -> Fabric:
+async def fabric(current: Settings, *, with_guests: bool = False) -> Fabric:
     """Return the SAN as the store has it now. Raises StoreError, also if no node has reported yet."""
     async with open_store(current.store_url) as store:
-        return _fabric(await live.look(store))
+        found = await live.look(store)
+        if with_guests:
+            await found.read_guests()
+        return _fabric(found)
 
 
 def _fabric(found: live.Live) -> Fabric:

@@ -57,7 +57,7 @@ def impact(
     host, a switch gives 1 at best.
     """
     current = local.settings(ctx)
-    found = asyncio.run(fabric(current))
+    found = asyncio.run(fabric(current, with_guests=bool(components)))
     if not components:
         print_parts(found, output)
         return
@@ -66,7 +66,7 @@ def impact(
         if answer.reason != told:
             click.echo(render.clean(f"waiting: {answer.reason}"), err=True)
         time.sleep(max(1, len(found.parts) / 1000))  # a reading of 1,000 nodes loads the store for seconds
-        found = asyncio.run(fabric(current))
+        found = asyncio.run(fabric(current, with_guests=True))
         told, answer = answer.reason, found.impact(components)
     answer = with_use(answer, found, current)
     render.show(answer, output, lambda: render.print_lines(lines(answer, found)))

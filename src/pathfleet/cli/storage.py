@@ -143,6 +143,8 @@ def lvm(
     plan = Plan(name, base, vgname, current.node, nodes, content or "images,rootdir", saferemove)
     nodes_ = Peers(current)
     made = local.in_store(ctx, lambda store: cluster_storage.make(store, nodes_, plan, digest=digest, without=without))
+    for warning in made.warnings:
+        warn(warning)
     word = "found" if made.adopted else "created"
     sentence = (
         f"{word} group {made.group.name} of {render.size(made.group.size)}, added storage {name}; create a volume with"

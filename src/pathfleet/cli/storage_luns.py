@@ -171,7 +171,9 @@ def _grown(done: Grown) -> Iterator[str]:
 
 @click.command()
 @click.argument("wwid", shell_complete=complete_wwid)
-@click.option("--force", is_flag=True, help="Retire the LUN even with a volume group on it. The group's data stays.")
+@click.option(
+    "--force", is_flag=True, help="Retire the LUN even with a volume group on it, or if a storage offers it to guests."
+)
 @without_option
 @confirm.dry_run_option
 @confirm.yes_option

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from pathfleet import library
 from pathfleet.cli import confirm, local, render
-from pathfleet.cli.config_change import warn
+from pathfleet.cli.config_change import heed, warn
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, without_option
 from pathfleet.cluster import namespaces
@@ -128,11 +128,14 @@ def path(ctx: click.Context, volume: str) -> None:
 @click.argument("size")
 @click.option("--name", "volume", help="Name of the volume. Default: vm-ID-disk-N.")
 @click.option("--vmid", type=click.IntRange(100, 999_999_999), help="ID of the guest that uses the volume.")
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
-def allocate(ctx: click.Context, name: str, size: str, *, volume: str | None, vmid: int | None, output: str) -> None:
+def allocate(
+    ctx: click.Context, name: str, size: str, *, volume: str | None, vmid: int | None, output: str, yes: bool = False
+) -> None:
     """Create a volume in an LVM storage. SIZE is a number such as 32G. The volume is empty and inactive."""
-    wanted = Wanted(_size(size, output), volume, vmid)
+    wanted = Wanted(_size(size, output, yes=yes), volume, vmid)
     _print_size(logical(name, _on_volumes(ctx, lambda here: here.allocate(name, wanted))), output)
 
 
@@ -140,20 +143,28 @@ def allocate(ctx: click.Context, name: str, size: str, *, volume: str | None, vm
 @click.argument("volume")
 @click.argument("size")
 @without_option
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
-def resize(ctx: click.Context, volume: str, size: str, without: tuple[str, ...], output: str) -> None:
-    """Enlarge a volume on all nodes. SIZE is the new size, such as 64G. Volumes cannot shrink."""
-    wanted = _size(size, output)
+def resize(
+    ctx: click.Context, volume: str, size: str, without: tuple[str, ...], output: str, *, yes: bool = False
+) -> None:
+    """Enlarge a volume on all nodes. SIZE is the new size, such as 64G. Volumes cannot shrink.
+
+    For a disk of a guest of Proxmox VE, it prints the command to use instead, and asks on a terminal.
+    """
+    wanted = _size(size, output, yes=yes)
+    _, warnings = _on_volumes(ctx, lambda here: here.resizing(volume, wanted), writing=False)
+    heed(warnings, "Resize only the volume anyway?", yes=yes, output=output)
     grown = _on_volumes(ctx, lambda here: here.resize(volume, wanted, without=without))
     _print_size(logical(volume.partition(":")[0], grown), output)
 
 
-def _size(text: str, output: str) -> int:
+def _size(text: str, output: str, *, yes: bool) -> int:
     size = volumes.size_in(text)
     if quantities.lacks_unit(text):
         warn(f"a size without a unit is in bytes; for GiB, write {text.strip()}G")
-        confirm.ask(f"Continue with {text.strip()} bytes?", output=output)
+        confirm.ask(f"Continue with {text.strip()} bytes?", yes=yes, output=output)
     return size
 
 

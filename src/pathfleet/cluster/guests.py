@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from shlex import quote
 from typing import Final
@@ -12,7 +13,17 @@ from pathfleet.core.fabric.graph import members
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests import configs
 from pathfleet.core.guests.configs import Guests
-from pathfleet.core.guests.references import ADDRESS, DEVICE, NAME, VOLUME, Mark, Reference, references, serving_images
+from pathfleet.core.guests.references import (
+    ADDRESS,
+    DEVICE,
+    NAME,
+    VOLUME,
+    Mark,
+    Reference,
+    Reported,
+    references,
+    serving_images,
+)
 from pathfleet.core.matrix.column import reported_luns
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.storage.storagecfg import Storage
@@ -22,6 +33,10 @@ from pathfleet.store import Store
 from pathfleet.store.guest_files import GuestStore
 
 _NAMED: Final = 5
+_RESIZE: Final = {"VM": "qm disk resize", "CT": "pct resize"}
+#: The disks that these commands grow.
+_RESIZABLE: Final = re.compile(r"(?:ide|sata|scsi|virtio|mp)[0-9]+|rootfs")
+_UNITS: Final = ((40, "T"), (30, "G"), (20, "M"), (0, ""))
 
 
 async def read(store: Store) -> Guests:
@@ -31,7 +46,28 @@ async def read(store: Store) -> Guests:
 
 def of_volume(guests: Guests, storages: Mapping[str, Storage], volume: str) -> list[Reference]:
     """Return the guests that refer to the logical volume `GROUP/NAME`."""
-    return references(guests, storages, {}, [(VOLUME, volume)])
+    return references(guests, storages, lambda _: [(VOLUME, volume)])
+
+
+async def resizing(store: Store, storages: Mapping[str, Storage], volume: str, size: int) -> tuple[str, ...]:
+    """Return the warnings against growing the logical volume `GROUP/NAME` to `size` bytes. Raises StoreError."""
+    guests = await read(store)
+    wanted = next(f"{size >> bits}{unit}" for bits, unit in _UNITS if not size % (1 << bits))
+    warnings = [
+        f"this is {disk.place} of {guest.title}, which would not get the new space, not even from Proxmox VE"
+        f" afterward. Instead, run `{_RESIZE[guest.kind]} {guest.number} {disk.place} {wanted}` on {guest.node}"
+        for each in of_volume(guests, storages, volume)
+        for guest in [each.guest]
+        for disk in each.disks
+        if _RESIZABLE.fullmatch(disk.place) and not disk.source.startswith("/")
+    ]
+    if guests.unread and not warnings:
+        return (f"cannot check whether this is the disk of a guest: {_unread(guests)}",)
+    return tuple(warnings)
+
+
+def _unread(guests: Guests) -> str:
+    return listed(f"/etc/pve/{path} {why}" for path, why in guests.unread.items())
 
 
 async def refuse_volume(store: Store, storages: Mapping[str, Storage], volume: str, volid: str) -> None:
@@ -55,12 +91,16 @@ async def refuse_lun(
     alias = view.files.configuration.aliases.get(wwid)
     names = {(NAME, name) for name in (wwid, alias, *(each.name_of(wwid) for each in view.columns.values())) if name}
     shared = names | {each for use in uses.values() for each in _addresses(use, targets)}
-    groups = {(GROUP, group) for use in uses.values() for group in use.groups if group != keeping}
-    own = {
-        node: shared | {*_devices(use)} | {each for each in groups if not use.device or each[1] in use.groups}
-        for node, use in uses.items()
-    }
-    _refuse(f"LUN {wwid}", references(guests, storages, own, shared | groups), guests)
+    groups = {(GROUP, group) for use in uses.values() for group in use.groups}
+    told = Reported(view.columns.values(), storages)
+    wanted: dict[str, set[Mark]] = {}
+    for node in {guest.node for guest in guests.guests}:
+        use = uses.get(node, MapUse(None))
+        # a node with the map knows its groups; another one may have a local group of the same name
+        own = {(GROUP, group) for group in use.groups} if use.usable else groups
+        devices = _devices(use) if node in uses else (each for other in uses.values() for each in _links(other))
+        wanted[node] = {*shared, *own, *devices, *told.marks(node, [wwid])} - {(GROUP, keeping)}
+    _refuse(f"LUN {wwid}", references(guests, storages, lambda node: wanted[node]), guests)
     reported = (lun for luns in reported_luns(view.columns.values()) for lun in luns if lun.wwid == wwid)
     offering = serving_images(storages, targets, (name for lun in reported for name in lun.storages))
     if offering and not force and not any(keeping in use.groups for use in uses.values()):
@@ -84,7 +124,12 @@ def _addresses(use: MapUse, targets: set[str]) -> Iterator[Mark]:
 
 
 def _devices(use: MapUse) -> Iterator[Mark]:
-    return ((DEVICE, f"/dev/{name}") for name in (use.device, *(path.device for path in use.paths)) if name)
+    yield from ((DEVICE, f"/dev/{name}") for name in (use.device, *(path.device for path in use.paths)) if name)
+    yield from _links(use)
+
+
+def _links(use: MapUse) -> Iterator[Mark]:
+    return ((DEVICE, link) for link in use.links)
 
 
 def _refuse(what: str, found: Sequence[Reference], guests: Guests) -> None:
@@ -94,7 +139,7 @@ def _refuse(what: str, found: Sequence[Reference], guests: Guests) -> None:
             f"{what} belongs to {'; '.join(map(str, found[:_NAMED]))}{more}, nothing was changed; {_way_out(found[0])}"
         )
     if guests.unread:
-        files = listed(f"/etc/pve/{path} {why}" for path, why in guests.unread.items())
+        files = _unread(guests)
         raise CannotTell(
             f"cannot check whether a guest refers to {what}, nothing was changed: {files}; correct that, then run the"
             " same again",

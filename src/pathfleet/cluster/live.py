@@ -24,6 +24,7 @@ from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Source, Status, Values, View
 from pathfleet.errors import StoreError
 from pathfleet.store import Change, Members, Store
+from pathfleet.store.guest_files import GuestStore
 from pathfleet.store.large import LargeStore
 
 #: The delay until a node counts as offline grows by up to this time. A query costs 3 ms with etcd.
@@ -70,6 +71,8 @@ class Live:
         self._presence = Presence(store.node, clock)
         self._unheard: str | None = None
         self._damaged: tuple[str, ...] = ()
+        self._guests = store if isinstance(store, GuestStore) else None
+        self._guests_revision: str | None = None
         # keeps the order of readings
         self._reading = asyncio.Lock()
 
@@ -137,6 +140,30 @@ class Live:
             await self._read_again(torn)
         with suppress(StoreError):  # on Proxmox VE, only root reads private files
             await self._find_damage()
+        await self._follow_guests()
+
+    async def read_guests(self) -> None:
+        """Read the configurations of guests if they changed, so that answers name the stopped ones. Never raises."""
+        if self._guests is None:
+            return
+        from pathfleet.core.guests import configs, stopped  # noqa: PLC0415 - not needed while all LUNs work
+
+        before = self.fabric.stopped
+        try:
+            revision = await self._guests.guests_revision()
+            if before and revision and revision == self._guests_revision:
+                guests = before.guests
+            else:
+                guests = configs.parse(await self._guests.guest_files())
+        except StoreError:
+            revision, guests = None, configs.parse({"nodes": None})
+        self._guests_revision, storages = None if guests.unread else revision, self.files.storages.storages
+        if before is None or (guests, storages) != (before.guests, before.storages):
+            self.fabric.stopped = stopped.Stopped(guests, storages)
+
+    async def _follow_guests(self) -> None:
+        if self._guests and self.view.has_lost_luns(self._wall_clock()):
+            await self.read_guests()
 
     async def refresh(self) -> None:
         """Read files and members now, because news of a change may still be on its way. Raises StoreError."""
@@ -213,6 +240,7 @@ class Live:
         checked = None
         while True:
             await asyncio.sleep(_DAMAGE_SECONDS)
+            await self._follow_guests()
             if (changes := self.file_changes) != checked or self._damaged:
                 with suppress(StoreError):
                     await self._find_damage()

@@ -93,6 +93,7 @@ async def start(
 ) -> Started:
     """Open a window unless there is a `refusal`. Raises Busy if a part has one, NotFound, StoreError, Malformed."""
     results: list[Started] = []
+    await live.read_guests()
 
     def opened(san: Fabric, now: int) -> list[Window]:
         found = preview(san, components, seconds)

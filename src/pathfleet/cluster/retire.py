@@ -107,7 +107,10 @@ async def storages_on(store: Store, uses: Mapping[str, MapUse]) -> tuple[str, ..
 
 
 async def refuse(store: Store, wwid: str, uses: Mapping[str, MapUse], *, force: bool) -> None:
-    """Raise what `guests.refuse_lun` and `refuse_used` raise."""
+    """Raise what `guests.refuse_lun` and `refuse_used` raise, and Refused if the LUN's entry cannot be removed."""
+    current = await config.read(store)
+    if current.by_proxmox and wwid in current.configuration.wwids:
+        await config.plan_removal(store, wwid, force=True)
     await guests.refuse_lun(store, wwid, uses, force=force)
     refuse_used(wwid, uses, await storages_on(store, uses), force=force)
 

@@ -186,6 +186,7 @@ async def make(
     plan = replace(plan, base=await _base(store, plan))
     wwid = await _fitting(store, plan, digest)
     await _refuse_users(store, nodes, plan.vgname, wwid, without)
+    others = [node for node in await names(store, without) if node != plan.node]
     async with locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname):
         await _fitting(store, plan, digest)
         held.begin()
@@ -197,7 +198,12 @@ async def make(
                 f"created group {plan.vgname} on LUN {wwid}, but cannot add storage {plan.name}: {error}. Fix the"
                 " cause and run the same command again, without an old digest; it uses the existing group"
             ) from error
-        return made
+    _, errors = await ask(nodes, others, tasks.NoticeGroup(wwid))
+    unseen = (
+        f"node {node} may not see group {plan.vgname} yet: {errors[node]}; run `pvscan --cache` there"
+        for node in typed.in_order(errors)
+    )
+    return replace(made, warnings=tuple(unseen))
 
 
 async def _base(store: Store, plan: Plan) -> str:

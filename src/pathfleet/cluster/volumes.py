@@ -157,6 +157,13 @@ class Volumes:
                 held.begin()
                 return await self._nodes.do(self._here, tasks.CreateVolume(group, chosen, wanted.size, tags))
 
+    async def resizing(self, volid: str, size: int) -> tuple[LogicalVolume, tuple[str, ...]]:
+        """Return a volume and the warnings against `resize`, and change nothing."""
+        place, name = await self._found(volid)
+        group, known = storage.group_of(place), (await storage.read(self._store)).storages.storages
+        volume = await self._changeable(group, name)
+        return volume, await guests.resizing(self._store, known, f"{group}/{name}", size) if size > volume.size else ()
+
     async def resize(self, volid: str, size: int, *, without: tuple[str, ...] = ()) -> LogicalVolume:
         """Grow a volume on a node where it is active, and refresh it on the others."""
         place, name = await self._found(volid)
@@ -176,6 +183,7 @@ class Volumes:
     async def freeing(self, volid: str, *, without: tuple[str, ...] = ()) -> list[Step]:
         """Return the effect of `free` after the same checks, and change nothing."""
         place, name = await self._found(volid)
+        self._rate(place)
         volume = await self._unused(place, name, without)
         if volume.open:
             raise InUse(f"volume {volid} is in use on node {self._here}, nothing was changed; stop that first")
@@ -202,6 +210,7 @@ class Volumes:
         """
         place, name = await self._found(volid)
         group = storage.group_of(place)
+        rate = self._rate(place)
         async with AsyncExitStack() as record:
             async with locks.of_group(self._store, group) as held:
                 volume = await self._unused(place, name, without)
@@ -218,7 +227,7 @@ class Volumes:
                     await self._nodes.do(self._here, tasks.RenameVolume(group, name, doomed))
                     tell(Step(self._here, f"renamed volume {name} to {doomed} while it is overwritten"))
             try:
-                await self._overwrite(group, doomed, tell)
+                await self._overwrite(group, doomed, rate, tell)
                 async with locks.of_group(self._store, group):
                     await self._nodes.do(self._here, tasks.RemoveVolume(group, doomed))
             except PathfleetError as error:
@@ -226,11 +235,16 @@ class Volumes:
                 raise Stopped(f"{error}; continue with `pathfleet storage free {quote(rest)}`") from error
         tell(Step(self._here, f"overwrote and freed volume {name}"))
 
-    async def _overwrite(self, group: str, name: str, tell: Tell) -> None:
+    def _rate(self, place: Storage) -> int | None:
+        if place.properties.get("saferemove") != "1":
+            return None
+        return volumes.wiping_rate(place.properties.get("saferemove_throughput"), on_proxmox=self._store.is_proxmox)
+
+    async def _overwrite(self, group: str, name: str, rate: int | None, tell: Tell) -> None:
         reached = Zeroed(0, 1)
         while reached.done < reached.total:
             before = reached
-            reached = await self._nodes.do(self._here, tasks.ZeroVolume(group, name, before.done))
+            reached = await self._nodes.do(self._here, tasks.ZeroVolume(group, name, before.done, rate))
             if reached.done <= before.done:
                 raise Refused(f"overwriting volume {name} stopped at {before.done} bytes")
             tell(Step(self._here, f"overwrote {reached.done // _MIB} of {reached.total // _MIB} MiB"))

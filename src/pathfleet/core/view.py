@@ -229,6 +229,12 @@ class View:
             if change.lun and change.lun.warnings:
                 self.noticed.disputed.add(change.wwid)
 
+    def has_lost_luns(self, now: float) -> bool:
+        """Return whether a node lacks a LUN or all paths to one."""
+        cells = (cell for of_node in self.noticed.cells.values() for cell in of_node.values())
+        is_cut = any(each.severity == "error" for each in self.fabric.causes(now).causes)
+        return is_cut or any(cell.state in (State.FAILED, State.MISSING) for cell in cells)
+
     def examined(self, now: float) -> Examined:
         """Return everything that rules can examine without the facts that only nodes have."""
         if self._pinned:
@@ -261,6 +267,7 @@ class View:
             weaknesses=self.fabric.weaknesses,
             captures=self.captures,
             forgotten=tuple(sorted(self.forgotten)),
+            blocking=self.fabric.blocking,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:
@@ -277,6 +284,7 @@ class View:
             examined.weaknesses,
             self.source,
             self.followed,
+            self.fabric.stopped,
         )
         if key != self._problems_for:
             examined = replace(examined, noticed=self.noticed)

@@ -26,6 +26,9 @@ _ZERO_SECONDS: Final = 10.0
 #: Includes the last piece and the flush of the array's cache.
 _ZEROED_SECONDS: Final = 40.0
 _ZERO_BYTES: Final = 64 * 1024 * 1024
+#: The pieces under a limit, as in Proxmox VE, and their alignment.
+_PACED_BYTES: Final = 1024 * 1024
+_BLOCK: Final = 4096
 #: linux/fs.h: _IO(0x12, 127), with a range of two 64-bit numbers.
 _BLKZEROOUT: Final = 0x127F
 _RANGE: Final = struct.Struct("=QQ")
@@ -70,6 +73,13 @@ class GroupWork:
             )
         return MadeGroup(await lvm.create_group(vgname, wwid), adopted=False)
 
+    async def notice_group(self, wwid: str) -> tasks.Done:
+        """Make the node's own LVM commands see a new group. Without a usable map, LVM looks when that appears."""
+        verdict = await self._maps.verdict(wwid)
+        if verdict and verdict.active:
+            await (await self._maps.lvm()).notice(wwid)
+        return tasks.Done()
+
     async def free_volume(self, vgname: str, name: str) -> LogicalVolume:
         """Deactivate an unused volume on this node. Raises Busy, NotFound."""
         lvm = await self._maps.lvm()
@@ -91,25 +101,30 @@ class GroupWork:
             volume = await lvm.volume(task.vgname, task.name)
         return volume if volume.active else await lvm.activate(task.vgname, task.name)
 
-    async def zero(self, vgname: str, volume: LogicalVolume, offset: int) -> Zeroed:
-        """Overwrite a volume with zeros for some seconds."""
+    async def zero(self, vgname: str, volume: LogicalVolume, offset: int, rate: int | None = None) -> Zeroed:
+        """Overwrite a volume with zeros for some seconds. Those that the node must send keep to `rate` per second."""
         done = await waited(
             f"group {vgname}",
-            lambda: self._zeros(self._maps.node(volume.path), offset, volume.size),
+            lambda: self._zeros(self._maps.node(volume.path), offset, volume.size, rate),
             seconds=_ZEROED_SECONDS,
         )
         return Zeroed(done, volume.size)
 
-    def _zeros(self, path: Path, offset: int, size: int) -> int:
-        end = time.monotonic() + _ZERO_SECONDS
+    def _zeros(self, path: Path, offset: int, size: int, rate: int | None) -> int:
+        began, first = time.monotonic(), offset
+        end = began + _ZERO_SECONDS
+        rate = max(rate, _BLOCK) if rate and not self._maps.writes_zeros(path) else None
+        piece = min(_PACED_BYTES, rate // _BLOCK * _BLOCK) if rate else _ZERO_BYTES
         try:
             # O_EXCL fails while the device is mounted or another device is built on it
             file = os.open(path, os.O_WRONLY | os.O_EXCL | os.O_CLOEXEC)
             try:
                 while offset < size and time.monotonic() < end:
-                    length = min(_ZERO_BYTES, size - offset)
+                    length = min(piece, size - offset)
                     self._zero(file, offset, length)
                     offset += length
+                    if rate:
+                        time.sleep(max(0, began + (offset - first) / rate - time.monotonic()))
                 os.fsync(file)
             finally:
                 os.close(file)

@@ -91,13 +91,17 @@ class MapWork:
             kind, name = ("group", f"{group} ({naming.count(count, 'volume')})") if count else ("empty-group", group)
             holders += (Holder(kind, name, found.device),)
         verdict = await self.verdict(wwid)
-        return MapUse(found.device, found.size, found.paths, verdict.active if verdict else None, holders)
+        links = await asyncio.to_thread(self._lun.links, (found.device, *(path.device for path in found.paths)))
+        return MapUse(found.device, found.size, found.paths, verdict.active if verdict else None, holders, links)
 
     def _use_of_paths(self, wwid: str) -> MapUse:
         paths = self._lun.paths_of(wwid)
-        return MapUse(
-            None, paths=paths, holders=tuple(user for path in paths for user in self._lun.holding(path.device))
-        )
+        holders = tuple(user for path in paths for user in self._lun.holding(path.device))
+        return MapUse(None, paths=paths, holders=holders, links=self._lun.links(path.device for path in paths))
+
+    def writes_zeros(self, path: Path) -> bool:
+        """Return whether the array behind a device writes zeros without a transfer."""
+        return self._lun.writes_zeros(path)
 
     async def groups(self, wwid: str) -> tuple[str, ...]:
         """Return the volume groups on a LUN's map."""

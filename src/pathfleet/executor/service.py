@@ -137,6 +137,8 @@ class Executor:
                 return await self._maps.delete_paths(task.wwid, task.paths)
             case tasks.ActivateMap():
                 return await self._maps.wait_for(task.wwid, task.seconds)
+            case tasks.NoticeGroup():
+                return await self._groups.notice_group(task.wwid)
             case tasks.CreateGroup():
                 return await self._groups.create_group(task.wwid, task.vgname)
 
@@ -178,7 +180,7 @@ class Executor:
         group = task.vgname
         async with self._locks.hold((group,), task.turn_seconds):
             volume = await self._groups.ready_to_zero(task)
-        done = await self._groups.zero(group, volume, task.offset)
+        done = await self._groups.zero(group, volume, task.offset, task.rate)
         if done.done >= done.total:
             async with self._locks.hold((group,), task.turn_seconds):
                 await lvm.deactivate(group, task.name)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -76,6 +76,12 @@ class LabLun(Lun):
         return _DM_MAJOR, device.removeprefix("dm-")
 
     def link(self, wwid: str, device: str) -> bool:
+        return True
+
+    def links(self, devices: Iterable[str]) -> tuple[str, ...]:
+        return ()
+
+    def writes_zeros(self, path: Path) -> bool:
         return True
 
     def path(self, name: str) -> PathSeen:

@@ -107,6 +107,11 @@ class Groups:
             group.volumes[volume.name] = volume
 
 
+def guest_name(number: int) -> str:
+    """Return the name of a simulated guest."""
+    return _GUEST_NAMES[number % len(_GUEST_NAMES)]
+
+
 def usable(size: int) -> int:
     """Return the bytes that LVM can allocate on a LUN."""
     return (size - _METADATA_BYTES) // EXTENT * EXTENT
@@ -126,7 +131,7 @@ class Tools:
             "pvs": self._pvs, "vgs": self._vgs, "lvs": self._lvs, "lvmconfig": lambda *_: Ended(0, _SETTINGS, ""),
             "vgcreate": self._vgcreate, "pvresize": self._pvresize, "lvcreate": self._lvcreate,
             "lvextend": self._lvextend, "lvrename": self._lvrename, "lvremove": self._lvremove,
-            "lvchange": self._lvchange,
+            "lvchange": self._lvchange, "pvscan": lambda *_: _DONE,
         }  # fmt: skip
 
     async def __call__(
@@ -151,7 +156,7 @@ class Tools:
         for group in [*self._groups.by_name.values()]:
             active = [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
             numbers = [volume.tags[0].removeprefix("pve-vm-") for volume in active if volume.guest]
-            guests = [(GUEST, guest("VM", each, _GUEST_NAMES[int(each) % len(_GUEST_NAMES)])) for each in numbers]
+            guests = [(GUEST, guest("VM", each, guest_name(int(each)))) for each in numbers]
             for key in [(GROUP, group.name), *guests] if active else ():
                 found.setdefault(key, set()).update(group.disks.keys() & luns.keys() - closed)
         return Users(users=tuple(User(*key, frozenset(wwids)) for key, wwids in found.items() if wwids))

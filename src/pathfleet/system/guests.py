@@ -45,7 +45,17 @@ def guests(proc: Path, known: Mapping[str, Guest]) -> Iterator[tuple[str, Guest]
                 owner = (proc / pid).stat().st_uid
                 if owner not in _PEOPLE or owner == os.getuid():
                     arguments = (proc / pid / "cmdline").read_text("utf-8", "replace").split("\0")
-                    yield from ((pid, each) for each in _guest(arguments))
+                    yield from ((pid, each) for each in _guest(arguments, proc.parent))
+
+
+def _hostname(root: Path, number: str) -> str | None:
+    """Return the name of a container of Proxmox VE, which is not in its command line."""
+    from pathfleet.core.guests import configs  # noqa: PLC0415 - only nodes with containers need it
+
+    with suppress(OSError):
+        found = configs.parse({f"nodes/local/lxc/{number}.conf": (root / f"etc/pve/lxc/{number}.conf").read_bytes()})
+        return next((each.name for each in found.guests), None)
+    return None
 
 
 def used_devices(process: Path, cgroups: Path) -> list[str]:
@@ -57,12 +67,14 @@ def used_devices(process: Path, cgroups: Path) -> list[str]:
     return []
 
 
-def _guest(arguments: Sequence[str]) -> Iterator[Guest]:
+def _guest(arguments: Sequence[str], root: Path) -> Iterator[Guest]:
     options = dict(pairwise(arguments))
     is_container = arguments[0].endswith("lxc-start")
     number = cleaned(options.get("-n" if is_container else "-id", "").encode())
     named = re.match(rf"(?:guest=)?({_VALUE})", options.get("-name", ""))
     name = cleaned(named[1].replace(",,", ",").encode()) if named else None
+    if is_container and number and number.isdecimal():
+        name = _hostname(root, number)
     drives = (value for option, value in pairwise(arguments) if option in ("-drive", "-blockdev"))
     disks = frozenset(quoted or plain.replace(",,", ",") for each in drives for quoted, plain in _FILE.findall(each))
     if number or name:

@@ -10,7 +10,7 @@ import contextlib
 import errno
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -106,6 +106,22 @@ class Lun:
         """Check whether udev's link to the LUN's map leads to this device."""
         link = self._dev / volumes.map_path(wwid, native=device.startswith("nvme")).removeprefix("/dev/")
         return link.resolve().name == device
+
+    def links(self, devices: Iterable[str]) -> tuple[str, ...]:
+        """Return udev's names in /dev/disk for these devices and their partitions."""
+        stacks = Stacks(self._sysfs, {})
+        parts = [part for device in devices for part in stacks.parts(device)]
+        above = (layer for part in parts for layer in stacks.above(part) if layer.is_partition)
+        names, found = {layer.name for layer in (*parts, *above)}, []
+        for link in self._dev.glob("disk/by-*/*"):
+            with contextlib.suppress(OSError):  # udev has just removed it
+                if link.readlink().name in names:
+                    found.append(f"/dev/{link.relative_to(self._dev)}")
+        return tuple(sorted(each for each in found if each.isprintable()))
+
+    def writes_zeros(self, path: Path) -> bool:
+        """Return whether the array behind a device writes zeros without a transfer."""
+        return (self._text(path.resolve().name, "queue/write_zeroes_max_bytes") or "0") != "0"
 
     def path(self, name: str) -> PathSeen:
         """Return the current state of a path device."""

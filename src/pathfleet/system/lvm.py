@@ -134,6 +134,11 @@ class LVM:
         await self._change("vgcreate", *options, name, path, over=self._making)
         return await self.group(name)
 
+    async def notice(self, wwid: str) -> None:
+        """Scan the physical volume on a map. This invalidates the node's hints, which `vgscan` does not."""
+        path = volumes.map_path(wwid, native=wwid in self._native)
+        await self._change("pvscan", "--cache", path, over=self._making)
+
     async def _refuse_name_in_use(self, name: str) -> None:
         """Check all disks of the node: LVM cannot handle two groups of the same name on any of them."""
         done = await run_tool(

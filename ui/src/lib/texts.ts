@@ -781,7 +781,7 @@ export const texts = {
       size: "the new size",
       hint: (size: string) => `More than ${size || "now"}, for example 64G.`,
       grows: (volid: string, from: string, to: string) => `${volid} grows from ${from || "an unknown size"} to ${to}.`,
-      others: "Its guest and the nodes on which it is active see the new size.",
+      others: "The nodes on which it is active see the new size.",
       inside: "You must grow its file system separately.",
       never: "You cannot shrink it again.",
     },

@@ -21,6 +21,7 @@ from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.maintenance import Planned
 from pathfleet.core.fabric.redundancy import Weakness
+from pathfleet.core.fabric.users import Blocking
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations
@@ -180,6 +181,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     weaknesses: tuple[Weakness, ...] = ()
     #: The nodes of an audit, None for a cluster with agents.
     captures: Mapping[str, Captured] | None = None
+    #: Tells the stopped guests that need LUNs, None unless their configurations were read.
+    blocking: Blocking | None = None
     #: While a node examines itself, its last result.
     earlier: Examination | None = None
     #: The members of a Proxmox VE cluster whose agent was removed.

@@ -15,7 +15,7 @@ from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.fabric.graph import UsedDisk
 from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE
-from pathfleet.core.fabric.users import incomplete, summary
+from pathfleet.core.fabric.users import Blocked, incomplete, summary
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import Cell, State
@@ -86,6 +86,7 @@ def harm(problems: Collection[Problem], examined: Examined) -> tuple[Harm, ...]:
     found = [*_of_disks(problems, examined)]
     for (kind, excuse), luns in lines.items():
         text = _sentence(kind, luns, examined) + ("" if kind == "unknown" else _users(luns, known, named))
+        text += _stopped(luns, examined, named) if kind in ("no-path", "no-map") else ""
         found.append(_excused(_KINDS[kind][0], text, excuse))
     return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
 
@@ -233,6 +234,15 @@ def _users(luns: Mapping[str, _Luns], known: Mapping[str, Users], named: set[tup
     named |= found
     is_partial = incomplete(luns, known) or (names and luns.keys() - known.keys())
     return (names and f": {names}") + ("; not all users are known" if is_partial else "")
+
+
+def _stopped(luns: Mapping[str, _Luns], examined: Examined, named: set[tuple[str, str, str]]) -> str:
+    """Return a clause with the stopped guests that need these LUNs and are not `named` yet, and add them there."""
+    blocked = examined.blocking(luns.items()) if examined.blocking else Blocked()
+    found = {(each.node, each.kind, each.name) for each in blocked.guests} - named
+    named |= found
+    names = summary(found)
+    return (names and f"; cannot start: {names}") + ("; not all stopped guests are known" if blocked.doubts else "")
 
 
 def _of_disks(problems: Iterable[Problem], examined: Examined) -> Iterator[Harm]:

@@ -43,6 +43,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `maintenance`: the window that explains it, which makes it `info`. `name`: what an admin called its part.
     `users`: up to 200 guests, mounts and volume groups on its LUNs. `users_unknown`: nodes that cannot report all.
     `note`: the reason and author of the window in which its part is. A user typed it.
+    `stopped`: up to 200 stopped guests of Proxmox VE that cannot start. `stopped_unknown`: why others may be missing.
     """
 
     id: str
@@ -67,6 +68,8 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     slowness: Slowness | None = None
     users_unknown: tuple[str, ...] = ()
     note: str = ""
+    stopped: tuple[AffectedUser, ...] = ()
+    stopped_unknown: tuple[str, ...] = ()
 
 
 class CausesDocument(Struct, frozen=True):
@@ -183,6 +186,8 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
     since = seen.since.get(cause.id)
     hit = users.affected_users(users.hits_of(found, graph, is_unsteady=cause.state == "unsteady"), names.users)
     unknown = users.incomplete(found.nodes, names.users)
+    blocked = names.blocking(found.left.get("none", {}).items()) if names.blocking else users.Blocked()
+    whom = *users.sentences(hit), *users.caveats(unknown, names.users), *blocked.sentences("cannot")
     place = place_of(cause.part, graph) if cause.part else ""
     return CauseEntry(
         cause.id,
@@ -191,7 +196,7 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         settled,
         _severity(found),
         texts.title(cause, graph, names),
-        " ".join((texts.effect(cause, found, names), *users.sentences(hit), *users.caveats(unknown, names.users))),
+        " ".join((texts.effect(cause, found, names), *whom)),
         texts.remedy(cause, seen.causes, graph, names) + (f" The port is {place}." if place else ""),
         int(since) if since is not None else None,
         texts.ports(cause.part, graph),
@@ -204,6 +209,8 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         name=names.own.get(cause.part.id) if cause.part and not cause.luns else None,
         users=hit[: users.LISTED],
         users_unknown=unknown,
+        stopped=blocked.guests[: users.LISTED],
+        stopped_unknown=blocked.doubts,
     )
 
 

@@ -15,7 +15,16 @@ from pathfleet.core.fabric.naming import disk_use, gap_name, listed
 from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.fabric.unseen import UnseenCables
-from pathfleet.core.fabric.users import LISTED, AffectedUser, Fate, affected_users, caveats, incomplete, sentences
+from pathfleet.core.fabric.users import (
+    LISTED,
+    AffectedUser,
+    Blocking,
+    Fate,
+    affected_users,
+    caveats,
+    incomplete,
+    sentences,
+)
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 
@@ -65,7 +74,8 @@ class Impact(Struct, frozen=True, rename="kebab"):
     `pause`: the longest time in seconds that I/O waits before it takes another path, null if none does or unknown.
     `users`: up to 200 guests, mounts and volume groups on the LUNs. `affected` has all of them in sentences.
     `users_unknown`: nodes that cannot report all of them. `in_use`: the volumes, mounts and processes that root finds
-    on the `leaving` LUNs, as lines of text; null if that was not checked.
+    on the `leaving` LUNs, as lines of text; null if that was not checked. `stopped`: up to 200 stopped guests of
+    Proxmox VE that could not start; null if that was not checked. `stopped_unknown`: why others may be missing.
     """
 
     components: tuple[str, ...]
@@ -91,6 +101,8 @@ class Impact(Struct, frozen=True, rename="kebab"):
     affected: tuple[str, ...] = ()
     users_unknown: tuple[str, ...] = ()
     in_use: tuple[str, ...] | None = None
+    stopped: tuple[AffectedUser, ...] | None = None
+    stopped_unknown: tuple[str, ...] = ()
 
     @property
     def is_safe(self) -> bool:
@@ -98,7 +110,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
         return self.answer in ("yes", "without-spare")
 
 
-def with_users(found: Impact, known: Mapping[str, Users]) -> Impact:
+def with_users(found: Impact, known: Mapping[str, Users], blocking: Blocking | None = None) -> Impact:
     """Return an answer with the users of its LUNs."""
     losses: Mapping[Fate, tuple[Loss, ...]] = {
         "no-path": found.lost + found.pathless,
@@ -112,6 +124,10 @@ def with_users(found: Impact, known: Mapping[str, Users]) -> Impact:
     users = affected_users(hits, known)
     unknown = incomplete((node for _, node, _ in hits), known)
     texts = *sentences(users, would=True), *caveats(unknown, known)
+    if blocking:
+        blocked = blocking((node, luns) for fate, node, luns in hits if fate == "no-path")
+        texts = *texts, *blocked.sentences("could not")
+        found = replace(found, stopped=blocked.guests[:LISTED], stopped_unknown=blocked.doubts)
     return replace(found, users=users[:LISTED], affected=texts, users_unknown=unknown)
 
 

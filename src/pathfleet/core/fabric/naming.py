@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 
@@ -36,6 +36,8 @@ class Names(Struct, frozen=True):
     own: Mapping[str, str] = {}
     users: Mapping[str, Users] = {}
     has_agents: bool = True
+    #: A `users.Blocking`, whose module imports this one. None unless the configurations of guests were read.
+    blocking: Callable[..., Any] | None = None
 
     def host_port(self, node: str, port: str) -> str:
         """Return the name of an initiator port."""

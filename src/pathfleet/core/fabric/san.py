@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from copy import copy
+from functools import partial
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -22,6 +24,7 @@ from pathfleet.core.fabric.redundancy import Weakness, weaknesses
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
 from pathfleet.core.fabric.residents import Silent, guests_on, runs_guests
 from pathfleet.core.fabric.successor import successor
+from pathfleet.core.fabric.users import Blocking
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.column import Column, reported_users
@@ -31,6 +34,9 @@ from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
+
+if TYPE_CHECKING:
+    from pathfleet.core.guests.stopped import Stopped
 
 
 class Fabric:
@@ -56,6 +62,8 @@ class Fabric:
         self.windows_trouble: str | None = None
         #: Members without a column because their agent was removed, each with whether it is online.
         self.forgotten: Mapping[str, bool | None] = {}
+        #: The guests of Proxmox VE by their configurations, None unless these were read.
+        self.stopped: Stopped | None = None
         self._placed: tuple[Window, ...] = ()
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
@@ -243,7 +251,7 @@ class Fabric:
         seen, now = self._seen or Seen(), self._lost_at or self.pinned_at or now
         by_time = watch.is_settled(seen, self._graph, now), any(cause.slowness for cause in seen.causes) and now
         # `follow` replaces the maintenance together with the graph and the causes
-        key = self._maintenance, self._columns, self._notes, by_time
+        key = self._maintenance, self._columns, self._notes, by_time, self.stopped
         if key != self._causes[0]:
             self._causes = key, self._worded(seen, now)
         return self._causes[1]
@@ -282,7 +290,8 @@ class Fabric:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self._in_doubt)
-        found = self._silent().doubted(with_users(found, self.names.users), parts)
+        names = self.names
+        found = self._silent().doubted(with_users(found, names.users, names.blocking), parts)
         unheard = self.guests(part.id for part in parts if part.kind == "node" and part.name in self.unknown)
         found = replace(found, limits=(*(f"{text}." for text in (*unheard, *self._unseen)), *found.limits))
         if self.windows_trouble and found.is_safe:
@@ -326,7 +335,13 @@ class Fabric:
             if array and array not in arrays and (name := self._columns[group.node].array_of(group.luns[0])):
                 arrays[array] = name
         self._arrays = {**self._arrays, **arrays}  # an array keeps its name while no node reports it
-        return Names(self._name_of, self._arrays, self.own_names, reported_users(self._columns.values()))
+        known = reported_users(self._columns.values())
+        return Names(self._name_of, self._arrays, self.own_names, known, blocking=self.blocking)
+
+    @property
+    def blocking(self) -> Blocking | None:
+        """What tells the stopped guests that need LUNs, None unless their configurations were read."""
+        return partial(self.stopped.blocked, columns=self._columns) if self.stopped else None
 
     def _name_of(self, wwid: str) -> str | None:
         names = (column.name_of(wwid) for column in self._columns.values())

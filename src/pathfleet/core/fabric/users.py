@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -11,7 +11,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.effects import Affected
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.naming import count, listed
-from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, KINDS, MOUNT, OLD, POOL, Users
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, KINDS, MOUNT, OLD, POOL, STARTING, Users
 from pathfleet.core.typed import in_order, natural
 
 Fate = Literal["no-path", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
@@ -36,6 +36,7 @@ _NOUNS: Final = {MOUNT: "mount", POOL: "ZFS pool", GROUP: "volume group"}
 _GUESTS_NAMED: Final = 3
 _UNSEEN: Final = {
     HIDEPID: "The guests on {} are unknown, because /proc has hidepid.",
+    STARTING: "The guests and mounts on {} are not reported yet.",
     OLD: "The guests and mounts on {} are unknown until pathfleet is upgraded there.",
 }
 _RANK: Final = {fate: rank for rank, fate in enumerate(_WORDS)}
@@ -48,6 +49,22 @@ class AffectedUser(Struct, frozen=True):
     kind: str
     name: str
     effect: Fate
+
+
+class Blocked(Struct, frozen=True):
+    """The stopped guests that need LUNs without a path. `doubts`: sentences about those that may be missing."""
+
+    guests: tuple[AffectedUser, ...] = ()
+    doubts: tuple[str, ...] = ()
+
+    def sentences(self, verb: str) -> tuple[str, ...]:
+        """Return it in words, such as `Stopped VM 104 (erp) on pve3 cannot start.`. `without_users` removes these."""
+        names = listed(_names(self.guests), _NAMED)
+        return (f"Stopped {names} {verb} start.", *self.doubts) if names else self.doubts
+
+
+#: Returns what is blocked without these LUNs, each given with a node.
+Blocking = Callable[[Iterable[tuple[str, Collection[str]]]], Blocked]
 
 
 def affected_users(hits: Iterable[Hit], known: Mapping[str, Users]) -> tuple[AffectedUser, ...]:
@@ -123,6 +140,8 @@ def summary(users: Collection[tuple[str, str, str]]) -> str:
 
 def without_users(text: str, users: Sequence[AffectedUser] = ()) -> str:
     """Return the evidence of a problem without the clause of `used_by`, or without the `sentences` of `users`."""
+    before, found, _ = text.partition(". Stopped ")
+    text = f"{before}." if found else text
     if not users:
         return text.partition("; in use by ")[0]
     first = _PREFIXES.get(users[0].kind, "") + users[0].name

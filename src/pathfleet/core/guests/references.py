@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from msgspec import Struct
 
 from pathfleet.core.guests.configs import Disk, Guest, Guests
+from pathfleet.core.matrix.column import Column
 from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.report.users import GROUP, MOUNT, POOL
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.storage.volumes import volume_of_dm
@@ -46,13 +48,44 @@ class Reference(Struct, frozen=True):
         return f"{self.guest.title} on {self.guest.node} as {', '.join(places[:3])}{', …' * bool(places[3:])}"
 
 
+class Reported:
+    """The marks of LUNs by the last reports of nodes. `groups`: the LUNs of each volume group that nodes share."""
+
+    def __init__(self, columns: Iterable[Column], storages: Mapping[str, Storage]) -> None:
+        self._columns = {each.node: each for each in columns}
+        shared = {each.vgname for each in storages.values() if each.shared}
+        self.groups = defaultdict[str, set[str]](set)
+        for column in self._columns.values():
+            for (kind, name), luns in _on_luns(column):
+                if kind == GROUP and name in shared:
+                    self.groups[name].update(luns)
+
+    def marks(self, node: str, luns: Collection[str]) -> set[Mark]:
+        """Return the marks that these LUNs have on a node."""
+        found = {(NAME, wwid) for wwid in luns}
+        found |= {(GROUP, name) for name, of in self.groups.items() if not of.isdisjoint(luns)}
+        if column := self._columns.get(node):
+            found |= {(NAME, name) for wwid in luns if (name := column.name_of(wwid))}
+            # every path is below `/`, also those on other file systems
+            found |= {mark for mark, of in _on_luns(column) if not of.isdisjoint(luns)} - {(MOUNT, "/")}
+        return found
+
+
+def _on_luns(column: Column) -> Iterator[tuple[Mark, frozenset[str]]]:
+    own, theirs = column.published.users, column.published.proxmox
+    yield from (((each.kind, each.name), each.luns) for each in (own.users if own else ()) if each.kind != GUEST)
+    for lun in theirs.luns if theirs else ():
+        if lun.vgname:
+            yield (GROUP, lun.vgname), frozenset([lun.wwid])
+
+
 def references(
-    guests: Guests, storages: Mapping[str, Storage], wanted: Mapping[str, Collection[Mark]], others: Collection[Mark]
+    guests: Guests, storages: Mapping[str, Storage], wanted: Callable[[str], Collection[Mark]]
 ) -> list[Reference]:
-    """Return the guests with a disk that has a mark. Those of a node are in `wanted`, or else the `others`."""
+    """Return the guests with a disk that has one of the marks `wanted` on their node."""
     found = []
     for guest in guests.guests:
-        here = wanted.get(guest.node, others)
+        here = wanted(guest.node)
         if disks := tuple(disk for disk in guest.disks if any(each in here for each in marks(disk, storages))):
             found.append(Reference(guest, disks))
     return found

@@ -17,7 +17,8 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import proxmox
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import NO_MAP, MapReport, Report
-from pathfleet.core.report.users import OLD, Users
+from pathfleet.core.report.users import KEY as _USERS_KEY
+from pathfleet.core.report.users import OLD, STARTING, Users
 from pathfleet.core.wire import STALE
 
 __all__ = ["NO_MAPS", "UNKNOWN", "Column", "Published", "Source", "again", "judge", "read", "reported_luns"]
@@ -290,7 +291,8 @@ def reported_users(columns: Iterable[Column]) -> dict[str, Users]:
 
 def _users(published: Published) -> Users | None:
     is_old = published.info and (published.info.versions.pathfleet or "").startswith(("0.1.", "0.2."))
-    return published.users or (Users(unseen=OLD) if is_old else None)
+    unseen = OLD if is_old else STARTING if _USERS_KEY in published.values else None
+    return published.users or (Users(unseen=unseen) if unseen else None)
 
 
 def reported_luns(columns: Iterable[Column]) -> tuple[tuple[proxmox.Lun, ...], ...]:

@@ -19,8 +19,8 @@ from pathfleet.errors import Malformed
 KEY: Final = "pathfleet-users"
 VERSION: Final = 1
 GUEST, MOUNT, POOL, GROUP = KINDS = ("guest", "mount", "zfs-pool", "volume-group")
-#: Reasons for unseen users: the agent sees no other processes, or its release reports no users.
-HIDEPID, OLD = "hidepid", "old-release"
+#: Reasons for unseen users: the agent sees no other processes, its release reports no users, or it has just started.
+HIDEPID, OLD, STARTING = "hidepid", "old-release", "starting"
 _NAME_LIMIT: Final = 100
 
 _Name = Annotated[str, Meta(max_length=_NAME_LIMIT)]

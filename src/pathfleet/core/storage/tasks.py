@@ -44,7 +44,8 @@ class Holder(Struct, frozen=True, rename="kebab"):
 class MapUse(Struct, frozen=True, rename="kebab"):
     """A LUN's map on a node, its number of `usable` paths, and what holds it.
 
-    Without a map, `device` is None, `paths` are the LUN's disks, and `holders` hold those.
+    Without a map, `device` is None, `paths` are the LUN's disks, and `holders` hold those. `links`: udev's
+    names in /dev/disk for all these devices and their partitions.
     """
 
     device: str | None
@@ -52,6 +53,7 @@ class MapUse(Struct, frozen=True, rename="kebab"):
     paths: tuple[PathSeen, ...] = ()
     usable: int | None = None
     holders: tuple[Holder, ...] = ()
+    links: tuple[str, ...] = ()
 
     @property
     def native(self) -> bool:
@@ -108,10 +110,11 @@ class Sizes(Struct, frozen=True, rename="kebab"):
 
 
 class MadeGroup(Struct, frozen=True, rename="kebab"):
-    """A volume group. `adopted`: it existed on the map before."""
+    """A volume group. `adopted`: it existed on the map before. `warnings` name the nodes that may not see it."""
 
     group: Group
     adopted: bool
+    warnings: tuple[str, ...] = ()
 
 
 class VolumeList(Struct, frozen=True, rename="kebab"):
@@ -201,6 +204,10 @@ class CreateGroup(LunTask[MadeGroup], frozen=True, tag="create-group"):
     vgname: GroupName
 
 
+class NoticeGroup(LunTask[Done], frozen=True, tag="notice-group"):
+    """Make the node's own LVM commands see the group that another node created on a LUN."""
+
+
 class GroupStatus(GroupTask[Group], frozen=True, tag="group-status"):
     """Read the size and the disks of a group."""
 
@@ -235,13 +242,15 @@ class RenameVolume(VolumeTask[Done], frozen=True, tag="rename-volume"):
 class ZeroVolume(VolumeTask[Zeroed], frozen=True, tag="zero-volume"):
     """Overwrite a volume with zeros from `offset` on for some seconds; callers repeat it until the end.
 
-    The volume must carry the prefix DOOMED. Callers hold no lock of the store.
+    The volume must carry the prefix DOOMED. Callers hold no lock of the store. `rate` limits the bytes per second
+    where the array cannot write zeros by itself.
     """
 
     deadline_seconds = 90.0
     turn_seconds = 20.0
     name: DoomedName
     offset: Annotated[int, Meta(ge=0, le=1 << 60, multiple_of=512)] = 0
+    rate: Annotated[int, Meta(ge=1, le=1 << 60)] | None = None
 
 
 class RemoveVolume(VolumeTask[Done], frozen=True, tag="remove-volume"):
@@ -287,7 +296,9 @@ AnyVolumeTask = (
     CreateVolume | ResizeVolume | RefreshVolume | RenameVolume | ZeroVolume | RemoveVolume | Activate | Deactivate
 )
 AnyGroupTask = AnyVolumeTask | GroupStatus | Volumes
-AnyLunTask = Holders | Rescan | ResizeMap | ResizeGroupDisk | Flush | DeletePaths | ActivateMap | CreateGroup
+AnyLunTask = (
+    Holders | Rescan | ResizeMap | ResizeGroupDisk | Flush | DeletePaths | ActivateMap | CreateGroup | NoticeGroup
+)
 AnyTask = AnyGroupTask | AnyLunTask | Discover | Examine | ReadSetup
 
 #: Tasks that change nothing, and do not wait for others.

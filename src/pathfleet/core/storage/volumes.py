@@ -44,6 +44,8 @@ Size = Annotated[int, Meta(ge=512, le=1 << 60, multiple_of=512, description="Byt
 SizeText = Annotated[str, Meta(pattern=quantities.SIZE_PATTERN, description="Bytes, or a size such as 32G or 1.5TiB.")]
 
 _DM_NAME_LIMIT: Final = 127
+#: The default of `saferemove_throughput`.
+_PROXMOX_RATE: Final = 10 * 1024 * 1024
 _OWNER: Final = re.compile(r"vm-([1-9][0-9]{2,8})-\S+")
 #: Proxmox VE takes the format from the name. Each snapshot is a volume that holds a part of the image's data.
 _QCOW2: Final = re.compile(r"(?:snap_)?vm-[0-9]+-\S+\.qcow2")
@@ -161,6 +163,20 @@ def refuse_unhandled(volume: LogicalVolume) -> None:
 def size_in(text: str) -> int:
     """Return the bytes of a size such as `32G`, rounded up to whole MiB. Raises BadValue."""
     return -(-quantities.size(text) // 1048576) * 1048576
+
+
+def wiping_rate(throughput: str | None, *, on_proxmox: bool) -> int | None:
+    """Return the bytes per second that `saferemove_throughput` allows, None without a limit. Raises BadValue.
+
+    The value is that of `cstream -t`: `k`, `m` and `g` are powers of 1024, their capitals powers of 1000.
+    """
+    if throughput in (None, "0"):
+        return _PROXMOX_RATE if on_proxmox else None
+    found = re.fullmatch(r"[-+]?([0-9]{1,18}(?:\.[0-9]+)?)([kmgKMG]?)", throughput or "")
+    if found is None:
+        raise BadValue("saferemove_throughput", throughput or "", "bytes per second in storage.cfg, such as -10485760")
+    unit = (1024 if found[2].islower() else 1000) ** ("kmg".find(found[2].lower()) + 1) if found[2] else 1
+    return min(int(float(found[1]) * unit), 1 << 60) or None
 
 
 def volume_of_dm(name: str) -> str:

@@ -1,0 +1,74 @@
+"""The stopped guests that cannot start while LUNs have no path or no map on their node."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping
+
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.fabric.users import AffectedUser, Blocked
+from pathfleet.core.guests.configs import Guest, Guests
+from pathfleet.core.guests.references import Mark, Reported, marks
+from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.report.users import GROUP, GUEST, Users
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.storagecfg import Storage
+
+
+class Stopped:
+    """All guests with what their start needs. It is the reports of nodes that tell which of them run."""
+
+    def __init__(self, guests: Guests, storages: Mapping[str, Storage]) -> None:
+        self.guests, self.storages = guests, storages
+        self._of_node = defaultdict[str, list[tuple[Guest, set[Mark]]]](list)
+        for guest in guests.guests:
+            needs = {mark for disk in guest.disks if disk.is_needed for mark in marks(disk, storages)}
+            self._of_node[guest.node].append((guest, needs))
+
+    def blocked(self, cells: Iterable[tuple[str, Collection[str]]], columns: Mapping[str, Column]) -> Blocked:
+        """Return the guests that need these LUNs, each given with a node."""
+        lost = defaultdict[str, set[str]](set)
+        for node, luns in cells:
+            lost[node].update(luns)
+        if not any(lost.values()):
+            return Blocked()
+        reported, known = Reported(columns.values(), self.storages), reported_users(columns.values())
+        gone = {node: reported.marks(node, luns) for node, luns in lost.items() if luns}
+        stopped, unsure = [], []
+        for node, wanted in gone.items():
+            running = _running(columns.get(node), known.get(node))
+            for guest, needs in self._of_node.get(node, ()):
+                if not needs.isdisjoint(wanted) and (guest.kind, guest.number) not in (running or ()):
+                    if running is None or _is_hidden(guest):
+                        unsure.append(f"{guest.title} on {node}")
+                    else:
+                        stopped.append(AffectedUser(node, GUEST, guest.title, "no-path"))
+        return Blocked(tuple(stopped), tuple(self._doubts(unsure, gone, reported)))
+
+    def _doubts(self, unsure: list[str], nodes: Collection[str], reported: Reported) -> Iterator[str]:
+        if unsure:
+            yield f"Stopped or running, {listed(unsure, 4)} need{'' if unsure[1:] else 's'} such a LUN."
+        unread, places = self.guests.unread, tuple(f"nodes/{node}/" for node in nodes)
+        if files := [path for path in unread if path == "nodes" or path.startswith(places)]:
+            yield f"Stopped guests may be missing: {listed(f'/etc/pve/{path} {unread[path]}' for path in files)}."
+        needed = {mark for node in nodes for _, needs in self._of_node.get(node, ()) for mark in needs}
+        unplaced = (
+            each.id
+            for each in self.storages.values()
+            if each.shared and (GROUP, each.vgname) in needed and each.vgname not in reported.groups
+            if storagecfg.base_lun(self.storages, each.base) is None
+        )
+        if names := listed(unplaced):
+            yield f"Stopped guests may be missing: no node reports the LUNs of storage {names}."
+
+
+def _running(column: Column | None, found: Users | None) -> set[tuple[str, ...]] | None:
+    """Return kind and number of the guests that run on LUNs of a node, None if it does not tell them all."""
+    if column is None or column.doubt or column.by_proxmox or (found and (found.unseen or found.cut)):
+        return None
+    return {tuple(each.name.split()[:2]) for each in (found.users if found else ()) if each.kind == GUEST}
+
+
+def _is_hidden(guest: Guest) -> bool:
+    """Return whether agents miss a guest while it runs: they find containers only by the names of their volumes."""
+    return guest.kind == "CT" and any(disk.is_needed and disk.source.startswith("/") for disk in guest.disks)
