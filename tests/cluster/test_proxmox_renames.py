@@ -126,3 +126,16 @@ async def test_a_migration_does_not_start_with_overrides_that_proxmox_ve_rejects
     cluster.store.memory.files["multipath-overrides.conf"] = File(b"blacklist {\n\twwid 9{31}\n}\n", "1")
     with pytest.raises(Refused, match=r"line 2.*config overrides edit"):
         await migration.plan(cluster.store, cluster)
+
+
+@pytest.mark.parametrize("section", ["overrides {\n%s}\n", 'devices {\ndevice {\nvendor ".*"\nproduct ".*"\n%s}\n}\n'])
+async def test_the_end_of_friendly_names_is_a_rename_that_passes_the_trial(cluster: Cluster, section: str) -> None:
+    for node, host in cluster.hosts.items():
+        (host.etc / "conf.d/local.conf").write_text("defaults {\n\tuser_friendly_names yes\n}\n")
+        await host.multipathd.reconfigure()
+        await has(cluster, node, "mpatha")
+    before = {(node, name) for node, host in cluster.hosts.items() for name in await host.names()}
+    renames = await written(cluster, await config.plan_overrides(cluster.store, section % "user_friendly_names no\n"))
+    assert {(node, name) for node, name, _ in renames} == before
+    for node, _, name in renames:
+        await has(cluster, node, name)

@@ -15,7 +15,7 @@ from tests.proxmox import sections
 ENTRIES, OVERRIDES, STORAGES = "multipath.cfg", "multipath-overrides.conf", "storage.cfg"
 _TOP_LEVEL = ("devices", "overrides", "defaults", "blacklist", "blacklist_exceptions")
 _NODE = r"[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?"
-_NODES = rf"{_NODE}([,; ]{_NODE})*"
+_NODES = rf"{_NODE}([,; ]+{_NODE})*"
 _PROPERTIES = {
     "alias": r"[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}",
     "nodes": _NODES,

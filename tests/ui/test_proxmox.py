@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from urllib.parse import parse_qs, urlsplit
 
 from playwright.async_api import Page, expect
 
@@ -46,3 +47,17 @@ async def test_the_configuration_of_proxmox_ve_can_be_changed(page: Page) -> Non
         await expect(page.get_by_role("alert")).to_have_count(0)
         await accessible(page)
         await picture(page, "node-on-proxmox")
+
+
+async def test_the_removal_of_a_lun_shows_and_confirms_its_renames(page: Page) -> None:
+    memory, wwid = await scene.cluster(scene.troubled(), ""), scene.wwid(0)
+    memory.files["multipath.cfg"] = File(f"wwid: {wwid}\n\talias db-data\n\n".encode(), "c1")
+    lun = {"wwid": wwid, "state": "optimal", "paths-total": 4, "paths-active": 4, "name": "db-data"}
+    memory.values["pve3"]["multipath"] = proxmox.value(time.time(), [lun])
+    async with site(name="pve1", memory=memory, found=scene.found()) as here:
+        await signed_in(page, here, f"#/configuration/luns/{wwid}", token=here.tokens[Role.ADMIN])
+        await page.get_by_role("button", name="Remove from allowlist").click()
+        await expect(page.get_by_text("These maps get another name")).to_be_visible()
+        async with page.expect_request(lambda sent: sent.method == "DELETE" and "dry-run=false" in sent.url) as sent:
+            await page.get_by_role("button", name="Rename and roll out").click()
+        assert f"pve3/{wwid}/db-data/{wwid}" in parse_qs(urlsplit((await sent.value).url).query)["renames"]

@@ -98,10 +98,11 @@ def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
     setup = replace(setup, names=proxmox.without_drop_ins(setup.names))
     # until the migration, the files of pathfleet outrank those of Proxmox VE
     ours = filter(None, (setup.names.ours.baseline, setup.names.ours.overrides, setup.names.ours.names))
-    renames = names.renamed(replace(setup.names, later=(*setup.names.later, *ours)), before.drop_ins, after.drop_ins)
-    staying = [
-        each.name for each in names.renamed(setup.names, before.drop_ins, after.drop_ins) if each not in renames
-    ]
+    seen = replace(setup.names, later=(*setup.names.later, *ours))
+    renames = names.renamed(seen, before.drop_ins, after.drop_ins)
+    unmigrated = names.renamed(setup.names, before.drop_ins, after.drop_ins)
+    staying = [each.name for each in unmigrated if each not in renames]
+    renames += tuple(_by_devices(setup, seen, before, after, but={each.wwid for each in unmigrated}))
     free = tuple(each for each in renames if each.taken is None)
     taken = tuple(each for each in renames if each.taken is not None)
     effects = *_queueing(setup, before, after), *_luns(setup, before, after)
@@ -109,6 +110,18 @@ def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
         effects += (Effect("names", f"maps keep their names until `pathfleet config migrate`: {some(staying)}"),)
     dangers = _dangers(setup, after, "correct this first, because Proxmox VE reconfigures multipathd")
     return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,))
+
+
+def _by_devices(setup: Setup, seen: Seen, before: Configured, after: Configured, *, but: set[str]) -> Iterator[Kept]:
+    """Yield the maps without an alias that a device entry renames, because it changes `user_friendly_names`."""
+    files = merged((*seen.earlier, after.drop_ins.baseline, *seen.later))
+    now, then = map(Resolver, _settings(setup, before, after))
+    for wwid, name in seen.maps.items():
+        if wwid not in but and not files.get(("multipaths", wwid, "alias")):
+            was, will = (each.choose(wwid, setup.model(wwid), "user_friendly_names").value for each in (now, then))
+            new = seen.bindings.get(wwid, names.NEW) if will == "yes" else wwid
+            if (was == "yes") != (will == "yes") and new != name:
+                yield Kept(wwid, name, new)
 
 
 def _dangers(setup: Setup, after: Configured, if_fatal: str) -> Iterator[str]:
