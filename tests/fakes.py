@@ -171,6 +171,7 @@ class Memory:
     online_seconds: float = 15.0
     lease_seconds: float = 60.0
     lost: bool = False
+    quorate: bool = True
     values: dict[str, dict[str, bytes]] = field(default_factory=dict)
     files: dict[str, File] = field(default_factory=dict)
     seen: dict[str, float] = field(default_factory=dict)
@@ -254,7 +255,8 @@ class MemoryStore:
         now, seen = time.monotonic(), self.memory.seen
         ages = {node: now - seen[node] if node in seen else None for node in {*seen, *self.memory.values}}
         return Members(
-            {node: Member(age is not None and age < self.memory.online_seconds) for node, age in ages.items()}
+            {node: Member(age is not None and age < self.memory.online_seconds) for node, age in ages.items()},
+            quorate=self.memory.quorate,
         )
 
     async def forget(self, node: str) -> None:

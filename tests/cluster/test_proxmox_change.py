@@ -19,7 +19,7 @@ from pathfleet.cluster.proxmox_change import Timing, write
 from pathfleet.core.config import configuration
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.tasks import Holders, MapUse, ReadSetup, Task
-from pathfleet.errors import BadRequest, Conflict, Refused, Unreachable
+from pathfleet.errors import BadRequest, Conflict, Refused, StoreUnavailable, Unreachable
 from pathfleet.executor.naming import read_setup
 from pathfleet.executor.proxmox import ProxmoxWork
 from pathfleet.executor.verify import Watch
@@ -149,6 +149,14 @@ async def test_settings_that_stop_multipathd_are_rejected_before_anything_else(c
         with pytest.raises(Refused, match="polling_interval cannot be '0'"):
             await write(cluster.store, cluster, plan, Told(), no_canary=no_canary, timing=QUICK)
     assert cluster.pvesh.calls == []
+
+
+async def test_nothing_is_tried_without_a_quorum(cluster: Cluster) -> None:
+    plan, told = await config.plan_overrides(cluster.store, "defaults {\n\tno_path_retry 7\n}\n"), list[Step]()
+    cluster.store.memory.quorate = False
+    with pytest.raises(StoreUnavailable, match="no quorum"):
+        await write(cluster.store, cluster, plan, told.append, timing=QUICK)
+    assert (told, cluster.pvesh.calls) == ([], [])
 
 
 FORMER = "defaults {\n\tno_path_retry 5\n}\n"

@@ -35,7 +35,7 @@ from pathfleet.core.storage.proxmox_tasks import TEXT_LIMIT, ChangeProxmox, EndT
 from pathfleet.core.storage.tasks import ReadSetup
 from pathfleet.core.typed import in_order
 from pathfleet.errors import BadRequest, CannotTell, Conflict, PathfleetError, Refused, StoreError
-from pathfleet.store import Store
+from pathfleet.store import Store, no_quorum
 from pathfleet.system.waiting import finished
 
 
@@ -75,6 +75,8 @@ async def write(
     Undoes the change if it fails, if a node suffers, or if this is cancelled. Raises Refused or Conflict if nothing
     was changed, Stopped if the change was undone, Unwatched if its effect is unknown; StoreError.
     """
+    if not (await store.members()).quorate:  # a trial would reconfigure maps for nothing
+        raise no_quorum()
     timing, doubts = timing or TIMING, []
     change = _Change(store, nodes, await proxmox.able_node(store), plan, tell, patience=timing.patience)
     is_watched = _for_multipathd(plan.before) != _for_multipathd(plan.after)

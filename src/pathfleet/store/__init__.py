@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar
 import msgspec
 from msgspec import Struct
 
-from pathfleet.errors import Busy, Conflict, NotFound, SettingsError, StoreError, ValueTooBig
+from pathfleet.errors import Busy, Conflict, NotFound, SettingsError, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.stored import Form
 
 if TYPE_CHECKING:  # only the agent on Proxmox VE needs it
@@ -252,6 +252,14 @@ def conflict(name: str, *, exists: bool, revision: str | None) -> Conflict:
 def not_a_member(node: str, hint: str = "") -> NotFound:
     """Return the error for removing a node that the store does not have."""
     return NotFound(f"no node {node!r} in the store{hint}; `pathfleet status` lists the nodes")
+
+
+def no_quorum() -> StoreUnavailable:
+    """Return the error for a write to pmxcfs without a quorum."""
+    return StoreUnavailable(
+        "store pmxcfs: the cluster has no quorum, so nothing can be written; start enough nodes for a majority"
+        " (see `pvecm status`)"
+    )
 
 
 def still_online(node: str) -> Busy:

@@ -18,7 +18,7 @@ from typing import Final, Self, TypeVar
 
 from msgspec import Struct
 
-from pathfleet.errors import LockBusy, Refused, SettingsError, StoreError, StoreUnavailable
+from pathfleet.errors import LockBusy, Refused, SettingsError, StoreError
 from pathfleet.store import (
     LEASE_SECONDS,
     PROXMOX_REPORTER,
@@ -30,6 +30,7 @@ from pathfleet.store import (
     checked_file,
     checked_key,
     checked_value,
+    no_quorum,
     within_lease,
 )
 from pathfleet.store.guest_files import read_below
@@ -276,10 +277,7 @@ class PmxcfsStore:
                 raise StoreError(
                     f"store pmxcfs: no permission for {error.filename}; run as user root and group root"
                 ) from error
-            raise StoreUnavailable(
-                "store pmxcfs: the cluster has no quorum, so nothing can be written; start enough nodes for a majority"
-                " (see `pvecm status`)"
-            ) from error
+            raise no_quorum() from error
 
     async def _when_unlocked(self, call: Callable[[], Awaitable[T]], wait_seconds: float) -> T:
         """Repeat a call until its lock is free, in the same intervals as Proxmox VE."""
