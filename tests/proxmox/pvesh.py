@@ -76,10 +76,14 @@ class ApiError(Exception):
 
 
 class BadParameter(ApiError):
-    """The API rejects a parameter. `pvesh` then prints its usage too."""
+    """The API rejects a parameter. `pvesh` then prints its usage too.
 
-    def __init__(self, name: str, why: str) -> None:
+    Perl exits with its last errno, which is 2 until the API has locked a file, and with 255 after that.
+    """
+
+    def __init__(self, name: str, why: str, *, is_locked: bool = False) -> None:
         super().__init__(f"400 Parameter verification failed.\n{name}: {why}")
+        self.code = 255 if is_locked else 2
 
 
 class Pvesh:
@@ -104,7 +108,7 @@ class Pvesh:
         if known is None:
             return Ended(1, "", f"No '{action}' handler defined for '{path}'\n")
         if unknown := given.keys() - known - {"output-format"}:
-            return Ended(255, "", f"Unknown option: {min(unknown)}\n400 unable to parse option\n{usage}")
+            return Ended(2, "", f"Unknown option: {min(unknown)}\n400 unable to parse option\n{usage}")
         if action == "get":
             return await self._storage(path.removeprefix("/storage/"))
         self.calls.append(f"{action} {path}")
@@ -119,9 +123,9 @@ class Pvesh:
                 name = path.removeprefix("/cluster/multipath/wwid").strip("/")
                 await self._change(ENTRIES, given, lambda text: entry(text, action, name, given))
         except BadParameter as error:
-            return Ended(255, "", f"{error}\n{usage}")
-        except ApiError as error:  # Perl exits with the last errno, such as that of a missing file
-            return Ended(2, "", f"{error}\n")
+            return Ended(error.code, "", f"{error}\n{usage}")
+        except ApiError as error:
+            return Ended(255, "", f"{error}\n")
         return Ended(0, "", "")
 
     async def _storage(self, name: str) -> Ended:
@@ -129,7 +133,7 @@ class Pvesh:
         content = file.content if file else b""
         kind, properties = storages_in(content.decode("latin-1")).get(name, ("", {}))
         if not kind:
-            return Ended(2, "", f"storage '{name}' does not exist\n")
+            return Ended(255, "", f"storage '{name}' does not exist\n")
         typed = {key: int(value) if key in _SWITCHES else value for key, value in properties.items()}
         return Ended(0, json.dumps({"storage": name, "type": kind, "digest": _digest(content), **typed}), "")
 
@@ -167,7 +171,8 @@ def entries_in(text: str) -> sections.Sections:
         if kind == "wwid" and is_wwid(wwid):
             valid = {key: value for key, value in values.items() if re.fullmatch(_PROPERTIES.get(key, "(?!)"), value)}
             nodes = {"nodes": ",".join(sections.names(valid["nodes"]))} if "nodes" in valid else {}
-            found[wwid] = kind, valid | nodes
+            paths = {"paths-expected": str(int(valid["paths-expected"]))} if "paths-expected" in valid else {}
+            found[wwid] = kind, valid | nodes | paths
     return found
 
 
@@ -180,7 +185,7 @@ def entry(text: str, action: str, name: str, given: Mapping[str, str]) -> str:
         if not is_wwid(name) or name.startswith(("eui.", "uuid.", "nvme.")):
             raise BadParameter("wwid", f"invalid WWID '{name}'")
         if name in entries:
-            raise BadParameter("wwid", f"WWID '{name}' already has an explicit multipath entry")
+            raise BadParameter("wwid", f"WWID '{name}' already has an explicit multipath entry", is_locked=True)
         entries[name] = {}
     elif name not in entries:
         raise ApiError(f"WWID '{name}' has no explicit multipath entry")
@@ -204,7 +209,7 @@ def _set(properties: dict[str, str], values: dict[str, str], schema: Mapping[str
             properties[key] = str(int(value.lower() in ("1", "on", "yes", "true")))
     for key in gone:
         if key not in schema or key in _FIXED:
-            raise ApiError(f"unable to delete option '{key}'")
+            raise BadParameter("delete", f"no such option '{key}'", is_locked=True)
         properties.pop(key, None)
 
 

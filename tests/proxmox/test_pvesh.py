@@ -135,10 +135,11 @@ async def test_without_a_locale_each_byte_outside_ascii_is_replaced(store: Memor
 
 
 async def test_an_error_has_the_reason_without_the_usage(store: MemoryStore) -> None:
-    assert "[OPTIONS]" in (await call(store, "create /cluster/multipath/wwid --wwid 3600a --alias a+b")).complaint
+    rejected = await call(store, "create /cluster/multipath/wwid --wwid 3600a --alias a+b")
+    assert (rejected.code, "[OPTIONS]" in rejected.complaint) == (2, True)
     with pytest.raises(Refused, match=r"of wwid 3600a: alias: value does not match the regex pattern$"):
         await pvesh.Pvesh(Pvesh(store)).change(ChangeProxmox("wwid", "create", "3600a", {"alias": "a+b"}))
-    assert (await call(store, "delete /storage/absent")).code == 2
+    assert (await call(store, "delete /storage/absent")).code == 255
     with pytest.raises(NotFound, match="'absent' does not exist"):
         await pvesh.Pvesh(Pvesh(store)).change(ChangeProxmox("storage", "delete", "absent"))
 
