@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import re
+import time
 from collections import Counter
 from pathlib import Path
 from random import Random
 
 import pytest
 
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.record import Message, Record
+from pathfleet.system.deliver import NotDelivered
 from tests.cluster.alert_cluster import Cluster, cluster
 from tests.truth import timelapse
 
@@ -55,3 +60,38 @@ def test_a_broken_switch_is_one_message_and_its_repair_another(seed: int, tmp_pa
         for _, title in {*messages}:
             told["Resolved: " in title] += 1 + sum(map(int, re.findall(r", and (\d+) more$", title)))
         assert told[True] == told[False]
+
+
+def test_a_route_that_hangs_delays_no_other_and_is_reported_there(tmp_path: Path) -> None:
+    async def story() -> None:
+        async with cluster(tmp_path) as here:
+            for node in here.nodes.values():
+
+                async def deliver(route, message, works=node.alerts.deliver):
+                    if route.url.startswith("mailto") and here.is_mail_down:
+                        await asyncio.sleep(25)
+                        raise NotDelivered("the service did not respond")
+                    await works(route, message)
+
+                node.alerts.deliver = deliver
+            file = await here.observer.read(record.FILE)
+            waiting = [
+                Message(f"<{n}@x>", "begin", "error", int(time.time()), "Down", "x", ("mail", "hook")) for n in "123"
+            ]
+            await here.observer.swap(
+                record.FILE, record.encode(Record(messages=tuple(waiting))), file and file.revision
+            )
+            here.is_mail_down = True
+            await here.pass_time(1, step=1)
+            assert [name for name, _ in here.hooks] == ["<1@x>", "<2@x>", "<3@x>"]
+            assert not here.live.view.problems(time.time())
+            await here.pass_time(900, step=30)
+            assert [title for _, title in here.hooks[3:]] == [
+                "[cluster of node1] warning: Alerts do not reach the route mail"
+            ]
+            here.is_mail_down = False
+            await here.pass_time(1200, step=60)
+            assert sorted(here.mails) == sorted(here.hooks)
+            assert here.mails[-1][1] == "[cluster of node1] Resolved: Alerts do not reach the route mail"
+
+    timelapse.run(story())

@@ -106,6 +106,21 @@ async def _damaged_file(admin):
     await write(admin, "doctor-mutes.json", "{")
 
 
+@case("alert-route-failing", "alerts test")
+async def _route_that_lost_a_message(admin):
+    async def accept(reader, writer):
+        head = (await reader.readuntil(b"\r\n\r\n")).lower()
+        await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+        writer.close()
+        server.close()
+
+    server = await asyncio.start_server(accept, "127.0.0.1", 0)
+    url = f"json://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+    await admin.types(f"alerts routes add ops {url} --only-errors")
+    await write(admin, "pathfleet-alerts.json", '{"routes": {"ops": {"lost": 1}}}')
+
+
 @case("maintenance", "maintenance end")
 async def _window(admin):
     await admin.types("maintenance start fabric:A --for 1h --reason update --yes")

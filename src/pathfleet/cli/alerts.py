@@ -67,7 +67,8 @@ def list_(ctx: click.Context, output: str) -> None:
 def test_(ctx: click.Context, name: str | None) -> None:
     """Send a test message to a route. Without NAME, test all routes.
 
-    The agent on this node sends it.
+    The agent on this node sends it. A route that accepts it gets its waiting messages at once, and those that it lost
+    are no longer a problem.
 
     Exit code: 0 the server accepted every message; 69 one was not accepted, or not for all receivers.
     """

@@ -15,7 +15,7 @@ from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.follow import message_id
 from pathfleet.core.alerts.record import Message, RouteState
 from pathfleet.core.alerts.routes import Route
-from pathfleet.errors import BadRequest, Busy, NotFound, Refused
+from pathfleet.errors import BadRequest, Busy, NotFound, Refused, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
 
@@ -82,12 +82,25 @@ async def _notify(store: Store, name: str, state: RouteState | None) -> None:
 
 
 async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
-    """Send a test message to a route. Return after the server accepted it. Raises NotFound, PathfleetError."""
+    """Send a test message to a route. Return after the server accepted it. Raises NotFound, PathfleetError.
+
+    The route then gets the messages that wait for it, and those that it lost no longer count.
+    """
     route = await named(store, name)
     text = f"Node {store.node} sent this message to test the route {name}.\n"
     title = "Test message from pathfleet"
     message = Message(message_id("test", name, str(now)), "test", "info", now, title, text, (name,))
     await deliver(route, message)
+
+    def change(content: bytes | None) -> bytes | None:
+        known = record.decode(content)
+        after = record.tested(known, name, now)
+        return content if after == known else record.encode(after)
+
+    with suppress(StoreError):  # the message was sent, and the problem of the route stays visible
+        kept = await store.read(record.FILE)
+        if kept and change(kept.content) != kept.content:
+            await change_file(store, record.FILE, change, form=record.FORM)
     return Sent(message.id)
 
 

@@ -36,6 +36,8 @@ STEP_SECONDS: Final = 5.0
 TURN_SECONDS: Final = 15
 #: No delivery starts later than this under one lock, which expires after a minute.
 _WORK_SECONDS: Final = 25.0
+#: The same for a route that fails. It may hang, and other routes would wait for the next lock.
+_FAILING_WORK_SECONDS: Final = 5.0
 
 
 async def _alone() -> Elsewhere:
@@ -208,8 +210,7 @@ class Alerts:
         """Return the number of nodes that send before this one. After a failure, another node is first."""
         columns = self._live.columns
         online = sorted(name for name in self._senders() or columns if name in columns and columns[name].online)
-        waiting = {route for message in self.record.messages for route in message.to}
-        tries = max((state.tries for name, state in self.record.routes.items() if name in waiting), default=0)
+        tries = record.tries(self.record, int(self._wall_clock()))
         return (online.index(self._store.node) - tries) % len(online) if self._store.node in online else len(online)
 
     async def _send(self) -> None:
@@ -219,12 +220,35 @@ class Alerts:
         await self.outage.compare(int(self._wall_clock()))
         await self._write(self._next())
         self._accepted.clear()
-        until = self._clock() + _WORK_SECONDS
-        while (found := record.due(self.record, int(self._wall_clock()))) and self._clock() < until:
-            # to the end, even if the store fails meanwhile: a cancelled delivery could have been accepted
-            done = await asyncio.gather(*(self._try(*each) for each in found.items()), return_exceptions=True)
-            for error in filter(None, done):
-                raise error
+        running: dict[str, asyncio.Task[None]] = {}
+        try:
+            await self._deliver_all(running)
+        finally:  # to the end, even if the store fails meanwhile: a cancelled delivery could have been accepted
+            await asyncio.gather(*running.values(), return_exceptions=True)
+
+    async def _deliver_all(self, running: dict[str, asyncio.Task[None]]) -> None:
+        """Keep one delivery `running` for each route. While one hangs, the others go on, also with new messages."""
+        began = self._clock()
+        while True:
+            for route, message in record.due(self.record, int(self._wall_clock())).items():
+                is_failing = route in self.record.routes and self.record.routes[route].failing
+                limit = _FAILING_WORK_SECONDS if is_failing else _WORK_SECONDS
+                if route not in running and self._clock() - began < limit:
+                    running[route] = asyncio.create_task(self._try(route, message))
+            if not running:
+                return
+            try:
+                await asyncio.wait(running.values(), timeout=STEP_SECONDS, return_when=asyncio.FIRST_COMPLETED)
+            except asyncio.CancelledError:
+                for task in running.values():
+                    task.cancel()
+                raise
+            done = [route for route, task in running.items() if task.done()]
+            for route in done:
+                running.pop(route).result()
+            if not done and not self._live.outage:
+                async with self._writing:
+                    await self._write(self._next())
 
     async def _write(self, following: Record) -> None:
         if following != self.record:
@@ -243,7 +267,7 @@ class Alerts:
                 await self._write(record.accepted(self.record, route, message.id, now))
                 self._accepted.discard((route, message.id))
             else:
-                await self._write(record.refused(self.record, route, error, now))
+                await self._write(record.refused(self.record, route, error, now, message.id))
 
     async def _tried(self, route: Route, message: Message) -> str | None:
         """Deliver a message. Return the reason if the server did not accept it."""

@@ -14,6 +14,7 @@ from pathfleet.cluster import store_files
 from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.journal import Journal
 from pathfleet.cluster.presence import Presence
+from pathfleet.core.alerts import record
 from pathfleet.core.cluster_files import FILES, ClusterFiles
 from pathfleet.core.fabric.notes import CLUSTER, Notes
 from pathfleet.core.fabric.san import Fabric
@@ -71,6 +72,7 @@ class Live:
         self._presence = Presence(store.node, clock)
         self._unheard: str | None = None
         self._damaged: tuple[str, ...] = ()
+        self._failing_routes: tuple[tuple[str, str], ...] = ()
         self._guests = store if isinstance(store, GuestStore) else None
         self._guests_revision: str | None = None
         # keeps the order of readings
@@ -247,8 +249,13 @@ class Live:
                     checked = changes
 
     async def _find_damage(self) -> None:
-        self._damaged = tuple(await store_files.damaged(self._store))
-        self._judge(())
+        """Find damaged files, and routes of alerts that fail. Every reader can know the latter."""
+        kept = await self._store.read(record.FILE)
+        self._failing_routes = record.failing_routes(record.decode(kept.content if kept else None))
+        try:
+            self._damaged = tuple(await store_files.damaged(self._store))
+        finally:
+            self._judge(())
 
     async def keep_judging(self) -> None:
         """Record what becomes unknown over time, even while `run` waits for the store."""
@@ -287,6 +294,7 @@ class Live:
             self._store.is_proxmox,
             self._by_proxmox,
             damaged=self._damaged,
+            failing_routes=self._failing_routes,
         )
 
     def _tell(self, changes: list[ViewChange]) -> None:

@@ -74,7 +74,7 @@ class Source(Struct, frozen=True):
 
     `unaccepted`: a node whose values it is known to reject. `is_complete`: everything has been read once, so what
     changes from now on has a start time. `by_proxmox`: Proxmox VE configures multipath, whatever nodes report.
-    `damaged`: its files that cannot be decoded.
+    `damaged`: its files that cannot be decoded. `failing_routes`: those that alerts do not reach, with the reason.
     """
 
     troubles: tuple[str, ...] = ()
@@ -84,6 +84,7 @@ class Source(Struct, frozen=True):
     on_proxmox: bool = False
     by_proxmox: bool = False
     damaged: tuple[str, ...] = ()
+    failing_routes: tuple[tuple[str, str], ...] = ()
 
 
 class View:
@@ -261,6 +262,7 @@ class View:
             is_rolling=now < self._rolls_until or "rollout" in told,
             captured=self.captured,
             damaged=source.damaged,
+            failing_routes=source.failing_routes,
             defects=(files.defect,) if files.defect else (),
             warnings=tuple(filter(None, (self.fabric.trouble, self.fabric.windows_trouble))),
             planned=self.fabric.planned,

@@ -9,13 +9,15 @@ from urllib.parse import parse_qs, quote, urlencode
 
 import msgspec
 import requests
-from apprise import Apprise, AppriseAsset, NotifyBase, NotifyFormat, NotifyType
+from apprise import Apprise, AppriseAsset, NotifyBase, NotifyFormat, NotifyType, OverflowMode
+from apprise.conversion import convert_between
 from apprise.plugins.custom_json import NotifyJSON
 from apprise.plugins.jira import JIRA_API_LOOKUP, NotifyJira
 from apprise.plugins.opsgenie import OPSGENIE_API_LOOKUP, NotifyOpsgenie
 from apprise.plugins.splunk import NotifySplunk
 from msgspec.structs import replace
 
+from pathfleet.core.alerts.length import cut, shortened_to
 from pathfleet.core.alerts.record import Message
 
 #: Webhooks get fields besides the text, so that programs need not parse it.
@@ -26,6 +28,8 @@ _BY_SEVERITY: Final = {"error": NotifyType.FAILURE, "warning": NotifyType.WARNIN
 #: With one of these parameters, the admin has chosen how incidents open and close.
 _CHOSEN: Final = frozenset(("dedup", "alias", "entity_id", "external_id", "thirdparty", "tid", "status"))
 _AT_ONCE: Final = 8
+#: The most that Apprise adds to a title that it puts into the body.
+_TITLE_MARKUP: Final = len("<h1></h1><br />\r\n")
 
 
 def send(url: str, service: NotifyBase, message: Message) -> bool:
@@ -34,7 +38,7 @@ def send(url: str, service: NotifyBase, message: Message) -> bool:
         return _to_webhook(url, message)
     parameter = _key_parameter(url, service)
     if parameter is None:
-        return _notify(service, message, _type(message))
+        return _notify(service, _fitted(service, message), _type(message))
     with ThreadPoolExecutor(_AT_ONCE) as pool:
         accepted = [*pool.map(partial(_to_incident, url, parameter), _events(message))]
     return all(accepted)
@@ -77,10 +81,17 @@ def _events(message: Message) -> list[Message]:
             key=item.key,
             severity=item.severity,
             title=f"{cluster}{'resolved' if message.event == 'end' else item.severity}: {item.title}",
-            text=next((each for each in paragraphs if each.startswith(f"{item.title}.")), f"{item.title}."),
+            text=_about(item.title, paragraphs),
         )
         for item in message.alerts
     ]
+
+
+def _about(title: str, paragraphs: list[str]) -> str:
+    """Return the paragraph of an alert, whose first line is its title after a short id, and the link."""
+    own = (each for each in paragraphs if each.partition("\n")[0].endswith(f"{title}.") and " is late. " not in each)
+    link = [each for each in paragraphs[-1:] if each.startswith(("http://", "https://"))]
+    return "\n\n".join((next(own, f"{title}."), *link))
 
 
 def _to_incident(url: str, parameter: str, event: Message) -> bool:
@@ -89,7 +100,7 @@ def _to_incident(url: str, parameter: str, event: Message) -> bool:
     if event.event == "end" and isinstance(service, NotifyOpsgenie | NotifyJira):
         _close_by_alias(service, event)
         return True
-    return _notify(service, event, _type(event))
+    return _notify(service, _fitted(service, event), _type(event))
 
 
 def _close_by_alias(service: NotifyOpsgenie | NotifyJira, event: Message) -> None:
@@ -113,6 +124,26 @@ def _service(url: str, parameters: dict[str, str]) -> NotifyBase:
     if service is None:
         raise ValueError(f"Apprise does not accept this URL with {', '.join(parameters)}")
     return service
+
+
+def _fitted(service: NotifyBase, message: Message) -> Message:
+    """Return a message within the limits that Apprise knows for a service, unless the URL sets `overflow`."""
+    if service.overflow_mode != OverflowMode.UPSTREAM or service.body_maxlen <= 0:
+        return message
+    form = service.resolve_format(NotifyFormat.TEXT)
+    is_in_body = service.title_maxlen <= 0 or service.overflow_amalgamate_title
+
+    def size(text: str) -> int:
+        # in bytes and with markup, because services count in different ways
+        converted = convert_between(NotifyFormat.TEXT, form, text)  # type: ignore[no-untyped-call]
+        return len(service.dialect_convert(converted, form).encode())
+
+    title = cut(message.title, service.title_maxlen) if service.title_maxlen > 0 else message.title
+    while is_in_body and len(title) > 1 and size(title) > service.body_maxlen * 2 // 3:
+        title = cut(title, len(title) - 1)
+    markup = _TITLE_MARKUP if form != NotifyFormat.TEXT else len("\r\n")
+    room = service.body_maxlen - (size(title) + markup if is_in_body else 0)
+    return replace(message, title=title, text=shortened_to(message.text, lambda text: size(text) <= room))
 
 
 def _notify(service: NotifyBase, message: Message, kind: NotifyType) -> bool:

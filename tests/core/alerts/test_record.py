@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import pairwise
+from random import Random
 
 import pytest
 from msgspec.structs import replace
@@ -11,7 +12,7 @@ from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.alerts.overview import overview
-from pathfleet.core.alerts.record import RETRY_SECONDS, Message, Record
+from pathfleet.core.alerts.record import RETRY_SECONDS, Item, Message, Record
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
 from pathfleet.errors import Malformed
 from pathfleet.store import FILE_LIMIT
@@ -44,6 +45,83 @@ def test_a_route_that_fails_is_tried_for_a_day_with_growing_intervals() -> None:
     state = known.routes["a"]
     assert (state.failing, state.error, state.lost) == (1000, "refused", 1)
     assert record.accepted(known, "a", "<1>", now).routes["a"].failing is None
+
+
+def told(name, event, time, *keys):
+    items = tuple(Item(key, key, "array", "error", f"{key} is down") for key in keys)
+    return Message(name, event, "error", time, f"[c] error: {keys[0]}", "VM 1", ("a",), None, keys[0], "c", items)
+
+
+def test_a_refused_message_holds_back_no_other() -> None:
+    known = record.refused(Record(messages=(told("1", "begin", 10, "x"),)), "a", "too long", 10, "1")
+    assert record.due(known, 11) == {}
+    known = replace(known, messages=(*known.messages, told("2", "begin", 11, "y")))
+    assert record.due(known, 11)["a"].id == "2"
+    known = record.accepted(known, "a", "2", 11)
+    (entry,) = overview((), known, {"a": Route("x://y")}).routes
+    assert (entry.failing, entry.error, entry.waiting) == (10, "too long", 1)
+
+
+def test_a_route_that_works_again_gets_a_beginning_before_its_end() -> None:
+    known = record.refused(Record(messages=(told("1", "begin", 10, "x"),)), "a", "down", 10, "1")
+    known = replace(known, messages=(*known.messages, told("2", "end", 20, "x")))
+    assert record.due(known, 20)["a"].id == "1"
+    assert record.due(record.refused(known, "a", "down", 20, "1"), 20)["a"].id == "2"
+
+
+def test_a_beginning_that_its_end_passed_tells_its_harm_and_opens_nothing() -> None:
+    both = replace(told("1", "begin", 10, "x", "y"), to=("a", "b"))
+    known = Record(messages=(both, told("2", "end", 20, "x"), told("3", "end", 30, "y")))
+    known = record.accepted(known, "a", "2", 30)
+    late = record.due(known, 30)["a"]
+    assert (late.event, late.title, late.key, len(late.alerts)) == ("begin", "[c] error: y is down", "y", 1)
+    known = record.accepted(known, "a", "3", 30)
+    late = record.due(known, 30)["a"]
+    assert (late.event, late.title, late.key, late.alerts) == ("end", "[c] Outdated: y is down", "", ())
+    assert late.text.endswith("VM 1")
+    assert record.due(known, 30)["b"] == replace(both, to=("b",))
+
+
+@pytest.mark.parametrize("seed", range(100))
+def test_whatever_a_route_refuses_its_reader_ends_with_the_open_alerts(seed) -> None:
+    random, known, is_open, read, last = Random(seed), Record(), set(), set(), {}
+    for now in range(10, 9000, 10):
+        if now < 1500 and random.random() < 0.2:
+            event = random.choice(("begin", "end"))
+            if keys := [key for key in "wxyz" if (key in is_open) == (event == "end") and random.random() < 0.6]:
+                is_open ^= {*keys}
+                known = replace(known, messages=(*known.messages, told(str(now), event, now, *keys)))
+        while message := record.due(known, now).get("a"):
+            if now < 3000 and random.random() < 0.7:
+                known = record.refused(known, "a", "no", now, message.id)
+                continue
+            known = record.accepted(known, "a", message.id, now)
+            for item in message.alerts:
+                assert last.get(item.key, 0) < message.time
+                last[item.key] = message.time
+                (read.add if message.event == "begin" else read.discard)(item.key)
+    assert (read, known.messages, record.failing_routes(known)) == (is_open, (), ())
+
+
+def test_a_route_is_a_problem_after_three_minutes_and_a_loss_until_a_test() -> None:
+    known = Record(messages=(told("1", "begin", 10, "x"),))
+    for now in (10, 40, 100):
+        known = record.refused(known, "a", "no", now)
+        assert record.failing_routes(known) == ()
+    known = record.refused(known, "a", "no", 220)
+    assert record.failing_routes(known) == (("a", "its last refusal: no"),)
+    known = record.accepted(record.refused(known, "a", "no", 90_000), "a", "2", 90_001)
+    assert record.failing_routes(known) == (("a", "it lost 1 message"),)
+    assert record.failing_routes(record.tested(known, "a", 90_002)) == ()
+
+
+def test_a_message_that_a_working_route_keeps_refusing_becomes_brief() -> None:
+    long = replace(told("1", "begin", 10, "x"), text="error: VM 1\n\nDetails:\n\n" + "x" * 900)
+    known = record.accepted(record.refused(Record(messages=(long,)), "a", "no", 10), "a", "2", 11)
+    for now in range(2000, 10_000, 2000):
+        assert record.due(known, now)["a"] == long
+        known = record.refused(known, "a", "no", now)
+    assert record.due(known, 12_000)["a"].text == "error: VM 1\nShortened; see `pathfleet alerts list`."
 
 
 def test_a_thousand_silent_nodes_fit_and_keep_their_keys() -> None:
@@ -106,7 +184,9 @@ def test_the_record_survives_encoding_and_garbage_is_an_empty_one() -> None:
 
 def test_a_full_record_loses_its_oldest_messages() -> None:
     long = [replace(FIRST, id=f"<{number}>", text="x" * 10_000) for number in range(100)]
-    kept = record.decode(record.encode(Record(messages=tuple(long)))).messages
+    known = record.decode(record.encode(Record(messages=tuple(long))))
+    kept = known.messages
+    assert known.routes["a"].lost == 100 - len(kept)
     assert 30 < len(kept) < 42
     assert kept[-1] == long[-1]
 

@@ -39,9 +39,9 @@ class AlertEntry(Struct, frozen=True, rename="kebab"):
 class RouteEntry(Struct, frozen=True, rename="kebab"):
     """A route. `target`: its URL without secrets. Times are epoch seconds, null if there is none.
 
-    `accepted`: the last success. `failing`: the first failure since then, with the last `error`. `waiting`: messages
-    that it has not accepted yet. `lost`: messages that it did not accept within a day. `remind_hours`: the interval of
-    reminders, 0 without.
+    `accepted`: the last success. `failing`: since when it refuses a message, with the last `error`. `waiting`:
+    messages that it has not accepted yet. `lost`: messages that it did not accept within a day, since its last test.
+    `remind_hours`: the interval of reminders, 0 without.
     """
 
     name: str
@@ -103,7 +103,7 @@ def _route(name: str, route: Route, record: Record) -> RouteEntry:
         route.target,
         route.only_errors,
         state.accepted,
-        state.failing,
+        min((each.since for each in state.refused.values()), default=state.failing),
         state.error,
         waiting,
         state.lost,

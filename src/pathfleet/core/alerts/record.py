@@ -6,7 +6,8 @@ secrets. A message is in the record before it is sent, so a restart or a failove
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, Literal
 
@@ -14,6 +15,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.alerts.length import shortened_to
 from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.wire import Count, Time
 from pathfleet.errors import Malformed
@@ -25,6 +27,11 @@ RETRY_SECONDS: Final = 86_400
 #: The delay after the first failure. It doubles up to the last one.
 _FIRST_RETRY_SECONDS: Final = 30
 _LAST_RETRY_SECONDS: Final = 1800
+#: A route is a problem if it has refused a message for this time, which takes this many tries.
+_FAILING_SECONDS: Final = 180
+_FAILING_TRIES: Final = 4
+#: The length of a message that a route keeps refusing, although it accepts others.
+_BRIEF: Final = 500
 
 #: Below the limit of the store.
 _SIZE_LIMIT: Final = 400 * 1024
@@ -88,10 +95,21 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     alerts: tuple[Item, ...] = ()
 
 
+class Refusal(Struct, frozen=True, omit_defaults=True, rename="kebab"):
+    """A message was refused `tries` times, `since` until `last`. `passed`: the tries before the route took another."""
+
+    since: Time
+    last: Time
+    tries: Count = 0
+    next_try: Time = 0
+    passed: Count = 0
+
+
 class RouteState(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """The last results of a route. It has been `failing` since this time, after `tries`, with this `error`.
 
-    `lost`: the number of messages that it did not accept within a day.
+    `lost`: the number of messages that it did not accept within a day, since its last test. `refused`: by the id of
+    each message that waits. Earlier releases drop that, and wait for `next_try` with all messages.
     """
 
     accepted: Time | None = None
@@ -100,6 +118,7 @@ class RouteState(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     next_try: Time = 0
     error: str | None = None
     lost: Count = 0
+    refused: dict[str, Refusal] = {}
 
 
 class Record(Struct, frozen=True, omit_defaults=True):
@@ -116,34 +135,132 @@ class Record(Struct, frozen=True, omit_defaults=True):
 
 
 def due(record: Record, now: int) -> dict[str, Message]:
-    """Return the next message of each route that can be tried. Each route gets its messages in order."""
+    """Return the next message of each route that has one to try. Each message has its own times for that.
+
+    Earlier messages about the same alerts get one more try first, so that a route that works again gets them in order.
+    """
     found: dict[str, Message] = {}
-    for message in record.messages:
-        for route in message.to:
-            if route not in found and record.routes.get(route, RouteState()).next_try <= now:
-                found[route] = message
+    for route in dict.fromkeys(route for message in record.messages for route in message.to):
+        waiting = [each for each in record.messages if route in each.to]
+        refusals = record.routes.get(route, RouteState()).refused
+        if message := _next(waiting, refusals, now):
+            refusal = refusals.get(message.id)
+            if refusal and refusal.passed and refusal.tries >= refusal.passed + _FAILING_TRIES:
+                message = replace(message, text=shortened_to(message.text, lambda text: len(text) <= _BRIEF))
+            found[route] = message
     return found
 
 
+def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
+    for place, message in enumerate(waiting):
+        own = refusals.get(message.id)
+        if own is None or own.next_try <= now:
+            time = min(own.next_try if own else message.time, now)
+            earlier = (each for each in waiting[:place] if refusals[each.id].last < time)
+            return next((each for each in earlier if _is_continued(each, message)), message)
+    return None
+
+
+def tries(record: Record, now: int) -> int:
+    """Return how often a message that is due has been refused, at most."""
+    found = (record.routes.get(route, RouteState()).refused.get(each.id) for route, each in due(record, now).items())
+    return max((each.tries for each in found if each), default=0)
+
+
 def accepted(record: Record, route: str, message: str, now: int) -> Record:
-    """Return the record after a route accepted a message."""
-    lost = record.routes.get(route, RouteState()).lost
-    return replace(
-        record,
-        messages=_without(record.messages, route, {message}),
-        routes={**record.routes, route: RouteState(accepted=now, lost=lost)},
-    )
-
-
-def refused(record: Record, route: str, error: str, now: int) -> Record:
-    """Return the record after a route failed. After a day, it loses the message, and the next one is tried."""
+    """Return the record after a route accepted a message. Those that it passed are tried at once, the first time."""
     before = record.routes.get(route, RouteState())
-    old = {each.id for each in record.messages if route in each.to and now - each.time >= RETRY_SECONDS}
-    pause = min(_FIRST_RETRY_SECONDS << min(before.tries, 16), _LAST_RETRY_SECONDS)
-    state = RouteState(
-        before.accepted, before.failing or now, before.tries + 1, now + pause, error, before.lost + len(old)
-    )
-    return replace(record, messages=_without(record.messages, route, old), routes={**record.routes, route: state})
+    messages = _without(_passed(record.messages, route, message), route, {message})
+    refusals = {
+        name: each if each.passed else replace(each, next_try=now, passed=each.tries)
+        for name, each in _still_waiting(before.refused, messages, route).items()
+    }
+    state = RouteState(accepted=now, error=before.error if refusals else None, lost=before.lost, refused=refusals)
+    return replace(record, messages=messages, routes={**record.routes, route: state})
+
+
+def tested(record: Record, route: str, now: int) -> Record:
+    """Return the record after a route accepted a test: its losses are known, and all that waits is tried at once."""
+    before = record.routes.get(route, RouteState())
+    if not (before.failing or before.lost or before.refused):
+        return record
+    refusals = {name: replace(each, next_try=now) for name, each in before.refused.items()}
+    state = RouteState(accepted=now, error=before.error if refusals else None, refused=refusals)
+    return replace(record, routes={**record.routes, route: state})
+
+
+def refused(record: Record, route: str, error: str, now: int, message: str | None = None) -> Record:
+    """Return the record after a route refused a message, by default its first. After a day, it loses the message."""
+    before = record.routes.get(route, RouteState())
+    tried = next((each for each in record.messages if route in each.to and message in (None, each.id)), None)
+    # an earlier release may have tried it
+    first = Refusal(before.failing, now, before.tries) if before.failing and not before.refused else Refusal(now, now)
+    refusal = before.refused.get(tried.id, first) if tried else first
+    pause = min(_FIRST_RETRY_SECONDS << min(refusal.tries, 16), _LAST_RETRY_SECONDS)
+    refusal = replace(refusal, last=now, tries=refusal.tries + 1, next_try=now + pause)
+    old = {tried.id} if tried and now - tried.time >= RETRY_SECONDS else set()
+    messages = _without(record.messages, route, old)
+    refusals = _still_waiting(before.refused | ({tried.id: refusal} if tried else {}), messages, route)
+    failing, lost = before.failing or now, before.lost + len(old)
+    state = RouteState(before.accepted, failing, before.tries + 1, now + pause, error, lost, refusals)
+    return replace(record, messages=messages, routes={**record.routes, route: state})
+
+
+def failing_routes(record: Record) -> tuple[tuple[str, str], ...]:
+    """Return the routes that have lost a message or keep refusing one, each with the reason."""
+    found = []
+    for name, state in sorted(record.routes.items()):
+        lasts = any(each.last - each.since >= _FAILING_SECONDS for each in state.refused.values())
+        why = [f"it lost {state.lost} message{'s' * (state.lost > 1)}"] if state.lost else []
+        if lasts or (not state.refused and state.tries >= _FAILING_TRIES):
+            why.append(f"its last refusal: {state.error}")
+        if why:
+            found.append((name, "; ".join(why)))
+    return tuple(found)
+
+
+def _still_waiting(refusals: Mapping[str, Refusal], messages: Iterable[Message], route: str) -> dict[str, Refusal]:
+    return {each.id: refusals[each.id] for each in messages if route in each.to and each.id in refusals}
+
+
+def _is_continued(earlier: Message, later: Message) -> bool:
+    """Return whether two messages have an alert in common. Release 0.2 lists none, and names the first message."""
+    if earlier.alerts and later.alerts:
+        return not {each.key for each in earlier.alerts}.isdisjoint(each.key for each in later.alerts)
+    return later.about is not None and later.about in (earlier.id, earlier.about)
+
+
+def _passed(messages: Sequence[Message], route: str, taken: str) -> Iterator[Message]:
+    """Yield the messages after a route took one. For this route, earlier ones no longer contradict it."""
+    place = next((place for place, each in enumerate(messages) if each.id == taken and route in each.to), 0)
+    for each in messages[:place]:
+        later = messages[place]
+        is_still_true = (each.event, later.event) == ("begin", "reminder")
+        if route in each.to and _is_continued(each, later) and not is_still_true:
+            yield from _without([each], route, {each.id})
+            yield from _outdated(replace(each, to=(route,)), later)
+        else:
+            yield each
+    yield from messages[place:]
+
+
+def _outdated(message: Message, later: Message) -> Iterator[Message]:
+    """Yield a message without the alerts of a `later` one. Without any, it is still sent for its harm."""
+    keys = {each.key for each in later.alerts}
+    left = tuple(each for each in message.alerts if keys and each.key not in keys)
+    tag = f"[{message.cluster}] " if message.cluster else ""
+    if left:
+        gone = "; ".join(each.title for each in message.alerts if each.key in keys)
+        first, more = left[0], f", and {len(left) - 1} more" if left[1:] else ""
+        state = {"end": "Resolved", "reminder": "Still open"}.get(message.event, first.severity)
+        text = f"This message is late. A newer one has replaced what it says about: {gone}.\n{message.text}"
+        title = f"{tag}{state}: {first.title}{more}"
+        yield replace(message, title=title, text=text, severity=first.severity, key=first.key, alerts=left)
+    elif message.event != "reminder":
+        state = "Resolved" if message.event == "end" else message.severity
+        title = f"{tag}Outdated: {message.title.removeprefix(tag).removeprefix(f'{state}: ')}"
+        text = f"This message is late. A newer one has replaced it.\n{message.text}"
+        yield replace(message, event="end", title=title, text=text, about=None, key="", alerts=())
 
 
 def of_routes(record: Record, routes: Mapping[str, object]) -> Record:
@@ -192,8 +309,16 @@ def encode(record: Record) -> bytes:
         alerts = {name: each if each.items[1:] else replace(each, items=()) for name, each in record.alerts.items()}
         record = replace(record, alerts=alerts)
     while len(content := msgspec.json.encode(record, order="sorted")) > _SIZE_LIMIT and record.messages:
-        record = replace(record, messages=record.messages[len(record.messages) // 10 + 1 :])
+        record = _without_oldest(record, len(record.messages) // 10 + 1)
     return content
+
+
+def _without_oldest(record: Record, count: int) -> Record:
+    messages, states = record.messages[count:], dict(record.routes)
+    for route, lost in Counter(route for each in record.messages[:count] for route in each.to).items():
+        state = states.get(route, RouteState())
+        states[route] = replace(state, lost=state.lost + lost, refused=_still_waiting(state.refused, messages, route))
+    return replace(record, messages=messages, routes=states)
 
 
 def _bare(items: Iterable[Item]) -> tuple[Item, ...]:

@@ -187,6 +187,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     earlier: Examination | None = None
     #: The members of a Proxmox VE cluster whose agent was removed.
     forgotten: tuple[str, ...] = ()
+    #: The routes that alerts do not reach, each with the reason.
+    failing_routes: tuple[tuple[str, str], ...] = ()
 
     @cached_property
     def results(self) -> Mapping[str, Examination]:

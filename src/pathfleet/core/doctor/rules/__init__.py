@@ -8,6 +8,7 @@ from pathfleet.core.doctor.findings import Rule
 from pathfleet.core.doctor.rules import (
     captures,
     compared,
+    delivery,
     files,
     identity,
     luns,
@@ -36,6 +37,7 @@ RULES = _rules(
     nodes,
     files,
     captures,
+    delivery,
 )
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _rules(now))

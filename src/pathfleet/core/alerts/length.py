@@ -1,0 +1,47 @@
+"""Shorten the text of a message. Its details go first, so that the harm, the causes and the link stay."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+_DETAILS: Final = "Details:"
+_SHORTENED: Final = "Shortened; see `pathfleet alerts list`."
+#: Lines are cut to these lengths before any is left out.
+_WIDTHS: Final = (400, 200, 140, 100)
+
+
+def cut(line: str, length: int) -> str:
+    """Return a line with at most this many characters."""
+    return line if len(line) <= length else line[: max(length - 1, 0)].rstrip() + "…"
+
+
+def shortened_to(text: str, fits: Callable[[str], bool]) -> str:
+    """Return the longest form of a text that `fits`, or else the shortest one."""
+    return next(filter(fits, _forms(text)), "…")
+
+
+def _forms(text: str) -> Iterator[str]:
+    """Yield the text, then ever shorter forms of it."""
+    yield text
+    paragraphs = text.strip("\n").split("\n\n")
+    link = [paragraphs.pop()] if paragraphs[1:] and paragraphs[-1].startswith(("http://", "https://")) else []
+    end = "\n".join((_SHORTENED, *link))
+    if _DETAILS in paragraphs:
+        first = paragraphs.index(_DETAILS)
+        for count in range(len(paragraphs) - 1, first + 1, -1):
+            yield "\n\n".join((*paragraphs[:count], end))
+        lines = "\n".join(paragraphs[:first]).split("\n")
+    else:
+        lines = [each.partition("\n")[0] for each in paragraphs] if paragraphs[1:] else paragraphs[0].split("\n")
+    for width in (len(text), *_WIDTHS):
+        yield "\n".join((*(cut(each, width) for each in lines), end))
+    # the lines of causes are indented, and both kinds have the worst first
+    harm = [cut(each, _WIDTHS[-1]) for each in lines if not each.startswith(" ")]
+    causes = [cut(each, _WIDTHS[-1]) for each in lines if each.startswith(" ")]
+    while harm[1:] or causes[1:]:
+        max(causes, harm, key=len).pop()
+        yield "\n".join((*harm, *causes, end))
+    for width in range(_WIDTHS[-1], 19, -10):
+        yield "\n".join((*(cut(each, width) for each in (*harm, *causes)), *link))
+    yield from (*link, *(cut(each, width) for each in harm for width in range(_WIDTHS[-1], 0, -10)))
