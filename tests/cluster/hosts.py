@@ -40,6 +40,7 @@ class Host:
     paths: dict[str, int] = field(default_factory=lambda: {"sda": GIB, "sdb": GIB})
     map: int | None = GIB
     usable: int = 2
+    stale: tuple[str, ...] = ()
     holders: tuple[Holder, ...] = ()
     active: set[str] = field(default_factory=set)
     missing: bool = False
@@ -110,7 +111,9 @@ class San:
                     return MapUse(None, paths=host.seen)
                 active = tuple(Holder("volume", f"vms/{name}", "dm-3") for name in sorted(host.active))
                 group = self._groups(task.wwid)
-                return MapUse("dm-3", host.map, host.seen, host.usable, (*host.holders, *active, *group))
+                return MapUse(
+                    "dm-3", host.map, host.seen, host.usable, (*host.holders, *active, *group), (), host.stale
+                )
             case tasks.Rescan():
                 host.paths = dict.fromkeys(host.paths, self.size)
                 return tasks.Paths(host.seen)
@@ -128,6 +131,8 @@ class San:
             case tasks.DeletePaths():
                 gone, host.paths = host.seen, {}
                 return tasks.Paths(gone)
+            case tasks.KeepRetired():
+                return tasks.Paths(())
             case tasks.NoticeGroup():
                 return tasks.Done()
             case tasks.CreateGroup():

@@ -7,9 +7,9 @@ from pathfleet.cluster.nodes import InUse, Stopped
 from pathfleet.cluster.retire import retire
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import Holder
-from pathfleet.errors import CannotTell, NotFound, Refused, Unreachable
+from pathfleet.errors import CannotTell, Malformed, NotFound, Refused, Unreachable
 from pathfleet.store import Member, Members
-from tests.cluster.hosts import GIB, WWID, Host, San, Told, goes_down, opened
+from tests.cluster.hosts import GIB, STORAGES, WWID, Host, San, Told, goes_down, opened
 from tests.proxmox.pvesh import Pvesh
 
 CHANGES = ("Flush", "DeletePaths")
@@ -20,7 +20,7 @@ async def test_maps_go_first_then_paths_then_the_allowlist_entry() -> None:
     async with opened(san, storages="") as store:
         done = await retire(store, san, WWID, told)
         assert (await config.read(store)).configuration.wwids == {}
-    assert [step.node for step in told.steps][-3:] == ["a", "b", None]
+    assert [step.node for step in told.steps][-5:] == ["a", "b", None, "a", "b"]
     assert san.steps(*CHANGES) == [("a", "Flush"), ("b", "Flush"), ("a", "DeletePaths"), ("b", "DeletePaths")]
     assert done.paths == {"a": ("sda", "sdb"), "b": ("sda", "sdb")}
     assert all(host.map is None and not host.paths for host in san.hosts.values())
@@ -44,18 +44,44 @@ async def test_the_base_of_a_storage_stays() -> None:
     assert san.told == []
 
 
-async def test_a_map_without_a_usable_path_stays() -> None:
+async def test_a_map_that_is_cut_off_from_its_array_needs_force() -> None:
     san = San({"a": Host(), "b": Host(usable=0)})
     async with opened(san, storages="") as store:
         with pytest.raises(Refused, match=r"no usable path on node b.*restore a path first"):
-            await retire(store, san, WWID, Told(), force=True)
-    assert san.steps(*CHANGES) == []
+            await retire(store, san, WWID, Told())
+        assert san.steps(*CHANGES) == []
+        assert (await retire(store, san, WWID, Told(), force=True)).served == ("a",)
 
 
-async def test_a_lun_that_lacks_a_path_can_come_back() -> None:
-    san = San({"a": Host(), "b": Host(usable=1)})
+@pytest.mark.parametrize("left", [{"stale": ("sda",)}, {"paths": {}}])
+async def test_a_lun_that_the_array_deleted_goes(left) -> None:
+    san = San({"a": Host(usable=0, **left)})
     async with opened(san, storages="") as store:
-        assert "can bring its map back" in (await retire(store, san, WWID, Told())).remarks[-1]
+        assert (await retire(store, san, WWID, Told())).served == ()
+    assert (san.hosts["a"].map, san.hosts["a"].paths) == (None, {})
+
+
+@pytest.mark.parametrize("by_proxmox", [False, True])
+async def test_a_lun_can_leave_some_nodes(by_proxmox: bool) -> None:
+    san = San({"a": Host(active={"disk"}), "b": Host()}, volumes={"disk": GIB})
+    async with opened(san, storages=STORAGES.replace("\tshared", "\tnodes a\n\tshared")) as store:
+        store.is_proxmox = store.has_proxmox_multipath = by_proxmox
+        san.pvesh = Pvesh(store)
+        with pytest.raises(Unfit, match="node 'c' does not exist"):
+            await retire(store, san, WWID, Told(), only=("c",))
+        with pytest.raises(InUse, match=r"storage vms needs LUN 3600a on a.*storage set vms nodes=b"):
+            await retire(store, san, WWID, Told(), only=("a",), force=True)
+        assert (await retire(store, san, WWID, Told(), only=("b",))).nodes == ("b",)
+        assert (await config.read(store)).configuration.wwids == {WWID: {"alias": "db", "nodes": "a"}}
+    assert (san.hosts["a"].map, san.hosts["b"].map) == (GIB, None)
+
+
+async def test_the_map_can_come_back_on_an_older_release() -> None:
+    san = San()
+    san.fails["b", "KeepRetired"] = Malformed("invalid task")
+    async with opened(san, storages="") as store:
+        (remark,) = (await retire(store, san, WWID, Told())).remarks
+    assert remark.startswith("node b: a rescan or a reboot can bring the map back")
 
 
 async def test_a_lun_with_a_volume_group_needs_force() -> None:
@@ -160,7 +186,7 @@ async def test_no_node_expects_the_lun_afterwards() -> None:
     async with opened(san, storages="") as store:
         await retire(store, san, WWID, told)
     assert not san.hosts["b"].missing
-    assert [(step.node, step.what) for step in told.steps][-1] == ("b", "no longer expects the LUN")
+    assert ("b", "no longer expects the LUN") in [(step.node, step.what) for step in told.steps]
 
 
 async def test_a_missing_lun_can_be_retired() -> None:
@@ -179,7 +205,7 @@ async def test_a_node_that_may_still_expect_the_lun_is_named() -> None:
         done = await retire(store, san, WWID, Told(), without=("c",))
     assert done.remarks == (
         f"node b: it may still expect the LUN: no agent answers; run `pathfleet baseline accept {WWID}` there",
-        f"node c: run `pathfleet baseline accept {WWID}` there when it is back",
+        f"node c: when it is back, run `pathfleet storage retire {WWID} --node c`",
     )
 
 
@@ -193,7 +219,7 @@ async def test_on_proxmox_ve_the_entry_goes_first_and_the_allowlist_last() -> No
         await retire(store, san, WWID, told)
         assert (await config.read(store)).configuration.wwids == {}
         on_a = [task for node, task in san.told if node == "a"]
-        assert on_a[-5:] == ["ChangeProxmox", "Unlist", "Flush", "DeletePaths", "Unlist"]
+        assert on_a[-6:] == ["ChangeProxmox", "Unlist", "Flush", "DeletePaths", "Unlist", "KeepRetired"]
         with pytest.raises(NotFound, match="nothing to retire"):
             await retire(store, san, WWID, told)
 

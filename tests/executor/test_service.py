@@ -201,13 +201,14 @@ async def test_a_map_never_shrinks(host: Host) -> None:
         await host.executor.do(tasks.ResizeMap(WWID))
 
 
-async def test_a_map_in_use_or_without_a_path_is_not_flushed(host: Host) -> None:
+async def test_an_open_map_is_not_flushed(host: Host) -> None:
     host.node.process(12, "dd", "dm-3")
     with pytest.raises(Busy, match=r"process dd \(12\)"):
         await host.executor.do(tasks.Flush(WWID))
     (host.node.proc / "12/fd/7").unlink()
     host.daemon.replies["show maps json"] = DEAD
-    with pytest.raises(Refused, match="restore a path first"):
+    host.tools.ends["dmsetup"] = Ended(0, "1\n", "")  # queued I/O keeps it open after its process closed it
+    with pytest.raises(Busy, match="by hidden users"):
         await host.executor.do(tasks.Flush(WWID))
     assert not [question for question in host.daemon.questions if question.startswith("del")]
 

@@ -27,8 +27,8 @@ SHOWING = {
 }
 #: The commands that no case runs, and why.
 UNTESTED = {
+    ("luns-failed", "storage retire"): "in the lab, `lun-not-served` explains it, and prints the same command",
     ("version-defects", "doctor mute"): "a mute is no remedy",
-    ("luns-failed", "storage retire"): "it refuses a LUN without paths",
     ("path-of-another-lun", "storage rescan"): "no disk of the lab answers an INQUIRY",
     ("too-many-voters", "cluster demote"): "it needs eight members of etcd, each on a machine with systemd",
     ("too-many-voters", "cluster settings"): "it needs eight members of etcd, each on a machine with systemd",
@@ -151,7 +151,25 @@ async def _flapping_port(admin):
     await admin.flaps("pve2-hba0")
 
 
-@case("luns-missing", "accept", "storage rescan")
+@case("lun-not-served", "storage retire")
+async def _deleted_lun(admin):
+    await admin.breaks("spare", "unmap")
+
+
+@case("lun-not-served", "storage retire")
+async def _lun_unmapped_from_one_node(admin):
+    await admin.breaks("spare", "unmap", "pve2")
+
+
+@case("stale-disks", "storage retire")
+async def _rescan_before_unmapping(admin):
+    await admin.types(f"storage retire {admin.wwid('spare')} --yes")
+    await admin.types("storage rescan")
+    await admin.breaks("spare", "unmap", wait=1)
+    await admin.types("storage rescan")
+
+
+@case("luns-missing", "accept", "storage rescan", "storage retire")
 async def _removed_lun(admin):
     await admin.loses("spare", "pve2")
 

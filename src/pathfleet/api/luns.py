@@ -55,9 +55,10 @@ class Growing(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
 
 
 class Retiring(Growing, frozen=True):
-    """The options for retiring a LUN. `force`: even with a volume group on it."""
+    """The options for retiring a LUN. `force`: even with a volume group on it, or while its array is down."""
 
     force: bool = False
+    nodes: Annotated[tuple[str, ...], Meta(max_length=1000, description="Retire the LUN only on these nodes.")] = ()
 
 
 class GrowCourse(Struct, frozen=True, rename="kebab"):
@@ -141,11 +142,16 @@ async def retire_lun(call: Call, wwid: Wwid, body: Retiring) -> RetireCourse:
     store, nodes = call.service.store, Executors(call)
     wwid = await luns.spelled(store, wwid)
     if body.dry_run:
-        seen = await lun_preview.of_retiring(store, nodes, wwid, without=body.without, force=body.force)
+        seen = await lun_preview.of_retiring(
+            store, nodes, wwid, without=body.without, force=body.force, only=body.nodes
+        )
         return RetireCourse([], outlook=seen, warnings=seen.warnings)
     warnings = await cautions(store)
     steps, retired = await _to_its_end(
-        call, "retire", wwid, lambda tell: retire(store, nodes, wwid, tell, without=body.without, force=body.force)
+        call,
+        "retire",
+        wwid,
+        lambda tell: retire(store, nodes, wwid, tell, without=body.without, force=body.force, only=body.nodes),
     )
     return RetireCourse(steps, retired, warnings=warnings)
 

@@ -20,6 +20,7 @@ from pathfleet.executor.map_tasks import MapWork
 from pathfleet.executor.naming import read_setup
 from pathfleet.executor.planned import PlannedLosses
 from pathfleet.executor.proxmox import ProxmoxWork
+from pathfleet.executor.retired import Retirements
 from pathfleet.executor.service import Executor, TaskSocket
 from pathfleet.executor.store_work import StoreWork
 from pathfleet.executor.verify import Watch
@@ -87,7 +88,10 @@ async def _run(current: Settings, directory: Path) -> None:
     follower = follower_of(current, directory)
     watch = Watch(multipathd, planned=PlannedLosses(follower.store))
     proxmox = ProxmoxWork(multipathd, MultipathdUnit(), files, wwids, watch=watch, handed_over=follower.wake)
-    tasks = Executor(maps, GroupWork(maps), look, read, storage=current.storage_tasks, proxmox=proxmox.do)
+    retired = Retirements(Multipathd(current.multipathd_socket), files, wwids)
+    tasks = Executor(
+        maps, GroupWork(maps), look, read, storage=current.storage_tasks, proxmox=proxmox.do, retired=retired
+    )
     counter = TaskSocket(tasks, () if user is None else (user,), work)
     async with proxmox.running(), counter.open(socket, group=group):
         await follower.run()

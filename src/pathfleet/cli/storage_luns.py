@@ -116,9 +116,14 @@ def _found(done: Scanned) -> Iterator[str]:
         yield f"no new LUN on {', '.join(done.nodes)}{hint}"
     for lun in done.luns:
         yield f"LUN {lun.wwid} of {render.size(lun.size)} is on {', '.join(lun.nodes)}"
-        if lun.absent:
+        if lun.absent and not lun.retired:
             yield f"  not on {', '.join(lun.absent)}: check the mapping on the array, and the zoning"
-        if not lun.allowed:
+        if lun.retired:
+            yield f"  it was retired on {', '.join(lun.retired)}, and gets no map there"
+            yield "  after you unmap it on the array, retire it again to delete its disks"
+        if lun.retired and lun.allowed:
+            yield f"  to use it there, add these nodes with `pathfleet config lun set {quote(lun.wwid)} nodes=NAMES`"
+        elif not lun.allowed:
             yield f"  to use it, run `pathfleet config lun add {quote(lun.wwid)}`"
     for node, warnings in done.warnings.items():
         yield from (f"WARNING {node}: {warning}" for warning in warnings)
@@ -172,28 +177,40 @@ def _grown(done: Grown) -> Iterator[str]:
 @click.command()
 @click.argument("wwid", shell_complete=complete_wwid)
 @click.option(
-    "--force", is_flag=True, help="Retire the LUN even with a volume group on it, or if a storage offers it to guests."
+    "--force",
+    is_flag=True,
+    help="Retire the LUN even with a volume group on it, if a storage offers it to guests, or if its array is down.",
 )
+@click.option("--node", "node_lists", multiple=True, metavar="NODE,...", help="Retire the LUN only on these nodes.")
 @without_option
 @confirm.dry_run_option
 @confirm.yes_option
 @render.output_option()
 @click.pass_context
 def retire(
-    ctx: click.Context, wwid: str, *, force: bool, without: tuple[str, ...], dry_run: bool, yes: bool, output: str
+    ctx: click.Context,
+    wwid: str,
+    *,
+    force: bool,
+    without: tuple[str, ...],
+    dry_run: bool,
+    yes: bool,
+    output: str,
+    node_lists: tuple[str, ...] = (),
 ) -> None:
     """Remove a LUN from all nodes. Flushes its maps, deletes its paths and removes it from the allowlist.
 
-    Refuses a LUN that is in use, or without a usable path on a node. The data on the LUN stays. On a terminal, it asks
-    for confirmation.
+    Run it before or after you unmap the LUN on the array. Refuses a LUN that is in use, or whose array does not
+    respond. The data on the LUN stays. On a terminal, it asks for confirmation.
 
     Exit code: 0; 69 if it was refused or stopped.
     """
     nodes = Peers(local.settings(ctx))
+    only = [name.strip() for each in node_lists for name in each.split(",")]
 
     async def plan(store: Store) -> list[Step]:
         known = await luns.spelled(store, wwid)
-        seen = await lun_preview.of_retiring(store, nodes, known, without=without, force=force)
+        seen = await lun_preview.of_retiring(store, nodes, known, without=without, force=force, only=only)
         if dry_run:
             await _refuse_unknown(store, known, seen)
         return _steps(seen, dry_run=dry_run)
@@ -204,10 +221,10 @@ def retire(
             output == "table"
             and not yes
             and sys.stdin.isatty()
-            and not confirmed(f"Remove LUN {known} from all nodes?")
+            and not confirmed(f"Remove LUN {known} from {', '.join(only) or 'all nodes'}?")
         ):
             raise Refused("nothing was changed")
-        return await retiring.retire(store, nodes, known, tell, without=without, force=force)
+        return await retiring.retire(store, nodes, known, tell, without=without, force=force, only=only)
 
     async def look(store: Store) -> tuple[str, ...]:
         heed(found := await cautions(store), None)  # all LUNs, because each node reconfigures
@@ -217,7 +234,7 @@ def retire(
 
 
 def _retired(done: Retired) -> Iterator[str]:
-    yield f"removed LUN {done.wwid} from {', '.join(done.nodes)}; unmap it on the array now"
+    yield f"removed LUN {done.wwid} from {', '.join(done.nodes)}" + "; unmap it on the array now" * bool(done.served)
     for remark in done.remarks:
         yield f"remark: {remark}"
 

@@ -144,34 +144,35 @@ async def plan_clear(store: Store, *, force: bool = False) -> Plan:
 async def _refuse_used(store: Store, wwids: Collection[str]) -> None:
     used = await users(store)
     for wwid in wwids:
-        if storages := used.get(wwid):
+        if names := used.get(wwid):
             raise Busy(
-                f"storage {', '.join(storages)} uses LUN {wwid}, which would lose its settings or its map;"
+                f"storage {', '.join(names)} uses LUN {wwid}, which would lose its settings or its map;"
                 " remove the storage first, or use force"
             )
 
 
 async def users(store: Store) -> dict[str, list[str]]:
     """Return the storages on each LUN, also those whose volume group Proxmox VE found there. Raises StoreError."""
-    found, storages = await consumers(store), (await _storages(store)).values()
+    found, known = await consumers(store), (await storages(store)).values()
     # Proxmox VE does not write to etcd
     for wwid, group in () if isinstance(store, LargeStore) else proxmox_report.groups(await store.all_values()):
         names = found.setdefault(wwid, [])
-        names += [each.id for each in storages if each.vgname == group and each.id not in names]
+        names += [each.id for each in known if each.vgname == group and each.id not in names]
     return found
 
 
 async def consumers(store: Store) -> dict[str, list[str]]:
     """Return the storages that name each LUN as their base, including disabled ones. Raises StoreError."""
-    storages = await _storages(store)
+    known = await storages(store)
     found: dict[str, list[str]] = {}
-    for storage in storages.values():
-        if wwid := storagecfg.lun_below(storages, storage.base):
+    for storage in known.values():
+        if wwid := storagecfg.lun_below(known, storage.base):
             found.setdefault(wwid, []).append(storage.id)
     return found
 
 
-async def _storages(store: Store) -> Mapping[str, Storage]:
+async def storages(store: Store) -> Mapping[str, Storage]:
+    """Return the storages by name. Raises StoreError."""
     return storagecfg.parse(_content(await store.read(storagecfg.FILE)).decode(errors="replace")).storages
 
 

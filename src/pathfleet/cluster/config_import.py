@@ -12,7 +12,7 @@ from pathfleet import saved
 from pathfleet.cluster import config, old_releases
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.core import typed
-from pathfleet.core.config import effective, merge, properties, proposal
+from pathfleet.core.config import effective, merge, properties, proposal, retired
 from pathfleet.core.config.proposal import Left, NodeFiles, Source
 from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.config.render import OUR_FILES
@@ -42,7 +42,9 @@ def node_files(root: Path, *, is_copy: bool = True) -> NodeFiles:
         main, directory = root / "multipath.conf", root
     # multipathd reads them in the byte order of their names, including hidden files
     drop_ins = [
-        path for path in (directory / "conf.d").glob("*.conf") if path.name not in OUR_FILES and path.is_file()
+        path
+        for path in (directory / "conf.d").glob("*.conf")
+        if path.name not in (*OUR_FILES, retired.FILE) and path.is_file()
     ]
     warnings: list[str] = []
 
@@ -69,7 +71,8 @@ def node_files(root: Path, *, is_copy: bool = True) -> NodeFiles:
     files = NodeFiles(found, source(directory / "wwids"), source(directory / "bindings"), tuple(warnings))
     if files == NodeFiles():
         raise NotFound(f"there is nothing to import: {main} does not exist, and {directory} has no multipath files")
-    return files
+    gone = source(directory / "conf.d" / retired.FILE)
+    return replace(files, retired=retired.wwids_in(gone.text)) if gone else files
 
 
 def with_policy(files: NodeFiles, printed: str) -> NodeFiles:
@@ -97,7 +100,10 @@ async def plan(store: Store, files: NodeFiles, *, without: Collection[str] = ())
 
 def _proposal(files: NodeFiles, without: Collection[str], oldest: Release | None) -> proposal.Proposal:
     whole = proposal.propose(files, oldest=oldest)
-    if not without:
+    if gone := sorted(files.retired.intersection(whole.wwids)):
+        notes = (f"LUN {wwid} was retired, so it is left out; `pathfleet config lun add` allows it" for wwid in gone)
+        files = replace(files, warnings=(*files.warnings, *notes))
+    if not (without or gone):
         return whole
     known = [(wwid, values.get("alias")) for wwid, values in whole.wwids.items()]
     wwids = typed.luns([*without], known, parameter="without")
@@ -106,4 +112,6 @@ def _proposal(files: NodeFiles, without: Collection[str], oldest: Release | None
         for wwid in wwids
         if wwid not in whole.wwids
     ]
-    return proposal.propose(replace(files, warnings=(*files.warnings, *unknown)), without=wwids, oldest=oldest)
+    return proposal.propose(
+        replace(files, warnings=(*files.warnings, *unknown)), without=[*wwids, *gone], oldest=oldest
+    )

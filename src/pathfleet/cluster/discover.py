@@ -17,13 +17,17 @@ _NOT_SCANNED: Final = "is not scanned, because it is offline or its agent does n
 
 
 class Found(Struct, frozen=True, rename="kebab"):
-    """A LUN without a map, or a new one. `absent`: scanned nodes that do not see it. `allowed`: on the allowlist."""
+    """A LUN without a map, or a new one. `absent`: scanned nodes that do not see it. `allowed`: on the allowlist.
+
+    `retired`: the nodes that give it no map until it is allowed there.
+    """
 
     wwid: str
     size: int | None
     nodes: tuple[str, ...]
     absent: tuple[str, ...]
     allowed: bool
+    retired: tuple[str, ...] = ()
 
 
 class Scanned(Struct, frozen=True, rename="kebab"):
@@ -94,4 +98,6 @@ def _together(answers: Mapping[str, Discovered], allowed: Mapping[str, object]) 
         is_unused = len(on) > 1 and not any(lun.has_map for lun in on.values())
         if is_unused or any(lun.new for lun in on.values()):
             size = next((lun.size for lun in on.values() if lun.size is not None), None)
-            yield Found(wwid, size, tuple(on), tuple(node for node in answers if node not in on), wwid in allowed)
+            absent = tuple(node for node in answers if node not in on)
+            retired = tuple(node for node, lun in on.items() if lun.retired)
+            yield Found(wwid, size, tuple(on), absent, wwid in allowed, retired)

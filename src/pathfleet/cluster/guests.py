@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from shlex import quote
 from typing import Final
 
@@ -77,12 +77,18 @@ async def refuse_volume(store: Store, storages: Mapping[str, Storage], volume: s
 
 
 async def refuse_lun(
-    store: Store, wwid: str, uses: Mapping[str, MapUse], *, keeping: str | None = None, force: bool | None = None
+    store: Store,
+    wwid: str,
+    uses: Mapping[str, MapUse],
+    *,
+    keeping: str | None = None,
+    force: bool | None = None,
+    only: Collection[str] = (),
 ) -> None:
     """Raise InUse if a guest refers to a LUN or a storage offers it to guests, CannotTell if a guest may.
 
     The volumes of the group `keeping` do not count. `force`: an offer does not either; None if there is no such
-    option. Raises StoreError.
+    option. `only`: the guests of other nodes do not count. Raises StoreError.
     """
     if not isinstance(store, GuestStore):
         return
@@ -100,7 +106,8 @@ async def refuse_lun(
         own = {(GROUP, group) for group in use.groups} if use.usable else groups
         devices = _devices(use) if node in uses else (each for other in uses.values() for each in _links(other))
         wanted[node] = {*shared, *own, *devices, *told.marks(node, [wwid])} - {(GROUP, keeping)}
-    _refuse(f"LUN {wwid}", references(guests, storages, lambda node: wanted[node]), guests)
+    found = references(guests, storages, lambda node: wanted[node] if not only or node in only else ())
+    _refuse(f"LUN {wwid}", found, guests)
     reported = (lun for luns in reported_luns(view.columns.values()) for lun in luns if lun.wwid == wwid)
     offering = serving_images(storages, targets, (name for lun in reported for name in lun.storages))
     if offering and not force and not any(keeping in use.groups for use in uses.values()):

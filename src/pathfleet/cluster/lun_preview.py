@@ -10,7 +10,7 @@ from pathfleet.cluster import config, luns
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
-from pathfleet.cluster.retire import refuse, refuse_storages, storages_on
+from pathfleet.cluster.retire import Scope, refuse, refuse_storages, scope_of, storages_on
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
@@ -49,23 +49,29 @@ async def of_growing(
 
 
 async def of_retiring(
-    store: Store, nodes: Nodes, wwid: str, *, without: Collection[str] = (), force: bool = False
+    store: Store,
+    nodes: Nodes,
+    wwid: str,
+    *,
+    without: Collection[str] = (),
+    force: bool = False,
+    only: Collection[str] = (),
 ) -> Outlook:
     """Preview retiring a LUN. Raises Unfit, StoreError."""
-    where = await names(store, without)
-    uses, _ = seen = await ask(nodes, where, tasks.Holders(wwid))
+    scope = await scope_of(store, wwid, without=without, only=only)
+    uses, _ = seen = await ask(nodes, scope.where, tasks.Holders(wwid))
     against = []
     try:
-        await refuse_storages(store, wwid)
+        await refuse_storages(store, wwid, scope)
     except PathfleetError as error:
         against.append(str(error))
     try:
-        await refuse(store, wwid, uses, force=force)
+        await refuse(store, wwid, uses, force=force, scope=scope)
     except PathfleetError as error:
         against.append(str(error))
     by_proxmox = (await config.read(store)).by_proxmox
     return await _outlook(
-        store, wwid, seen, _retiring(where, uses, by_proxmox=by_proxmox), against, warnings=await cautions(store)
+        store, wwid, seen, _retiring(scope, uses, by_proxmox=by_proxmox), against, warnings=await cautions(store)
     )
 
 
@@ -99,13 +105,16 @@ def _growing(having: Mapping[str, MapUse], leader: str | None) -> Iterator[Step]
                 yield Step(node, "reread the group and check its new size")
 
 
-def _retiring(where: Collection[str], uses: Mapping[str, MapUse], *, by_proxmox: bool) -> Iterator[Step]:
-    if by_proxmox:
+def _retiring(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool) -> Iterator[Step]:
+    if by_proxmox and not scope.keeping:
         yield Step(None, "remove the entry of Proxmox VE, and wait until all nodes have applied that")
     for node, use in uses.items():
         if use.device is not None:
             yield Step(node, f"flush map {use.device} with {count(len(use.paths), 'path')}")
-    for node in where:
+    for node in scope.where:
         yield Step(node, "delete the path devices of the LUN")
-    yield Step(None, "remove the LUN from the allowlist")
-    yield Step(None, "stop expecting the LUN on all nodes")
+    if scope.keeping:
+        yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
+    else:
+        yield Step(None, "remove the LUN from the allowlist")
+    yield Step(None, f"stop expecting the LUN on {', '.join(scope.where) if scope.keeping else 'all nodes'}")

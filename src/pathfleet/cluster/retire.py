@@ -1,13 +1,13 @@
 """Retire a LUN: check that it is unused, flush its maps, delete its paths, and remove it from the allowlist.
 
-Only multipathd removes maps, and only those with a usable path, because queued I/O would be lost otherwise. Each step
-can run again, so an interrupted run continues when it is repeated. Proxmox VE 9.3 would create the map again within
-10 s, so there its entry goes first.
+Only multipathd removes maps, and only closed ones, in which no I/O can be queued. Each step can run again, so an
+interrupted run continues when it is repeated. Proxmox VE 9.3 would create the map again within 10 s, so there its
+entry changes first.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from shlex import quote
 from typing import Final
 
@@ -15,79 +15,146 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster import config, guests, live, locks, luns, proxmox
+from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_record import noted, recorded
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, names, stop, users_by_node
-from pathfleet.core.config.configuration import remove_wwid
+from pathfleet.core import typed
+from pathfleet.core.config.configuration import set_wwid
 from pathfleet.core.matrix.column import reported_luns
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
+from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import MapUse, Paths
-from pathfleet.errors import NotFound, Refused
+from pathfleet.errors import Malformed, NotFound, Refused
 from pathfleet.store import Store
 
 _ACCEPT: Final = "run `pathfleet baseline accept {}`"
+_AGAIN: Final = "run `pathfleet storage retire {} --node {}`"
 
 
 class Retired(Struct, frozen=True, rename="kebab"):
-    """A retired LUN with its deleted paths by node. `remarks`: remaining steps, besides unmapping it on the array."""
+    """A retired LUN with its deleted paths by node. `remarks`: remaining steps, besides unmapping it on the array.
+
+    `served`: the nodes that had a usable path, to which the array still maps the LUN.
+    """
 
     wwid: str
     nodes: tuple[str, ...]
     paths: Mapping[str, tuple[str, ...]]
     remarks: tuple[str, ...] = ()
+    served: tuple[str, ...] = ()
+
+
+class Scope(Struct, frozen=True):
+    """The nodes `where` a LUN leaves, and those `without` which it does. `keeping`: others that have or need it."""
+
+    where: tuple[str, ...]
+    without: tuple[str, ...] = ()
+    keeping: tuple[str, ...] = ()
+
+    def includes(self, nodes: Collection[str] | None) -> bool:
+        """Return whether the LUN leaves any of these nodes. None stands for all."""
+        return not self.keeping or nodes is None or any(node in nodes for node in self.where)
+
+
+_EVERYWHERE: Final = Scope(())
+
+
+async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), only: Collection[str] = ()) -> Scope:
+    """Return the nodes of a retirement: `only` these, or else all. Raises Unfit, StoreError."""
+    everyone = await names(store, without)
+    if not only:
+        return Scope(tuple(everyone), tuple(without))
+    chosen = {typed.node(name, everyone) for name in only}
+    if strangers := sorted(chosen.difference(everyone)):
+        raise Unfit({"nodes": f"node {strangers[0]!r} does not exist or is left out; nodes: {', '.join(everyone)}"})
+    view, members = await live.look(store), (await store.members()).nodes
+    entry = view.files.configuration.wwids.get(wwid, {})
+    others = {node: view.columns.get(node) for node in members.keys() - chosen}
+    keeping = {node for node, each in others.items() if not each or each.doubt or wwid in {*each.maps, *each.had}}
+    if "nodes" in entry:
+        keeping = ({*entry["nodes"].split(",")} - chosen) or keeping
+    return Scope(tuple(typed.in_order(chosen)), keeping=tuple(typed.in_order(keeping)))
 
 
 async def retire(
-    store: Store, nodes: Nodes, wwid: str, tell: Tell, *, without: Collection[str] = (), force: bool = False
+    store: Store,
+    nodes: Nodes,
+    wwid: str,
+    tell: Tell,
+    *,
+    without: Collection[str] = (),
+    force: bool = False,
+    only: Collection[str] = (),
 ) -> Retired:
-    """Retire a LUN on every node except those `without`. `force`: even with a volume group that no guest needs.
+    """Retire a LUN on every node except those `without`, or `only` on some.
 
+    `force`: even with a volume group that no guest needs, or while the array does not respond.
     Raises InUse, Refused or Unfit before any change, Stopped with the node that failed, NotFound, StoreError.
     """
-    where = await names(store, without)
-    await refuse_storages(store, wwid)
-    uses, errors = await ask(nodes, where, tasks.Holders(wwid))
+    scope = await scope_of(store, wwid, without=without, only=only)
+    await refuse_storages(store, wwid, scope)
+    uses, errors = await ask(nodes, scope.where, tasks.Holders(wwid))
     if errors:
         raise stop("checking whether the LUN is in use", errors, tell)
-    await refuse(store, wwid, uses, force=force)
+    await refuse(store, wwid, uses, force=force, scope=scope)
     alias = (await config.read(store)).configuration.aliases.get(wwid)
-    async with noted(store, f"retired LUN {f'{alias} ({wwid})' if alias else wwid}", rejections=(NotFound,)):
-        return await _remove(store, nodes, wwid, uses, tell, without=without)
+    what = f"retired LUN {f'{alias} ({wwid})' if alias else wwid}" + (f" on {', '.join(scope.where)}" if only else "")
+    async with noted(store, what, rejections=(NotFound,)):
+        return await _remove(store, nodes, wwid, uses, tell, scope=scope)
 
 
 async def _remove(
-    store: Store, nodes: Nodes, wwid: str, uses: Mapping[str, MapUse], tell: Tell, *, without: Collection[str]
+    store: Store, nodes: Nodes, wwid: str, uses: Mapping[str, MapUse], tell: Tell, *, scope: Scope
 ) -> Retired:
     where, by_proxmox = [*uses], (await config.read(store)).by_proxmox
     for node, use in uses.items():
         tell(Step(node, "does not use the LUN" if use.device else "has no map of the LUN"))
-    was_allowed = by_proxmox and await _unlist(store, nodes, wwid, where, tell)
+    view = await live.look(store)
+    was_allowed = by_proxmox and await _unlist(store, nodes, wwid, scope, tell)
     paths = await _flush(nodes, wwid, [node for node, use in uses.items() if use.device], tell)
     retired = await _delete(nodes, wwid, where, paths, tell)
-    # Last, because each node then reconfigures, and multipathd would create new maps of remaining paths.
-    if by_proxmox:
+    # Late, because each node then reconfigures, and multipathd would create new maps of remaining paths.
+    if not by_proxmox:
+        was_allowed = await _disallow(store, wwid, scope, tell)
+    elif not scope.keeping:
         await _forget(nodes, wwid, where, tell)
-    else:
-        was_allowed = await _disallow(store, wwid, tell)
-    view = await live.look(store)
-    returning = _managed(view, wwid)
-    if view.fabric.planned.windows or any(use.device and (use.usable or 0) < len(use.paths) for use in uses.values()):
-        returning.append("a path that returns before you unmap the LUN can bring its map back; then retire it again")
     was_expected, remarks = await _expect_no_more(nodes, wwid, where, tell)
-    remarks += [f"node {node}: {_ACCEPT.format(quote(wwid))} there when it is back" for node in without]
-    if not (paths or was_allowed or retired.paths or was_expected):
+    # a misspelled WWID must not be blacklisted, but a node that was down may have nothing left of a real one
+    is_known = any(wwid in each.maps or wwid in each.had for each in view.columns.values())
+    if not (paths or was_allowed or retired.paths or was_expected or is_known):
         hint = await luns.hint(store, wwid)
         raise NotFound(f"nothing to retire: LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
-    return replace(retired, remarks=(*retired.remarks, *remarks, *returning))
+    remarks += (f"node {node}: when it is back, {_AGAIN.format(quote(wwid), quote(node))}" for node in scope.without)
+    if not any(wwid in each.nvme.had for each in view.columns.values()):
+        remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, where, tell)
+    served = tuple(node for node, use in uses.items() if use.usable or (use.paths and not use.device))
+    return replace(retired, remarks=(*retired.remarks, *remarks), served=served)
 
 
-async def refuse_storages(store: Store, wwid: str) -> None:
-    """Raise InUse if the LUN is the base of a storage."""
-    if storages := (await config.consumers(store)).get(wwid):
+async def refuse_storages(store: Store, wwid: str, scope: Scope = _EVERYWHERE) -> None:
+    """Raise InUse if the LUN is the base of a storage on these nodes."""
+    storages = await _within(store, (await config.consumers(store)).get(wwid, ()), scope)
+    if storages and scope.keeping:
+        raise InUse(_offered(wwid, storages, scope))
+    if storages:
         raise InUse(
-            f"LUN {wwid} is the base of storage {', '.join(storages)}; free its volumes, remove its group with"
-            f" `vgremove`, then run `pathfleet storage remove {quote(storages[0])}`"
+            f"LUN {wwid} is the base of storage {', '.join(storages)}; free its volumes and remove its group with"
+            f" `vgremove` if the LUN still exists, then run `pathfleet storage remove {quote(storages[0])}`"
         )
+
+
+async def _within(store: Store, storages: Iterable[str], scope: Scope) -> tuple[str, ...]:
+    """Return those storages that any node of the scope has."""
+    known = await config.storages(store)
+    return tuple(name for name in dict.fromkeys(storages) if name not in known or scope.includes(known[name].nodes))
+
+
+def _offered(wwid: str, storages: Sequence[str], scope: Scope) -> str:
+    return (
+        f"storage {', '.join(storages)} needs LUN {wwid} on {', '.join(scope.where)}, nothing was changed; first run"
+        f" `pathfleet storage set {quote(storages[0])} nodes={quote(','.join(scope.keeping))}`"
+    )
 
 
 def _managed(view: live.Live, wwid: str) -> list[str]:
@@ -106,19 +173,38 @@ async def storages_on(store: Store, uses: Mapping[str, MapUse]) -> tuple[str, ..
     return tuple([name for group in groups for name in await locks.storages_of(store, group)])
 
 
-async def refuse(store: Store, wwid: str, uses: Mapping[str, MapUse], *, force: bool) -> None:
-    """Raise what `guests.refuse_lun` and `refuse_used` raise, and Refused if the LUN's entry cannot be removed."""
+async def refuse(
+    store: Store, wwid: str, uses: Mapping[str, MapUse], *, force: bool, scope: Scope = _EVERYWHERE
+) -> None:
+    """Raise what `guests.refuse_lun` and `refuse_used` raise, and Refused if the LUN's entry cannot be changed."""
     current = await config.read(store)
-    if current.by_proxmox and wwid in current.configuration.wwids:
-        await config.plan_removal(store, wwid, force=True)
-    await guests.refuse_lun(store, wwid, uses, force=force)
-    refuse_used(wwid, uses, await storages_on(store, uses), force=force)
+    if wwid in current.configuration.wwids and (current.by_proxmox or scope.keeping):
+        await _planned(store, wwid, scope)
+    await guests.refuse_lun(store, wwid, uses, force=force, only=scope.where if scope.keeping else ())
+    # LVM cannot read a LUN without a path, but Proxmox VE may have reported its group
+    unread = (await config.users(store)).get(wwid, ()) if not any(use.usable for use in uses.values()) else ()
+    storages = await _within(store, (*await storages_on(store, uses), *unread), scope)
+    if scope.keeping:  # a group stays on the LUN for the other nodes
+        uses = {node: replace(use, holders=use.users) for node, use in uses.items()}
+        refuse_used(wwid, uses, (), force=force)
+        if storages and not force:
+            raise InUse(_offered(wwid, storages, scope))
+    else:
+        refuse_used(wwid, uses, storages, force=force)
+
+
+async def _planned(store: Store, wwid: str, scope: Scope) -> Plan:
+    """Return the change of the LUN's entry: it goes, or names the nodes that keep the LUN. Raises NotFound."""
+    if not scope.keeping:
+        return await config.plan_removal(store, wwid, force=True)
+    return await config.plan(store, lambda text: set_wwid(text, wwid, {"nodes": ",".join(scope.keeping)}))
 
 
 def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...], *, force: bool) -> None:
-    """Raise InUse if any node uses the LUN, and Refused if any of its maps has no usable path.
+    """Raise InUse if any node uses the LUN.
 
-    Unless `force`, a volume group with volumes, or one of the `storages`, also counts as use.
+    Unless `force`, a volume group with volumes, or one of the `storages`, also counts as use, and a map that is cut
+    off from its array raises Refused.
     """
     if any(use.native for use in uses.values()):
         raise Refused(
@@ -126,18 +212,21 @@ def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...]
             f" it on the array, then {_ACCEPT.format(wwid)} on each node"
         )
     if users := {node: use.users for node, use in uses.items() if use.users}:
+        hangs = (
+            f". If I/O waits in the map of a LUN that is gone, `multipathd disablequeueing map {quote(wwid)}` fails it"
+        )
         raise InUse(
             f"LUN {wwid} is in use, nothing was changed: {users_by_node(users)}. Stop or unmount what uses it,"
             " deactivate its volumes there (`pathfleet storage deactivate VOLUME`), then run the same again"
-        )
-    if failed := [node for node, use in uses.items() if use.device and not use.usable]:
-        raise Refused(
-            f"LUN {wwid} has no usable path on node {', '.join(failed)}, nothing was changed: I/O queued in its map"
-            " would be lost; restore a path first. If the array has deleted the LUN, run"
-            f" `multipath -f {quote(wwid)}` there, then the same again"
+            + (hangs if any(uses[node].stale for node in users) else "")
         )
     if force:
         return
+    if cut_off := [node for node, use in uses.items() if use.is_cut_off]:
+        raise Refused(
+            f"LUN {wwid} has no usable path on node {', '.join(cut_off)}, and its array does not respond there,"
+            " nothing was changed; restore a path first, or use --force if the array is gone for good"
+        )
     keep = "or use --force to keep its data on the LUN"
     if storages:
         raise InUse(
@@ -173,19 +262,25 @@ async def _delete(nodes: Nodes, wwid: str, where: list[str], flushed: Mapping[st
     return Retired(wwid, tuple(where), deleted, remarks)
 
 
-async def _unlist(store: Store, nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> bool:
-    """Remove the entry of Proxmox VE, and wait until no node has it. Return whether there was one."""
+async def _unlist(store: Store, nodes: Nodes, wwid: str, scope: Scope, tell: Tell) -> bool:
+    """Change the entry of Proxmox VE. If it goes, wait until no node has it. Return whether there was one."""
     current = await config.read(store)
     if wwid not in current.configuration.wwids:
         return False
-    after = replace(current.files, content=remove_wwid(current.text, wwid).encode(errors="surrogateescape"))
-    async with recorded(store, current.files, after):
-        await nodes.do(await proxmox.able_node(store), ChangeProxmox("wwid", "delete", wwid, digest=current.digest))
-    tell(Step(None, "removed the entry of Proxmox VE"))
-    _, errors = await ask(nodes, where, Unlist(wwid))
+    change = ChangeProxmox("wwid", "delete", wwid, digest=current.digest)
+    if scope.keeping:
+        change = replace(change, action="set", values={"nodes": ",".join(scope.keeping)})
+    async with recorded(store, current.files, (await _planned(store, wwid, scope)).after.files):
+        await nodes.do(await proxmox.able_node(store), change)
+    tell(Step(None, f"{_narrowed(scope)} in Proxmox VE" if scope.keeping else "removed the entry of Proxmox VE"))
+    _, errors = await ask(nodes, () if scope.keeping else scope.where, Unlist(wwid))
     if errors:
         raise stop("waiting for Proxmox VE", errors, tell)
     return True
+
+
+def _narrowed(scope: Scope) -> str:
+    return f"set the nodes of the LUN to {','.join(scope.keeping)}"
 
 
 async def _forget(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> None:
@@ -196,14 +291,31 @@ async def _forget(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> None
         raise stop("removing the LUN from the allowlist", errors, tell)
 
 
-async def _disallow(store: Store, wwid: str, tell: Tell) -> bool:
+async def _disallow(store: Store, wwid: str, scope: Scope, tell: Tell) -> bool:
     try:
-        await config.write(store, await config.plan_removal(store, wwid))
+        await config.write(store, await _planned(store, wwid, scope))
     except NotFound:
         tell(Step(None, "the LUN is not on the allowlist"))
         return False
-    tell(Step(None, "removed the LUN from the allowlist; each node applies that automatically"))
+    done = _narrowed(scope) if scope.keeping else "removed the LUN from the allowlist"
+    tell(Step(None, f"{done}; each node applies that automatically"))
     return True
+
+
+async def _keep_retired(store: Store, nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> list[str]:
+    """Give the LUN no map until it is allowed again. Return why it can still get one."""
+    forget = wwid not in (await config.read(store)).configuration.wwids
+    answers, errors = await ask(nodes, where, tasks.KeepRetired(wwid, forget=forget))
+    for node in [node for node, answer in answers.items() if not answer.remarks]:
+        tell(Step(node, "gives the LUN no map until it is allowed again"))
+    remarks = [f"node {node}: {remark}" for node, answer in answers.items() for remark in answer.remarks]
+    for node, error in errors.items():
+        why = "its release of pathfleet cannot prevent that" if isinstance(error, Malformed) else error
+        remarks.append(
+            f"node {node}: a rescan or a reboot can bring the map back until you unmap the LUN: {why}; then"
+            f" {_AGAIN.format(quote(wwid), quote(node))}"
+        )
+    return remarks
 
 
 async def _expect_no_more(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> tuple[bool, list[str]]:

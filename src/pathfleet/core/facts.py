@@ -123,7 +123,7 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     reads them. `effective` is the reply to `show config local`. `key-checksums` has a checksum of the
     reservation key of each map that has one. `settings` has the failover settings of maps, each set with its WWIDs.
     `non-optimized`: the LUNs whose paths are all non-optimized by ALUA or ANA. `initiator-names`: the iSCSI initiator
-    names of its sessions.
+    names of its sessions. `stale`: the disks without a map whose target denies their LUN.
     """
 
     node: str
@@ -143,6 +143,7 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     settings: tuple[tuple[dict[str, str], tuple[str, ...]], ...] = ()
     non_optimized: tuple[str, ...] = ()
     initiator_names: tuple[str, ...] = ()
+    stale: tuple[str, ...] = ()
 
 
 def sharing(facts: NodeFacts, pool: dict[Any, Any]) -> NodeFacts:

@@ -22,6 +22,7 @@ from pathfleet.core.paths.health import Verdict
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning, StoreError
 from pathfleet.executor import naming
 from pathfleet.executor.naming import Naming
+from pathfleet.executor.retired import Retirements
 from pathfleet.executor.verify import Failed, Unit, Watch
 from pathfleet.system.disk import DiskTrouble
 from pathfleet.system.dropins import Attempt, Files, Journal, State
@@ -74,6 +75,7 @@ class Applier:
         self._wwids = wwids
         self._naming = Naming(files, sysfs)
         self._watch = watch or Watch(multipathd)
+        self.retired = Retirements(multipathd, files, wwids)
 
     async def digest(self) -> str | None:
         """Return the digest of the node's configuration, None without one. Raises DiskTrouble."""

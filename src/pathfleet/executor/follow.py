@@ -19,6 +19,7 @@ from pathfleet.cluster.rollout_state import Cluster
 from pathfleet.core.config import applied, configuration, renames, rollout
 from pathfleet.core.config.names import Kept
 from pathfleet.core.config.render import Wanted, wanted
+from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.config.rollout import Go, Stopped, Turn, turn
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor.apply import Applier, Outcome
@@ -153,13 +154,30 @@ class Follower:
 
     async def _cycle(self) -> Outcome | None:
         """Do what is due; return the outcome, None while another node is the canary."""
+        # before the configuration, which still allows a LUN until just before it is retired
+        was_retired = await self._retired()
         cluster = await rollout_state.look(self._store, all_nodes=False)
+        if was_retired and cluster.members.quorate:
+            await self._allow_again(was_retired, cluster)
         self._is_large.set(cluster.is_large)
         self._values.check(cluster.values.get(self._node, {}))
         outcome = await self._outcome(cluster)
         # also while waiting, because a node that publishes nothing counts as stopped
         await self._publish(outcome or await self._current())
         return outcome
+
+    async def _retired(self) -> frozenset[str]:
+        with contextlib.suppress(DiskTrouble):  # the outcome has this error
+            return await self._applier.retired.luns()
+        return frozenset()
+
+    async def _allow_again(self, wwids: frozenset[str], cluster: Cluster) -> None:
+        configured = configuration.parse(cluster.content.decode(errors="replace"))
+        if allowed := [wwid for wwid in wwids if is_allowed(configured, wwid, self._node)]:
+            try:
+                await self._applier.retired.lift(allowed)
+            except DiskTrouble as error:
+                log.warning("luns-stay-retired reason=%s next=trying-again", error)
 
     async def _outcome(self, cluster: Cluster) -> Outcome | None:
         if proxmox.is_active(self._store, cluster.values):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 from collections.abc import Callable, Collection
 from functools import partial
@@ -31,6 +32,7 @@ _DISCOVER_SECONDS: Final = 50.0
 #: The kernel scans an NVMe controller in the background, and does not report the end.
 _NVME_SCAN_SECONDS: Final = 1.0
 _LOOK_SECONDS: Final = 10.0
+_ASK_SECONDS: Final = 4.0
 _DELETE_SECONDS: Final = 20.0
 #: The paths of a LUN that are rescanned in parallel. system.waiting allows more calls to block.
 _AT_ONCE: Final = 8
@@ -92,7 +94,20 @@ class MapWork:
             holders += (Holder(kind, name, found.device),)
         verdict = await self.verdict(wwid)
         links = await asyncio.to_thread(self._lun.links, (found.device, *(path.device for path in found.paths)))
-        return MapUse(found.device, found.size, found.paths, verdict.active if verdict else None, holders, links)
+        usable = verdict.active if verdict else None
+        stale = () if usable else await self._stale(wwid, found.paths)
+        return MapUse(found.device, found.size, found.paths, usable, holders, links, stale)
+
+    async def _stale(self, wwid: str, paths: tuple[PathSeen, ...]) -> tuple[str, ...]:
+        """Return the disks whose target works without serving the LUN. One that does not respond is not stale."""
+
+        async def is_stale(path: PathSeen) -> bool:
+            with contextlib.suppress(CannotTell):
+                return await waited(f"LUN {wwid}", partial(self._lun.is_stale, path), seconds=_ASK_SECONDS)
+            return False
+
+        answers = await asyncio.gather(*map(is_stale, paths))
+        return tuple(path.device for path, answer in zip(paths, answers, strict=True) if answer)
 
     def _use_of_paths(self, wwid: str) -> MapUse:
         paths = self._lun.paths_of(wwid)
@@ -112,8 +127,16 @@ class MapWork:
         if device.startswith("nvme"):
             return await asyncio.to_thread(self._lun.namespace_users, device)
         users = await asyncio.to_thread(self._lun.users, device)
-        if users:
+        if any(user.kind != "partition" for user in users):
             return users
+        # each partition holds its map once
+        parts = await asyncio.to_thread(self._lun.partitions, device) if users else ()
+        for each, known in ((device, len(parts)), *((part, 0) for part in parts)):
+            if (count := await self._open_count(each) - known) > 0:
+                return (*users, Holder("opened", f"{count} times, by hidden users", each))
+        return users
+
+    async def _open_count(self, device: str) -> int:
         major, minor = await asyncio.to_thread(self._lun.number, device)
         seen = await run_tool(
             self._run, "dmsetup", "info", "--columns", "--noheadings", "-o", "open", "-j", major, "-m", minor,
@@ -122,7 +145,7 @@ class MapWork:
         count = seen.out.strip()
         if seen.code != 0 or not count.isdigit():
             raise CannotTell(f"cannot check whether {device} is open; dmsetup printed {seen.said}")
-        return () if count == "0" else (Holder("opened", f"{count} times, by hidden users", device),)
+        return int(count)
 
     async def verdict(self, wwid: str) -> Verdict | None:
         """Return the health of a map, None if multipathd has none. Raises NotRunning, CannotTell."""
@@ -230,7 +253,7 @@ class MapWork:
         return Sizes(before[0].size, after[0].size if after else before[0].size, before[0].group)
 
     async def flush(self, wwid: str) -> Paths:
-        """Remove an unused map that has a usable path."""
+        """Remove an unused map. No I/O is queued in it, because that would keep the device open."""
         found = await asyncio.to_thread(self._lun.find, wwid)
         if found is None:
             return Paths((), (f"LUN {wwid} had no map",))
@@ -239,10 +262,6 @@ class MapWork:
         use = await self.use(wwid)
         if use.users:
             raise Busy(f"LUN {wwid} is in use by {listed(use.users)}; stop that first")
-        if not use.usable:
-            raise Refused(
-                f"the map of LUN {wwid} has no usable path, so its queued I/O would be lost; restore a path first"
-            )
         self._remember(wwid, found.paths)
         await self._command(f"del map {named(found.name)}", f"cannot remove the map of LUN {wwid}")
         await self._until(lambda: self._lun.find(wwid) is None, f"the map of LUN {wwid} still exists")

@@ -28,10 +28,11 @@ from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, EndTrial, HandOver, TrySettings, Unlist
 from pathfleet.core.storage.store_tasks import AnyStoreTask, StoreTask
 from pathfleet.core.storage.tasks import Done, VolumeList, Zeroed
-from pathfleet.errors import CannotTell, Malformed, PathfleetError, Refused
+from pathfleet.errors import Busy, CannotTell, Malformed, PathfleetError, Refused
 from pathfleet.executor import proxmox
 from pathfleet.executor.group_tasks import GroupWork
 from pathfleet.executor.map_tasks import MapWork
+from pathfleet.executor.retired import Retirements
 from pathfleet.executor.store_work import StoreWork
 from pathfleet.executor.task_locks import TaskLocks
 from pathfleet.executor.task_log import Log
@@ -57,7 +58,7 @@ class Executor:
     """Runs the tasks of one node.
 
     `examine` collects the node's facts for the doctor, `setup` what a configuration change affects. `storage` is the
-    setting `storage-tasks`. `proxmox` changes Proxmox VE's configuration.
+    setting `storage-tasks`. `proxmox` changes Proxmox VE's configuration. `retired` blacklists LUNs.
     """
 
     def __init__(
@@ -69,6 +70,7 @@ class Executor:
         *,
         storage: bool = True,
         proxmox: Callable[[AnyProxmoxTask], Awaitable[object]] = proxmox.unavailable,
+        retired: Retirements | None = None,
     ) -> None:
         self._maps = maps
         self._groups = groups
@@ -76,6 +78,7 @@ class Executor:
         self._setup = setup
         self._storage = storage
         self._proxmox = proxmox
+        self._retired = retired
         self._locks = TaskLocks()
 
     async def do(self, task: messages.Accepted, *, is_root: bool = True) -> object:
@@ -98,6 +101,8 @@ class Executor:
     async def _run(self, task: messages.Accepted) -> object:
         if isinstance(task, ChangeProxmox | TrySettings | EndTrial | Unlist | HandOver):
             return await self._proxmox(task)
+        if isinstance(task, tasks.KeepRetired):
+            return await self._keep_retired(task)
         match task:
             case tasks.Examine():
                 return await self._examine()
@@ -105,11 +110,23 @@ class Executor:
                 return await self._setup()
             case tasks.Discover():
                 found = await self._maps.discover(dry_run=task.dry_run)
-                return found if task.dry_run else replace(found, warnings=await self._strays())
+                return found if task.dry_run else await self._checked(found)
             case tasks.LunTask():
                 return await self._run_on_lun(task)
             case _:
                 return await self._run_on_group(task, await self._maps.lvm())
+
+    async def _checked(self, found: tasks.Discovered) -> tasks.Discovered:
+        retired = await self._retired.luns() if self._retired else ()
+        luns = tuple(replace(each, retired=each.wwid in retired) for each in found.luns)
+        return replace(found, luns=luns, warnings=await self._strays())
+
+    async def _keep_retired(self, task: tasks.KeepRetired) -> tasks.Paths:
+        if self._retired is None:
+            raise Refused("this executor does not change the files of multipathd")
+        if (await self._maps.use(task.wwid)).device is not None:
+            raise Busy(f"LUN {task.wwid} has a map; flush it first")
+        return tasks.Paths((), await self._retired.add(task.wwid, forget=task.forget))
 
     async def _strays(self) -> tuple[str, ...]:
         """Return a sentence for each path that leads to another LUN. A scan skips the LUN numbers that it knows."""

@@ -25,6 +25,7 @@ from pathfleet.executor.map_tasks import MapWork
 from pathfleet.executor.naming import read_setup
 from pathfleet.executor.planned import PlannedLosses
 from pathfleet.executor.proxmox import unavailable
+from pathfleet.executor.retired import Retirements
 from pathfleet.executor.service import Executor, TaskSocket
 from pathfleet.executor.verify import Watch
 from pathfleet.lab.control import Question, ask
@@ -101,6 +102,10 @@ class LabLun(Lun):
 
     def mapped(self) -> dict[str, MapDevice]:
         return {wwid: MapDevice(f"dm-{map_.minor}", map_.name, None) for wwid, map_ in [*self._kernel.maps.items()]}
+
+    def is_served(self, name: str) -> bool | None:
+        path = self._kernel.paths.get(name)
+        return self._kernel.is_served(path) if path else None
 
     def adapters(self) -> dict[str, str]:
         nexuses = self._kernel.fabric.nexuses[self._kernel.host]
@@ -208,4 +213,6 @@ def counter(
 
     read = partial(read_setup, multipathd, files, wwids, node.sysfs, sysfs)
     work = GroupWork(maps, run=tools, zero=lambda *_: None)
-    return TaskSocket(Executor(maps, work, look, read, proxmox=proxmox), ())
+    return TaskSocket(
+        Executor(maps, work, look, read, proxmox=proxmox, retired=Retirements(multipathd, files, wwids)), ()
+    )

@@ -103,6 +103,12 @@ class Kernel:
             and fabric.access(nexus, path.lun) is not Access.UNAVAILABLE
         )
 
+    def is_served(self, path: Path) -> bool | None:
+        """Return True if a disk is ready, False if its target denies the LUN, and None otherwise."""
+        if path.offline or not self.fabric.reachable(path.nexus):
+            return None
+        return (self.carries(path) or None) if self.fabric.visible(path.nexus, path.lun) else False
+
     def listed(self) -> list[Nexus]:
         """Return the connections that the kernel has found and not given up."""
         return [

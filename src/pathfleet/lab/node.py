@@ -202,6 +202,8 @@ def facts_of(node: Node, time: int = 0, of_daemon: facts.Outputs | None = None) 
         outputs = with_files(outputs, node.directory / "multipath.conf", node.directory)
     mounts: dict[str | None, list[str]] = {path.dev_t: [place] for path, place in node.kernel.mounts.items()}
     found = facts.facts_of(node.name, time, node.sysfs, replace(outputs, mounts=(mounts, None)))
+    bare = (path for path in node.kernel.paths.values() if path.lun.wwid not in node.kernel.maps)
+    found = replace(found, stale=tuple(path.name for path in bare if node.kernel.is_served(path) is False))
     paths = (path for map_ in node.kernel.maps.values() for path in map_.paths if path.name.startswith("sd"))
     # like the executor, it remembers a wrong answer while the path is down
     asked = (path for path in paths if path.lun.successor or node.kernel.carries(path))

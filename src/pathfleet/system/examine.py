@@ -87,6 +87,8 @@ async def examine(
     facts = await asyncio.to_thread(look)
     if sysfs == SYSFS:
         facts = await _with_identities(facts, is_allowed=run is not None)
+        if run is not None and os.geteuid() == 0:
+            facts = await inquiry.with_stale(facts, Sysfs(sysfs))
     elif lvm is None:
         return facts
     return await with_lvm(facts, Sysfs(sysfs), run, lvm)

@@ -1,4 +1,4 @@
-"""Ask path devices which LUN they lead to, by the SCSI command INQUIRY. Needs root, and changes nothing.
+"""Ask path devices which LUN they lead to, and whether it is served. Needs root, and changes nothing.
 
 A disk can block its thread. So each target port has at most one, and no caller waits beyond its deadline.
 """
@@ -10,9 +10,13 @@ import ctypes
 import fcntl
 import os
 import struct
+import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
+from itertools import takewhile
+from pathlib import Path
 from threading import Event
 from typing import Final
 
@@ -21,16 +25,28 @@ from msgspec.structs import replace
 from pathfleet.core.facts import NodeFacts, Unexamined
 from pathfleet.core.paths.dmstatus import wwid_of
 from pathfleet.core.storage import identity
+from pathfleet.errors import CannotTell
 from pathfleet.system.sysfs import Sysfs
-from pathfleet.system.waiting import begun
+from pathfleet.system.waiting import begun, waited
 
 WHAT: Final = "the identity of paths"
 _DEADLINE_SECONDS: Final = 3.0
+_STALE_SECONDS: Final = 1.0
+_SAN: Final = ("fc", "iscsi", "sas", "srp")
 _THREADS: Final = 16
 #: From scsi/sg.h: the request, `struct sg_io_hdr`, and the direction from the device.
 _SG_IO: Final = 0x2285
 _HEADER: Final = struct.Struct("@iiBBHIPPPIIiPBBBBHHiII0P")
 _FROM_DEVICE: Final = -3
+_NO_DATA: Final = -1
+_TEST_UNIT_READY: Final = bytes(6)
+_SENSE_BYTES: Final = 32
+_DESCRIPTOR_FORMAT: Final = 0x72
+#: A target reports each of its changes once, instead of running a command.
+_UNIT_ATTENTION: Final = 6
+_TRIES: Final = 4
+#: The sense key ILLEGAL REQUEST, and the code LOGICAL UNIT NOT SUPPORTED.
+_NOT_SUPPORTED: Final = (5, 0x25)
 #: That of multipathd. After it the kernel aborts the command and may reset the target, so it must not be shorter.
 _COMMAND_MILLISECONDS: Final = 30_000
 #: Old devices reject more than one byte of length, so the first command asks for less.
@@ -51,21 +67,58 @@ def identification(device: str) -> bytes:
 
 
 def _inquire(descriptor: int, length: int) -> bytes:
-    page = ctypes.create_string_buffer(length)
-    command = ctypes.create_string_buffer(b"\x12\x01\x83" + length.to_bytes(2, "big"), 6)
-    places = ctypes.addressof(page), ctypes.addressof(command), 0
-    header = bytearray(
-        _HEADER.pack(ord("S"), _FROM_DEVICE, len(command), 0, 0, length, *places, _COMMAND_MILLISECONDS, *[0] * 12)
-    )
+    return _send(descriptor, b"\x12\x01\x83" + length.to_bytes(2, "big"), length)[0] or b""
+
+
+def is_served(node: Path) -> bool | None:
+    """Return True if the LUN of a disk is ready, False if its target denies it, and None otherwise. Raises OSError."""
+    descriptor = os.open(node, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+    try:
+        for _ in range(_TRIES):
+            data, sense = _send(descriptor, _TEST_UNIT_READY, 0)
+            # SPC: the formats 0x72 and 0x73 have the key and the code at other places
+            key, code = (sense[1], sense[2]) if sense[0] & 0x7E == _DESCRIPTOR_FORMAT else (sense[2], sense[12])
+            if data is not None or key & 0x0F != _UNIT_ATTENTION:
+                return True if data is not None else False if (key & 0x0F, code) == _NOT_SUPPORTED else None
+        return None
+    finally:
+        os.close(descriptor)
+
+
+def _send(descriptor: int, text: bytes, length: int) -> tuple[bytes | None, bytes]:
+    """Send a command of six bytes. Return its data, None if it failed, and the sense buffer."""
+    page, sense = ctypes.create_string_buffer(length), ctypes.create_string_buffer(_SENSE_BYTES)
+    command = ctypes.create_string_buffer(text, 6)
+    sizes = _FROM_DEVICE if length else _NO_DATA, len(command), len(sense), 0, length
+    places = ctypes.addressof(page), ctypes.addressof(command), ctypes.addressof(sense)
+    header = bytearray(_HEADER.pack(ord("S"), *sizes, *places, _COMMAND_MILLISECONDS, *[0] * 12))
     fcntl.ioctl(descriptor, _SG_IO, header)
     status, _, _, _, host_status, driver_status, missing, _, _ = _HEADER.unpack(header)[13:]
-    return b"" if status or host_status or driver_status else page.raw[: length - max(missing, 0)]
+    return None if status or host_status or driver_status else page.raw[: length - max(missing, 0)], sense.raw
 
 
 def with_answers(facts: NodeFacts, answers: Mapping[str, str]) -> NodeFacts:
     """Return the facts with the WWIDs that these devices gave."""
     disks = facts.disks and tuple(replace(disk, answered=answers.get(disk.device)) for disk in facts.disks)
     return replace(facts, disks=disks)
+
+
+async def with_stale(facts: NodeFacts, sysfs: Sysfs) -> NodeFacts:
+    """Return the facts with the SAN disks without a map whose target denies their LUN, as far as time allows."""
+    names = [each.device for each in facts.disks or () if not each.map and each.device.startswith("sd")]
+    found, end = list[str](), time.monotonic() + _STALE_SECONDS
+
+    def ask_all() -> None:
+        for name in takewhile(lambda _: time.monotonic() < end, names):
+            port, state = sysfs.port(name), sysfs.text(f"block/{name}/device/state")
+            with suppress(OSError):
+                if port and port.transport in _SAN and state == "running" and is_served(Path("/dev", name)) is False:
+                    found.append(name)
+
+    if names:
+        with suppress(CannotTell):
+            await waited("a disk without a map", ask_all, seconds=_STALE_SECONDS)
+    return replace(facts, stale=tuple(found))
 
 
 class Inquirer:

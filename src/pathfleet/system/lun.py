@@ -1,7 +1,7 @@
 """Read and change a LUN's devices in the kernel: find its map, its paths and their users, rescan and delete paths.
 
-All calls are synchronous and belong in threads. `rescan` and `delete` wait for the array, so run them through
-system.waiting. Only multipathd removes maps, because it knows whether that is safe.
+All calls are synchronous and belong in threads. `rescan`, `delete` and `is_stale` wait for the array, so run them
+through system.waiting. Only multipathd removes maps, because it knows whether that is safe.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from pathfleet.core.paths.nvme import Namespace, is_namespace
 from pathfleet.core.storage import volumes
 from pathfleet.core.storage.tasks import Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell
+from pathfleet.system import inquiry
 from pathfleet.system.nvme import Namespaces
 from pathfleet.system.stack import Layer, Stacks, by_device, host_mounts, unescaped
 from pathfleet.system.sysfs import MapDevice, Sysfs
@@ -137,6 +138,29 @@ class Lun:
     def disks(self) -> dict[str, tuple[str, ...]]:
         """Return the disks of all LUNs by WWID, with or without a map. Raises CannotTell."""
         return self._wwids()
+
+    def is_stale(self, path: PathSeen) -> bool:
+        """Ask the target of a disk whether it denies the LUN, or serves another one instead. Raises CannotTell."""
+        if path.hctl is None:
+            return False
+        if (served := self.is_served(path.device)) is not None:
+            return not served
+        target = path.hctl.rpartition(":")[0]
+        others = (self.path(name) for names in self.disks().values() if path.device not in names for name in names)
+        return any(self.is_served(each.device) for each in others if (each.hctl or "").rpartition(":")[0] == target)
+
+    def is_served(self, name: str) -> bool | None:
+        """Return True if a disk is ready, False if its target denies the LUN, and None otherwise."""
+        with contextlib.suppress(OSError):
+            if self._text(name, "device/state") == "running":  # the kernel holds or rejects commands to all others
+                return inquiry.is_served(self._dev / name)
+        return None
+
+    def partitions(self, device: str) -> tuple[str, ...]:
+        """Return the devices `dm-N` that kpartx made of the partitions of a map."""
+        stacks = Stacks(self._sysfs, {})
+        above = (layer for part in stacks.parts(device) for layer in stacks.above(part, 1))
+        return tuple(layer.name for layer in above if _kind(layer) == "partition")
 
     def adapters(self) -> dict[str, str]:
         """Return the SCSI hosts that connect LUNs, such as `host3`, with their transport."""

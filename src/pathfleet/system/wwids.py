@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from threading import RLock
 
 import msgspec
 from msgspec import Struct
@@ -38,6 +39,8 @@ _LOCK_SECONDS = 10.0
 _LOCK_PAUSE_SECONDS = 0.05
 #: A program that waited for the lock of the replaced file writes into it within this time.
 _LATE_SECONDS = 0.1
+#: multipath's lock does not hold between the threads of one process.
+_EDITING = RLock()
 
 
 class Record(Struct, frozen=True, rename="kebab"):
@@ -86,6 +89,12 @@ class Wwids:
                 self._edit(root, lambda content: self._synced(content, frozenset(wanted)))
         self._write_record(replace(self._record(), owned=self.owned()))
         return self.owned()
+
+    def remove(self, wwid: str) -> None:
+        """Remove an entry that pathfleet did not add. `sync` removes the others."""
+        if wwid in self.listed() - self._record().owned:
+            with Directory(self._root, self._disk) as root:
+                self._edit(root, lambda content: without(content, [wwid]))
 
     def forget(self) -> None:
         """Remove all own entries and the record. Remove the file if pathfleet created it and it has no entries."""
@@ -151,7 +160,7 @@ class Wwids:
 
     def _edit(self, root: Directory, change: Callable[[bytes], bytes]) -> None:
         """Replace the file under multipath's lock, and keep entries that others add meanwhile."""
-        with told(self._root / FILE, "changed"), _locked(root) as file:
+        with _EDITING, told(self._root / FILE, "changed"), _locked(root) as file:
             content = content_of(file)
             fresh = change(content)
             if fresh != content:

@@ -44,6 +44,7 @@ class NodeFiles(Struct, frozen=True):
     wwids: Source | None = None
     bindings: Source | None = None
     warnings: tuple[str, ...] = ()
+    retired: frozenset[str] = frozenset()
 
 
 class Left(Struct, frozen=True, rename="kebab"):

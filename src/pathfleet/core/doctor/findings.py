@@ -527,9 +527,14 @@ def filled(remedy: str, match: Match) -> str:
     if len(match.nodes) == 1:
         names["NODE"] = match.nodes[0]
     for placeholder, name in names.items():
-        if placeholder.isupper() and placeholder.isalnum() and _PLAIN.fullmatch(name):
+        if placeholder.isupper() and placeholder.isalnum() and is_plain(name):
             remedy = re.sub(rf"\b{placeholder}\b", name, remedy)
     return remedy
+
+
+def is_plain(name: str) -> bool:
+    """Return whether a name is safe to paste into a root shell."""
+    return _PLAIN.fullmatch(name) is not None
 
 
 def listed(names: Iterable[str]) -> str:

@@ -326,7 +326,8 @@ def _problem(
     cells = tuple(Concerned(each.nodes, each.luns, each.effect) for each in cause.cells)
     found = replace(found, id=cause.id, cause=cause.id, title=cause.title, since=cause.since, settled=cause.settled)
     action = action_of(cause) if match.kind == "cause" else found.action
-    return replace(found, cells=cells, detail=cause.effect, remedy=cause.remedy, action=action, note=cause.note)
+    remedy = found.remedy if match.kind == "cause" else cause.remedy
+    return replace(found, cells=cells, detail=cause.effect, remedy=remedy, action=action, note=cause.note)
 
 
 def _runnable(problem: Problem, match: Match) -> Problem:

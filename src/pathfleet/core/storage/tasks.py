@@ -45,7 +45,8 @@ class MapUse(Struct, frozen=True, rename="kebab"):
     """A LUN's map on a node, its number of `usable` paths, and what holds it.
 
     Without a map, `device` is None, `paths` are the LUN's disks, and `holders` hold those. `links`: udev's
-    names in /dev/disk for all these devices and their partitions.
+    names in /dev/disk for all these devices and their partitions. `stale`: of a map without a usable path, the disks
+    whose target denies the LUN or serves other LUNs.
     """
 
     device: str | None
@@ -54,11 +55,17 @@ class MapUse(Struct, frozen=True, rename="kebab"):
     usable: int | None = None
     holders: tuple[Holder, ...] = ()
     links: tuple[str, ...] = ()
+    stale: tuple[str, ...] = ()
 
     @property
     def native(self) -> bool:
         """Whether the LUN is an NVMe namespace whose paths the kernel handles itself."""
         return (self.device or "").startswith("nvme")
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether the map has paths, of which none reaches the array. Then the LUN may still exist."""
+        return bool(self.device and self.paths and not (self.usable or self.stale))
 
     @property
     def users(self) -> tuple[Holder, ...]:
@@ -80,13 +87,17 @@ class Paths(Struct, frozen=True, rename="kebab"):
 
 
 class SeenLun(Struct, frozen=True, rename="kebab"):
-    """A LUN that a node sees, with its size in bytes and its number of `paths`. `new`: the scan found it."""
+    """A LUN that a node sees, with its size in bytes and its number of `paths`.
+
+    `new`: the scan found it. `retired`: it gets no map until it is allowed again.
+    """
 
     wwid: str
     size: int | None
     paths: int
     has_map: bool
     new: bool
+    retired: bool = False
 
 
 class Discovered(Struct, frozen=True, rename="kebab"):
@@ -198,6 +209,15 @@ class DeletePaths(LunTask[Paths], frozen=True, tag="delete-paths"):
     paths: Annotated[tuple[PathSeen, ...], Meta(max_length=1024)] = ()
 
 
+class KeepRetired(LunTask[Paths], frozen=True, tag="keep-retired"):
+    """Give a LUN without a map none until the allowlist has it for this node. Remarks tell why it can still get one.
+
+    `forget`: also remove it from the node's wwids file.
+    """
+
+    forget: bool = False
+
+
 class CreateGroup(LunTask[MadeGroup], frozen=True, tag="create-group"):
     """Create a volume group on a map without data."""
 
@@ -299,7 +319,7 @@ AnyGroupTask = AnyVolumeTask | GroupStatus | Volumes
 AnyLunTask = (
     Holders | Rescan | ResizeMap | ResizeGroupDisk | Flush | DeletePaths | ActivateMap | CreateGroup | NoticeGroup
 )
-AnyTask = AnyGroupTask | AnyLunTask | Discover | Examine | ReadSetup
+AnyTask = AnyGroupTask | AnyLunTask | KeepRetired | Discover | Examine | ReadSetup
 
 #: Tasks that change nothing, and do not wait for others.
 READING = (Holders, GroupStatus, Volumes, ActivateMap, Examine, ReadSetup)

@@ -8,7 +8,7 @@ from itertools import groupby
 
 from msgspec.structs import replace
 
-from pathfleet.core.config import blacklist, proxmox, reading, reservations
+from pathfleet.core.config import blacklist, proxmox, reading, reservations, retired
 from pathfleet.core.config.configuration import FILE as CONFIGURATION_FILE
 from pathfleet.core.config.effective import LISTED, Settings, merged, of_file, outranked
 from pathfleet.core.config.lint import lint
@@ -32,7 +32,7 @@ def _name(file: ConfFile) -> str:
 
 def _local(facts: NodeFacts) -> list[ConfFile]:
     """Return the files that pathfleet did not write."""
-    return [file for file in facts.files if _name(file) not in OUR_FILES]
+    return [file for file in facts.files if _name(file) not in (*OUR_FILES, retired.FILE)]
 
 
 @rule(
@@ -257,7 +257,7 @@ def storage_names_unknown_node(examined: Examined) -> Iterator[Match]:
 def drop_ins_outrank_proxmox(examined: Examined) -> Iterator[Match]:
     for node in examined.proxmox_nodes:
         facts, column = examined.facts.get(node), examined.columns.get(node)
-        files = [file.name for file in facts.files] if facts else []
+        files = [file.name for file in facts.files if _name(file) != retired.FILE] if facts else []
         names = [name for name in files if name.rpartition("/")[2].startswith("zz-pathfleet-")]
         applied = column.published.applied if column else None
         if names:

@@ -23,11 +23,13 @@ from pathfleet.core.doctor.findings import (
     Rule,
     RuleOptions,
     Severity,
+    filled,
     listed,
     on_node,
     rule,
     subject_of,
 )
+from pathfleet.core.doctor.leaving import RETIRE, with_command
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.fabric.document import STORE_TITLE
 from pathfleet.core.fabric.report import DOWN, GONE
@@ -55,7 +57,12 @@ def _of_causes(code: str, severity: Severity, meaning: str, remedy: str, **more:
             covering = (each for each in examined.mutes if each.covers_cause(code, subject, cause.luns, cause.nodes))
             mute = next((each for each in covering if each.accepts(cause.severity, cause.nodes, cause.luns)), None)
             seen = f"{shortened(cause.title, 300)}. {cause.effect}{settling}"
-            yield Match("cause", subject, seen, cause.nodes, {}, mute, cause.severity, cause.remedy)
+            text = cause.remedy
+            if remedy.endswith(RETIRE):
+                lost = (each for each in cause.cells if each.effect == "no-path")
+                cells = ((wwid, node) for each in lost for wwid in each.luns for node in each.nodes)
+                text = with_command(text, cells, examined)
+            yield Match("cause", subject, seen, cause.nodes, {}, mute, cause.severity, text)
 
     return Rule(code, severity, meaning, remedy, find, **more)
 
@@ -67,6 +74,14 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpa
     """
 
     def find(examined: Examined) -> Iterator[Match]:
+        for match in matches(examined):
+            if remedy.endswith(RETIRE) and examined.captures is None:
+                text = with_command(remedy, ((each.wwid, each.node) for each in match.broken), examined)
+                yield replace(match, remedy=filled(text, match))
+            else:
+                yield match
+
+    def matches(examined: Examined) -> Iterator[Match]:
         named = {node for node, column in examined.columns.items() if column.doubt and code == "luns-unknown"}
         found = [each for each in examined.broken if each.code == code and each.node not in named]
         for mute in (each for each in examined.mutes if each.finding == code):
@@ -201,7 +216,7 @@ lun_not_served = _of_causes(
     "lun-not-served",
     "warning",
     "Paths to the LUN fail, although their connections work. The LUN, its mapping or a disk on the node is the cause.",
-    "On the array, check whether the LUN is online and mapped to the nodes.",
+    f"On the array, check whether the LUN is online and mapped to the nodes. {RETIRE}",
 )
 
 part_unsteady = _of_causes(
@@ -225,7 +240,7 @@ luns_failed = _luns(
     "error",
     "No path to the LUN works. Its I/O fails or is queued.",
     "Run `pathfleet node NODE --paths` to see the failed paths. Check the ports, cables and switches that they share, "
-    "and the array. If the LUN is gone for good, run `pathfleet storage retire WWID`.",
+    f"and the array. {RETIRE}",
     title="{luns} {have} no working path on {nodes}",
     action="check ports, cables and array",
     groups=(PATHS, PROXMOX, TOGETHER),
@@ -239,7 +254,7 @@ luns_missing = _luns(
     "error",
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
     "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`. "
-    "If you removed the LUN on purpose, run `pathfleet accept luns-missing`.",
+    f"If you removed the LUN on purpose, run `pathfleet accept luns-missing`. {RETIRE}",
     title="{luns} {are} missing on {nodes}",
     action="check the mapping on the array",
     groups=(PATHS, TOGETHER),

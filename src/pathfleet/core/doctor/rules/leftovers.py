@@ -1,0 +1,39 @@
+"""Rules about what a LUN leaves behind on a node."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.facts import Disk
+from pathfleet.core.matrix.reason import shortened
+
+
+@rule(
+    "stale-disks",
+    "warning",
+    "The node has disks of a LUN that the array no longer presents. They lead to another LUN when the array reuses "
+    "the number. If one is in use, this is an error, because its I/O fails.",
+    "Stop what uses the disks, then run `pathfleet storage retire WWID --node NODE`. If the LUN is still needed, map "
+    "it again on the array instead.",
+    title="{luns} left disks behind on {nodes}",
+    action="remove them, or map the LUN again",
+    is_local=True,
+    needs=("disks", "answers"),
+    without_agent="On NODE, stop what uses the disks, then run `rescan-scsi-bus.sh --remove`.",
+)
+def stale_disks(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        stale, by_lun = {*facts.stale}, defaultdict[str, list[Disk]](list)
+        for disk in facts.disks or () if stale else ():
+            by_lun[disk.wwid or ""].append(disk)
+        for wwid, disks in by_lun.items():
+            # a LUN with a map has its own findings, and `retire` would also delete a disk that still works
+            if wwid and all(disk.device in stale and not disk.map for disk in disks):
+                users = [
+                    user for each in disks for user in (*each.mounts, *(of.name or of.device for of in each.holders))
+                ]
+                seen = f"{listed(each.device for each in disks)} on {shortened(node, 100)}"
+                seen += f", in use by {listed(users)}" if users else ""
+                yield Match("lun", wwid, seen, (node,), severity="error" if users else None, is_advice=not users)

@@ -1,0 +1,91 @@
+"""A retired LUN gets no map until it is allowed again, and a deleted one leaves no problem behind."""
+
+import asyncio
+import json
+
+import pytest
+
+from pathfleet.cluster.config_import import node_files
+from pathfleet.core.config import blacklist, retired
+from pathfleet.core.config.syntax import parse
+from tests.truth.admin import rehearse
+from tests.truth.test_remedies import SAN, configures
+
+
+def mapped(admin):
+    return [name for name, node in admin.demo.san.nodes.items() if admin.wwid("spare") in node.kernel.maps]
+
+
+async def is_ok(admin):
+    for _ in range(20):
+        if await admin.verdict() == "OK":
+            return
+        await asyncio.sleep(5)
+    pytest.fail(str(await admin.problems()))
+
+
+def test_the_drop_in_hides_exactly_its_luns():
+    wwids = {"eui.01", r"a\x20(b)+[c]", "3600"}
+    text = retired.text_of(wwids)
+    assert retired.wwids_in(text) == wwids
+    assert {
+        wwid for each in blacklist.hidden(parse(text), [*wwids, "euix01", "36001"]) for wwid in each.wwids
+    } == wwids
+    assert retired.text_of(()) is None
+
+
+@pytest.mark.parametrize("policy", [None, "greedy"])
+def test_a_retired_lun_gets_no_map_until_it_is_allowed_again(policy):
+    async def work(admin):
+        lun, root = admin.wwid("spare"), admin.directory / "etc/pve1/multipath"
+        if policy:
+            await configures(admin, f"lun add {lun}", f"set find-multipaths={policy}")
+        assert "remark" not in (await admin.types(f"storage retire {lun} --yes")).out
+        assert "it was retired on pve1, pve2" in (await admin.types("storage rescan")).out
+        await asyncio.sleep(60)
+        await admin.breaks("pve2", wait=2)
+        await admin.repairs("pve2", wait=10)
+        await is_ok(admin)
+        assert node_files(root).retired == {lun}
+        await configures(admin, f"import --node-files {root}")
+        await is_ok(admin)
+        assert mapped(admin) == []
+        await configures(admin, f"lun add {lun}")
+        await is_ok(admin)
+        assert mapped(admin) == ["pve1", "pve2"]
+        assert not (root / "conf.d" / retired.FILE).exists()
+
+    rehearse(SAN, work)
+
+
+def test_a_lun_leaves_one_node_and_returns():
+    async def work(admin):
+        lun = admin.wwid("spare")
+        await configures(admin, f"lun add {lun}")
+        await admin.breaks("spare", "unmap", "pve2")
+        assert "unmap it" not in (await admin.types(f"storage retire {lun} --node pve2 --yes")).out
+        await is_ok(admin)
+        await admin.repairs("spare", "unmap", "pve2", wait=1)
+        await admin.types("storage rescan")
+        await is_ok(admin)
+        assert mapped(admin) == ["pve1"]
+        await configures(admin, f"lun set {lun} nodes=pve1,pve2")
+        await admin.until(lambda _: mapped(admin) == ["pve1", "pve2"])
+        await is_ok(admin)
+
+    rehearse(SAN, work)
+
+
+def test_no_remedy_removes_a_lun_in_use_or_one_whose_array_is_down():
+    async def work(admin):
+        await admin.breaks("vm1", "unmap")
+        assert "storage retire" not in json.dumps(await admin.until(bool))
+        await admin.repairs("vm1", "unmap")
+        await admin.breaks("switch-a", wait=0)
+        await admin.breaks("switch-b", wait=25)
+        assert "storage retire" not in json.dumps(await admin.until(bool))
+        ran = await admin.types(f"storage retire {admin.wwid('spare')} --yes", code=69)
+        assert "its array does not respond" in ran.err
+        assert mapped(admin) == ["pve1", "pve2"]
+
+    rehearse(SAN, work)

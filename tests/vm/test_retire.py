@@ -1,0 +1,110 @@
+"""A LUN leaves a real kernel in either order, and the node reaches OK with pathfleet's commands alone."""
+
+import json
+import shlex
+from collections.abc import Iterator
+
+import pytest
+
+from tests.vm import installation
+from tests.vm.machine import Machine
+from tests.vm.reading import lun
+
+pytestmark = pytest.mark.proof
+
+WWID = lun(1)
+MAP = f"/dev/mapper/{WWID}"
+RETIRE = f"pathfleet storage retire {WWID}"
+STATE = "/var/lib/pathfleet /var/lib/pathfleet-executor"
+UNITS = "pathfleet-executor pathfleet-agent"
+QUEUE = b"overrides {\n\tno_path_retry queue\n}\n"
+#: A partition table with one partition of 8 MiB.
+TABLE = bytes(446) + bytes.fromhex("00000000 83000000 00080000 00400000") + bytes(48) + b"\x55\xaa"
+
+
+def until(machine: Machine, condition: str) -> None:
+    waiting = f"until {condition}; do sleep 0.5; done"
+    done = machine.run(f"timeout 90 sh -c {shlex.quote(waiting)}", check=False)
+    assert not done.code, f"{condition}\n{text(machine, 'pathfleet status; multipath -ll; dmsetup info -c')}"
+
+
+def text(machine: Machine, command: str) -> str:
+    done = machine.run(command, check=False)
+    print(f"$ {command}\n{(said := (done.stdout + done.stderr).decode())}")
+    return said
+
+
+def is_ok(machine: Machine, luns: int) -> None:
+    until(machine, f"pathfleet status --one-line | grep -q 'OK.* {luns} LUNs'")
+
+
+def has_no_path(machine: Machine) -> None:
+    until(machine, f"pathfleet status -o json | grep -q 'storage retire {WWID}'")
+
+
+@pytest.fixture
+def node(installed: Machine, machine: Machine) -> Iterator[Machine]:
+    """A node without a cluster configuration. It maps every LUN, and queues I/O without a path."""
+    installation.configure_executor(installed, storage=True)
+    machine.put(QUEUE, "/etc/multipath/conf.d/queue.conf")
+    machine.run(f"rm -rf {STATE}; ask reconfigure; systemctl start {UNITS}")
+    is_ok(machine, 3)
+    yield machine
+    machine.run(f"systemctl stop {UNITS}; rm -rf {STATE}")
+
+
+def test_deleted_on_the_array_first(node: Machine) -> None:
+    node.put(TABLE, "/root/table")
+    node.run(f"dd if=/root/table of={MAP} conv=fsync && udevadm settle && kpartx -u -p -part {MAP}")
+    until(node, f"test -e {MAP}-part1")
+    disks = text(node, "udevadm settle; san devices 1").split()
+    node.run("san unmap 1")
+    has_no_path(node)
+
+    # I/O is queued through a partition
+    node.run(f"systemd-run --unit=reader dd if={MAP}-part1 of=/dev/null iflag=direct count=1")
+    until(node, f"dmsetup info -c --noheadings -o open {WWID}-part1 | grep -q 1")
+    refusal = text(node, f"{RETIRE} --force")
+    assert "is in use, nothing was changed" in refusal
+    assert f"`multipathd disablequeueing map {WWID}`" in refusal
+    node.run(f"multipathd disablequeueing map {WWID}")
+    until(node, f"dmsetup info -c --noheadings -o open {WWID}-part1 | grep -q 0")
+    node.run(f"udevadm settle; multipathd restorequeueing map {WWID}")
+
+    done = text(node, RETIRE)
+    assert (
+        f"deleted paths {' '.join(sorted(disks))}" in done or f"deleted paths {' '.join(sorted(disks)[::-1])}" in done
+    )
+    assert "unmap it" not in done
+    assert "remark" not in done
+    is_ok(node, 2)
+    assert WWID not in text(node, "dmsetup ls; cat /etc/multipath/wwids")
+    assert not text(node, "san devices 1")
+    node.run("systemctl restart pathfleet-agent")
+    is_ok(node, 2)
+
+
+def test_retired_first(node: Machine) -> None:
+    assert "unmap it on the array now" in text(node, RETIRE)
+    assert "it was retired on" in text(node, "pathfleet storage rescan")
+    node.run("udevadm settle; systemctl restart multipathd; multipath; udevadm settle")
+    assert len(text(node, "san devices 1").split()) == 2
+    assert WWID not in text(node, "dmsetup ls")
+    is_ok(node, 2)
+
+    node.run("san unmap 1")
+    findings = json.loads(node.run("pathfleet doctor -o json", check=False).stdout)["findings"]
+    assert [RETIRE in each["remedy"] for each in findings if each["code"] == "stale-disks"] == [True]
+    assert "deleted paths" in text(node, RETIRE)
+    assert not text(node, "san devices 1")
+    is_ok(node, 2)
+
+    node.run(f"san map 1; pathfleet storage rescan; pathfleet config lun add {WWID} --yes")
+    is_ok(node, 3)
+
+
+def test_the_disks_of_an_array_that_is_down_stay(node: Machine) -> None:
+    node.run("san portal 1 down; san portal 2 down")
+    until(node, f"multipathd show map {WWID} json | grep -q '\"paths\" : 0'")
+    assert "its array does not respond" in text(node, RETIRE)
+    assert len(text(node, "san devices 1").split()) == 2
