@@ -233,6 +233,7 @@ async def test_an_unused_lun_is_retired(cluster: Cluster) -> None:
         "a: flushed the map",
         "a: deleted paths sda sdb",
         "cluster: removed the LUN from the allowlist; each node applies that automatically",
+        "a: gives the LUN no map until it is allowed again",
         f"removed LUN {WWID} from a; unmap it on the array now",
     ]
     assert remark.startswith("remark: node a: it may still expect the LUN: cannot reach the agent")

@@ -58,7 +58,7 @@ class Retiring(Growing, frozen=True):
     """The options for retiring a LUN. `force`: even with a volume group on it, or while its array is down."""
 
     force: bool = False
-    nodes: Annotated[tuple[str, ...], Meta(max_length=1000, description="Retire the LUN only on these nodes.")] = ()
+    nodes: Annotated[tuple[str, ...], Meta(max_length=100, description="Retire the LUN only on these nodes.")] = ()
 
 
 class GrowCourse(Struct, frozen=True, rename="kebab"):

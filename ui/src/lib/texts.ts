@@ -830,7 +830,8 @@ export const texts = {
         about: "Removes the LUN from all nodes, so that you can unmap it on the array. Its data does not change.",
         force: "Retire it even if it has a volume group; the data stays on the LUN",
         verb: "Retire on all nodes",
-        done: (nodes: string) => `The LUN is removed from ${nodes}. Unmap it on the array now.`,
+        done: (nodes: string, isServed: boolean) =>
+          `The LUN is removed from ${nodes}.${isServed ? " Unmap it on the array now." : ""}`,
       },
     },
     remove: {

@@ -36,7 +36,10 @@ export async function outlookOf(kind: Kind, wwid: string, how: How): Promise<Out
   const course =
     kind === "grow"
       ? await post("/cluster/multipath/wwid/{wwid}/grow", { ...asked, body: { without, "dry-run": true } })
-      : await post("/cluster/multipath/wwid/{wwid}/retire", { ...asked, body: { without, force, "dry-run": true } });
+      : await post("/cluster/multipath/wwid/{wwid}/retire", {
+          ...asked,
+          body: { without, force, nodes: [], "dry-run": true },
+        });
   return course.outlook ?? null;
 }
 
@@ -49,9 +52,10 @@ export async function work(kind: Kind, wwid: string, how: How): Promise<Course> 
       const { steps, result } = await post("/cluster/multipath/wwid/{wwid}/grow", { ...asked, body: { without, "dry-run": false } });
       return ended(steps, result ? t.grow.done(bytes(result.size), result.nodes.join(", ")) : "", []);
     }
-    const body = { without, force, "dry-run": false };
+    const body = { without, force, nodes: [], "dry-run": false };
     const { steps, result } = await post("/cluster/multipath/wwid/{wwid}/retire", { ...asked, body });
-    return ended(steps, result ? t.retire.done(result.nodes.join(", ")) : "", result?.remarks ?? []);
+    const done = result ? t.retire.done(result.nodes.join(", "), result.served.length > 0) : "";
+    return ended(steps, done, result?.remarks ?? []);
   } catch (error) {
     const heard = error instanceof ApiError && error.status !== 0;
     return { lines: error instanceof ApiError ? linesOf(error) : [], done: "", remarks: [], why: messageOf(error), heard };
