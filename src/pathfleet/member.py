@@ -12,6 +12,7 @@ from pathfleet.agent.collect import Collector, Snapshot
 from pathfleet.agent.examination import Examiner, context
 from pathfleet.agent.history import Recorder
 from pathfleet.agent.loop import NOT_COLLECTING, Agent, UeventSource
+from pathfleet.agent.on_demand import OnDemand
 from pathfleet.agent.users import Reader, publish_users
 from pathfleet.api import history
 from pathfleet.api.alerts import elsewhere
@@ -33,6 +34,7 @@ from pathfleet.cluster.scaled_live import NoView, ScaledLive
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
+from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.paths.listing import Answer, with_other_luns
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.examination import mark
@@ -144,6 +146,7 @@ class Member:
             is_outdated=self._server.has_new_partners,
             on_alive=live.heartbeat,
             on_uevent=self._examiner.hear,
+            on_demand=OnDemand(store, users, self._demand),
         )
 
     async def prepare(self) -> None:
@@ -161,6 +164,10 @@ class Member:
 
     def _check(self, stored: Mapping[str, bytes]) -> None:
         self.agent.check(stored)
+
+    def _demand(self) -> Demand | None:
+        """Return what the files say about LUNs on demand, None before they are read."""
+        return None if self._live.files.digest == "" else Demand(self._live.notes, self._live.expectations)
 
     def _misled(self) -> frozenset[str]:
         """Return the marks of the LUNs that have a path to another LUN on any node, if this one holds the view."""

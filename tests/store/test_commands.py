@@ -73,6 +73,7 @@ WRITING = (
     "config unset no-path-retry",
     "fabric join controller:ARRAY/1 controller:ARRAY/2",
     "fabric letter A B",
+    "fabric on-demand cluster",
     "fabric replaced fabric:B",
     "fabric split controller:ARRAY/1",
     "name remove fabric:A",

@@ -169,7 +169,12 @@ async def _rescan_before_unmapping(admin):
     await admin.types("storage rescan")
 
 
-@case("luns-missing", "accept", "storage rescan", "storage retire")
+@case("lun-not-served", "fabric on-demand")
+async def _detached_lun(admin):
+    await admin.breaks("spare", "detach", "pve2", wait=5)
+
+
+@case("luns-missing", "accept", "storage rescan", "storage retire", "fabric on-demand")
 async def _removed_lun(admin):
     await admin.loses("spare", "pve2")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from functools import partial
 from typing import Protocol
 
@@ -16,9 +16,11 @@ from pathfleet.agent.connections import Connections
 from pathfleet.agent.kernel import SETTLE_SECONDS, Kernel, KernelPaths
 from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.agent.namespaces import NvmeSource
+from pathfleet.agent.on_demand import OnDemand
 from pathfleet.agent.traffic import Traffic
 from pathfleet.agent.without_map import WithoutMap
 from pathfleet.core.fabric.measured import UNMEASURED
+from pathfleet.core.matrix.leaving import Leaving
 from pathfleet.core.paths import arrays
 from pathfleet.core.paths.health import Verdict, judge_all
 from pathfleet.core.paths.maps import Daemon, Map
@@ -94,12 +96,20 @@ class Collector:
         self._version: str | None = None
         self._version_until = -math.inf
 
-    async def collect(self) -> Snapshot:
+    async def collect(self, on_demand: OnDemand | None = None) -> Snapshot:
         """Return the current snapshot. It is the same object as before if nothing changed."""
-        maps = await self._collect()
+        maps = await self._collect(on_demand)
         async with self._looking:
             await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
-        nvme = self._nvme.snapshot(maps.facts.baseline if maps.daemon is Daemon.RUNNING else self._accepted())
+        baseline = maps.facts.baseline if maps.daemon is Daemon.RUNNING else self._accepted()
+        nvme = self._nvme.snapshot(baseline)
+        if on_demand and nvme and not nvme.reason and (wwids := await self._on_demand(on_demand, nvme.gone)):
+            devices = msgspec.structs.replace(maps, nvme=nvme).devices
+            users = await on_demand.users(devices) if wwids & nvme.dead.keys() else None
+            self._nvme.known.reconsider(
+                {w: Leaving(is_on_demand=True, is_used=self._nvme.is_used(w, users)) for w in wwids}
+            )
+            nvme = self._nvme.snapshot(baseline)
         unread = tuple(filter(None, (self._known.unread, self._nvme.known.unread, self._unread_baseline)))
         found = before = self._whole
         if found is None or maps != self._of_maps or nvme is not found.nvme or unread != found.unread_state:
@@ -123,6 +133,12 @@ class Collector:
         self._whole = found
         return found
 
+    async def _on_demand(self, on_demand: OnDemand, lost: Collection[str]) -> set[str]:
+        def targets(wwid: str) -> Iterable[str]:
+            return self._connections.targets_of(wwid) if self._connections else ()
+
+        return await on_demand.among(lost, targets) if lost else set()
+
     async def sample(self) -> bool:
         """Sample the I/O of the last known paths. Return whether the verdicts to publish changed."""
         if self.traffic is None or self._connections is None or self._whole is None:
@@ -143,7 +159,7 @@ class Collector:
     def _look(self, now: float) -> bool:
         return self._nvme.look(now) | bool(self._connections and self._connections.look(self._verdicts))
 
-    async def _collect(self) -> Snapshot:
+    async def _collect(self, on_demand: OnDemand | None) -> Snapshot:
         self._known.begin_reading()
         try:
             maps = await self._multipathd.maps()
@@ -176,7 +192,14 @@ class Collector:
             told = arrays.arrays(verdict.map for verdict in verdicts)
             last, self._maps = Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=told), maps
         self._known.update(last.verdicts, self._sysfs.running_luns)
-        if last.gone is not (gone := await self._without_map.marked(self._known.lost)):
+        gone = await self._without_map.marked(self._known.lost)
+        if on_demand and (luns := await self._on_demand(on_demand, gone)):
+            # the kernel removes no map that is open, but something may use a disk that still works
+            self._known.reconsider(
+                {w: Leaving(is_on_demand=True, is_used=None if gone[w].state == NO_MAP else False) for w in luns}
+            )
+            gone = await self._without_map.marked(self._known.lost)
+        if last.gone is not gone:
             last = msgspec.structs.replace(last, gone=gone)
         self._last = last
         return last
@@ -205,7 +228,7 @@ class Collector:
             paths = {lun.wwid: lun.paths_total for lun in accepted}
             await written(partial(self._baseline.accept, paths, forget_others=wwids is None))
         for known in (self._known, self._nvme.known):
-            known.accept([lun.wwid for lun in accepted])
+            known.accept({*(lun.wwid for lun in accepted), *(wwids or ())})
             if wwids is None:
                 known.unread = None
             await known.keep()
@@ -221,8 +244,21 @@ class Collector:
                 self._counted = luns.verdicts
         await self._kept("maps", self._known.keep())
         await self._kept("namespaces", self._nvme.keep())
+        await self._forget_released()
         if self._connections:
             await self._kept("connections", self._connections.keep())
+
+    async def _forget_released(self) -> None:
+        """Remove released LUNs from the baseline, unless they are back."""
+        sources = self._known, self._nvme.known
+        released = {wwid for known in sources for wwid in known.released}
+        gone = released and released.difference(*(known.has(released) for known in sources))
+        if gone and self._baseline:
+            forget = partial(self._baseline.accept, dict.fromkeys(gone, 0), forget_others=False)
+            if not await self._kept("baseline", written(forget)):
+                return
+        for known in sources:
+            known.released -= released
 
     async def _kept(self, what: str, writing: Awaitable[None]) -> bool:
         try:

@@ -115,6 +115,10 @@ class Connections:
         """The ports of this node."""
         return tuple(self._known.initiators.values())
 
+    def targets_of(self, wwid: str) -> Iterator[str]:
+        """Yield the target ports at which this node has or had a LUN."""
+        return (far for _, far in self._known.luns.get(wwid, ()))
+
     def look(self, verdicts: Iterable[Verdict] | None = None) -> bool:
         """Read links and sessions. Return whether they changed. Blocks, so call it in a thread.
 

@@ -1,7 +1,6 @@
 """The maps that this node had. A lost map stays expected, even over a restart, until an administrator accepts it.
 
-A map is lost if its paths failed or were removed before the map. A map that was removed while a path worked (by
-`multipath -f`, a backup tool, a storage plugin) is no longer expected.
+`core.matrix.leaving` decides whether a map that is gone is lost or released.
 """
 
 from __future__ import annotations
@@ -18,6 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent.departures import Departures
+from pathfleet.core.matrix.leaving import Leaving, fate
 from pathfleet.core.paths import arrays
 from pathfleet.core.paths.health import Health, Verdict
 from pathfleet.core.report import report
@@ -77,9 +77,10 @@ class KnownMaps:
         #: Maps from before this start, until the first reading.
         self._former: Reports = {}
         self._is_new_boot = False
-        #: Maps that were removed on purpose, and when the last one was.
-        self._removed: Reports = {}
-        self._removed_at = 0.0
+        #: Maps that were removed on purpose, each with the time.
+        self._removed: dict[str, tuple[MapReport, float]] = {}
+        #: Released maps whose paths the baseline may still expect. Whoever clears it there removes them.
+        self.released: set[str] = set()
         #: Maps that the node lost.
         self.lost: Reports = {}
         #: Why the file cannot be read. It is not written until this is reset.
@@ -121,6 +122,10 @@ class KnownMaps:
         lost = {wwid: replace(map_, state=Health.FAILED.value, paths_active=0) for wwid, map_ in self.lost.items()}
         return {**lost, **self.last_seen()}
 
+    def has(self, wwids: Iterable[str]) -> set[str]:
+        """Return those of these maps that are present, lost, or were removed too recently to be sure."""
+        return {*wwids} & {*self.present, *self.lost, *self._removed}
+
     def last_seen(self) -> Reports:
         """Return the maps that were not lost when they were last read."""
         return {**self._former, **_gone(_reports(self._verdicts), self._seen)}
@@ -145,25 +150,35 @@ class KnownMaps:
     def _lost_of(self, gone: Collection[str], running_luns: Callable[[], Collection[str]]) -> dict[str, MapReport]:
         had_path = self._departures.had_path(verdict for verdict in self._verdicts if verdict.map.uuid in gone)
         unheard = {*gone} - {*had_path} - {*(self._former if self._is_new_boot else ())}
-        let_go = {wwid for wwid, had in had_path.items() if had} | (unheard and unheard & {*running_luns()})
+        with_disks = unheard and unheard & {*running_luns()}
         maps = {wwid: map_ for wwid, map_ in self.all().items() if wwid in gone}
-        lost = {wwid: map_ for wwid, map_ in maps.items() if wwid not in let_go}
-        if removed := {wwid: replace(map_, since=None) for wwid, map_ in maps.items() if wwid in let_go}:
-            self._removed, self._removed_at = {**self._removed, **removed}, self._clock()
+        lost = {w: map_ for w, map_ in maps.items() if fate(Leaving(had_path.get(w), w in with_disks)) == "lost"}
+        removed = {wwid: (replace(maps[wwid], since=None), self._clock()) for wwid in maps.keys() - lost.keys()}
+        self._removed |= removed
         log.info("maps-gone lost=%s removed=%s", ",".join(sorted(lost)), ",".join(sorted(removed)))
         return lost
 
+    def reconsider(self, evidence: Mapping[str, Leaving]) -> None:
+        """Decide again on lost maps, with what is now known of their demand and their users."""
+        if released := {wwid for wwid, each in evidence.items() if fate(each) == "released"}:
+            self.accept(released)
+            self.released |= released
+            log.info("luns-released wwids=%s", ",".join(sorted(released)))
+
     def accept(self, wwids: Collection[str]) -> None:
-        """Stop expecting these maps if they are lost."""
+        """Stop expecting these maps if they are lost. Those that were just removed do not count after a reboot."""
+        self.released |= self._removed.keys() & wwids
+        self._removed = {wwid: each for wwid, each in self._removed.items() if wwid not in wwids}
         self.lost = {wwid: map_ for wwid, map_ in self.lost.items() if wwid not in wwids}
 
     async def keep(self) -> None:
         """Write the file if something changed. Raises SettingsError, CannotTell."""
         async with self._writing:
             now, lost = self._clock(), self.lost
-            if now - self._removed_at >= _LEAVING_SECONDS:
-                self._removed = {}
-            present, removed = self.present, dict(self._removed)
+            for wwid in [wwid for wwid, (_, at) in self._removed.items() if now - at >= _LEAVING_SECONDS]:
+                del self._removed[wwid]
+                self.released.add(wwid)
+            present, removed = self.present, {wwid: map_ for wwid, (map_, _) in self._removed.items()}
             self._needs_file |= bool(present or lost)
             if self._file is None or not self._needs_file or self.unread or self._is_written(present, removed, now):
                 return
@@ -189,6 +204,8 @@ class KnownMaps:
             self._needs_file = True
             self._is_new_boot = content.boot != self._boot
             self.lost = {wwid: map_ for wwid, map_ in content.maps.items() if map_.since}
+            if not self._is_new_boot:
+                self._removed = {wwid: (map_, self._clock()) for wwid, map_ in content.removed.items()}
             had = {**(content.removed if self._is_new_boot else {}), **content.maps}
             self._former = _gone({wwid: map_ for wwid, map_ in had.items() if not map_.since}, content.seen)
 

@@ -17,6 +17,7 @@ from typing import Protocol
 
 from pathfleet._version import __version__
 from pathfleet.agent.collect import Collector, Snapshot
+from pathfleet.agent.on_demand import OnDemand
 from pathfleet.agent.publish import Publisher
 from pathfleet.core.paths.health import rank
 from pathfleet.core.paths.maps import Daemon
@@ -67,7 +68,7 @@ class Agent:
     `on_store` are further tasks that need the open store, `beside` are those that do not. `introduce` completes the
     information that the node publishes. `on_alive` is called after each heartbeat, with the error if the store
     rejected it or the values of the node. `is_outdated` tells whether `introduce` has news. `on_uevent` gets
-    each uevent.
+    each uevent. Without `on_demand`, the users of lost namespaces are unknown.
     """
 
     def __init__(
@@ -83,6 +84,7 @@ class Agent:
         on_alive: Callable[[StoreError | None], None] = lambda _: None,
         is_outdated: Callable[[], bool] = lambda: False,
         on_uevent: Callable[[Uevent], None] = lambda _: None,
+        on_demand: OnDemand | None = None,
     ) -> None:
         self._store = store
         self._collector = collector
@@ -94,6 +96,7 @@ class Agent:
         self._on_alive = on_alive
         self._is_outdated = is_outdated
         self._on_uevent = on_uevent
+        self._on_demand = on_demand or OnDemand(store)
         #: The last reading, None before the first one and while the store fails.
         self.snapshot: Snapshot | None = None
         self._start = int(time.time())
@@ -178,7 +181,7 @@ class Agent:
 
     async def _cycle(self) -> tuple[Snapshot, bool]:
         async with self._looking:
-            snapshot = self.snapshot = await self._collector.collect()
+            snapshot = self.snapshot = await self._collector.collect(self._on_demand)
             info = self._introduce(snapshot.info(self._start, __version__))
             published = await self._publisher.publish(snapshot, info)
         self._looked.set()

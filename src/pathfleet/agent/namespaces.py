@@ -17,6 +17,7 @@ from pathfleet.core.paths.health import judge_all
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.paths.nvme import Association
 from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import GUEST, Users
 from pathfleet.errors import SettingsError
 from pathfleet.system.nvme import Namespaces, Reading
 from pathfleet.system.state_file import StateFile, written
@@ -32,33 +33,39 @@ class _Content(Struct, frozen=True):
 
 
 class NvmeSource:
-    """The second source of LUNs, beside multipathd.
-
-    A namespace that disappears is always lost, because `nvme disconnect` looks like the end of `ctrl_loss_tmo`.
-    """
+    """The second source of LUNs, beside multipathd."""
 
     def __init__(self, reader: Namespaces, known: KnownMaps, directory: Path | None) -> None:
         self.reader = reader
         self.known = known
         self._file = StateFile(directory, "controllers.json", _Content) if directory else None
         self._reading = Reading()
+        #: The NQNs of all subsystems. One without controllers stays only while one of its disks is open.
+        self._subsystems: frozenset[str | None] = frozenset()
+        #: The last disk of each namespace that this agent saw.
+        self._disks: dict[str, str] = {}
+        self._seen: set[str] = set()
         self._made_of: tuple[object, ...] = ()
         self._snapshot: Snapshot | None = None
         self._content = self._written = self._load()
 
     def look(self, now: float) -> bool:
         """Read sysfs. Return whether something changed. Blocks, so call it in a thread."""
-        before, self._reading = self._reading, self.reader.read(now)
-        return self._reading is not before
+        reading = self.reader.read(now)
+        is_new = reading is not self._reading
+        subsystems = self.reader.subsystems() if is_new or self.known.lost else self._subsystems
+        is_new |= subsystems != self._subsystems
+        self._reading, self._subsystems = reading, subsystems
+        return is_new
 
     def snapshot(self, baseline: Mapping[str, int]) -> Snapshot | None:
         """Return the namespaces of the last look, as the same object if nothing changed. None without any NVMe."""
         reading, known = self._reading, self.known
         if reading.error:
             return Snapshot(Daemon.NOT_RESPONDING, reading.error, gone=known.all())
-        if (reading, baseline, known.lost) != self._made_of:
+        if (reading, baseline, known.lost, self._subsystems) != self._made_of:
             self._snapshot = self._judged(reading, baseline)
-            self._made_of = reading, baseline, known.lost
+            self._made_of = reading, baseline, known.lost, self._subsystems
         elif self._snapshot:
             known.update(self._snapshot.verdicts, frozenset)
         return self._snapshot
@@ -69,6 +76,7 @@ class NvmeSource:
         self.known.update(verdicts, frozenset)
         lacking = {*self.known.lost, *(v.map.uuid for v in verdicts if v.total < baseline.get(v.map.uuid, 0))}
         facts = replace(facts, given_up=self._given_up(reading, lacking))
+        dead = self._dead(reading)
         if not reading.controllers and not self.known.lost:
             return None
         return Snapshot(
@@ -78,7 +86,38 @@ class NvmeSource:
             gone=self.known.lost,
             arrays=arrays.arrays(reading.namespaces),
             host_nqns=tuple(sorted({each.association.hostnqn for each in reading.controllers} - {""})),
+            dead=dead,
         )
+
+    def _dead(self, reading: Reading) -> dict[str, str]:
+        """Return the lost namespaces that may still be open, each with its last disk."""
+        present = {each.uuid: each.sysfs for each in reading.namespaces}
+        taken, lost, (_, is_new_boot) = {*present.values()} - {""}, self.known.lost, self.known.boot
+        # the kernel gives the name of a disk to another one only after it was closed
+        dead = {wwid: name for wwid, name in self._disks.items() if wwid in lost and name not in taken}
+        earlier = () if is_new_boot else lost.keys() - self._seen
+        self._disks, self._seen = dead | present, present.keys() | (self._seen & lost.keys())
+        return {wwid: "" for wwid in earlier if self._has_subsystem(wwid)} | dead
+
+    def _nqns(self, wwid: str) -> set[str]:
+        return {each.nqn for each, wwids in self._content.controllers if wwid in wwids}
+
+    def _has_subsystem(self, wwid: str) -> bool:
+        """Return whether the kernel may still have the subsystem of a lost namespace."""
+        nqns = self._nqns(wwid)
+        return not self._subsystems.isdisjoint({None, *nqns}) if nqns else bool(self._subsystems)
+
+    def is_used(self, wwid: str, found: Users | None) -> bool | None:
+        """Return whether something has a lost namespace open, None if unknown. `found`: the users of this node."""
+        if self._snapshot is None or wwid not in self._snapshot.dead:
+            return False
+        kinds = {user.kind for user in found.users if wwid in user.luns} if found else set()
+        if not self._has_subsystem(wwid):  # a guest can have closed its disk and still run
+            return bool(kinds - {GUEST})
+        connected = {each.association.nqn for each in self._reading.controllers}
+        if kinds or self._nqns(wwid) & self._subsystems - connected:
+            return True
+        return None if found is None or found.unseen else False
 
     def _given_up(self, reading: Reading, lacking: set[str]) -> dict[Association, frozenset[str]]:
         """Return the controllers that are gone, each with its namespaces that lack paths. Forget all others."""

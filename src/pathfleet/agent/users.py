@@ -15,23 +15,37 @@ from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 from pathfleet.system import waiting
 
-#: Returns the users of LUNs, which it gets by WWID with their devices.
+#: Returns the users of LUNs, which it gets by WWID with their devices. That of a lost namespace is gone.
 Reader = Callable[[Mapping[str, str]], Users]
 
 READ_SECONDS: Final = 30.0
+_STEP_SECONDS: Final = 2.0
 
 
 async def publish_users(store: Store, snapshot: Callable[[], Snapshot | None], read: Reader) -> None:
     """Write the users whenever the store has others, until cancelled."""
     pause = 1.0
     while True:
-        await asyncio.sleep(pause)
-        pause = min(2 * pause, READ_SECONDS)
+        pause = 1.0 if await _namespaces_change(snapshot, pause) else min(2 * pause, READ_SECONDS)
         if current := snapshot():
-            luns = {each.map.uuid: each.map.sysfs for each in current.luns.verdicts if each.map.sysfs}
-            found = await waiting.begun(partial(read, luns))
+            found = await waiting.begun(partial(read, current.devices))
             with suppress(PathfleetError):  # the publisher of the report logs the errors of the store
                 await _publish(store, found)
+
+
+async def _namespaces_change(snapshot: Callable[[], Snapshot | None], seconds: float) -> bool:
+    """Wait for this time, or until a namespace comes or goes. Its users cannot be read once it is gone."""
+
+    def namespaces() -> int:
+        current = snapshot()
+        return hash(frozenset(each.map.uuid for each in current.nvme.verdicts)) if current and current.nvme else 0
+
+    before = namespaces()
+    while seconds > 0 and namespaces() == before:
+        step = min(seconds, _STEP_SECONDS) if before else seconds
+        await asyncio.sleep(step)
+        seconds -= step
+    return namespaces() != before
 
 
 async def _publish(store: Store, found: Users) -> None:

@@ -58,6 +58,13 @@ class OwnName(Struct, frozen=True, forbid_unknown_fields=True):
     name: Annotated[str, Meta(min_length=1, max_length=NAME_LIMIT)] | None
 
 
+class OnDemand(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
+    """An array, or `cluster`, and whether its LUNs come on demand."""
+
+    component: str
+    on_demand: bool = True
+
+
 class OneComponent(Struct, frozen=True, forbid_unknown_fields=True):
     """A part, by its id or name."""
 
@@ -139,10 +146,18 @@ async def name_part(call: Call, body: OwnName) -> None:
     await _change(call, lambda graph: edits.unnamed(graph, part) if name is None else edits.named(graph, part, name))
 
 
+@operation(
+    "POST", "/cluster/multipath/fabric/on-demand", needs=Role.ADMIN, summary="Declare LUNs on demand", tag="cluster"
+)
+async def on_demand(call: Call, body: OnDemand) -> None:
+    """Expect the LUNs of an array or the cluster only while something uses them, or undo that."""
+    await _change(call, lambda graph: edits.on_demand(graph, body.component, undo=not body.on_demand))
+
+
 async def _change(call: Call, edit: Callable[[Graph], Notes]) -> None:
     ready(call.service.live)
     await fabric_notes.change(call.service.store, call.service.live.fabric, edit)
     await call.service.live.refresh()
 
 
-OPERATIONS = (fabric, causes, impact, letter, join, split, replaced, name_part)
+OPERATIONS = (fabric, causes, impact, letter, join, split, replaced, name_part, on_demand)

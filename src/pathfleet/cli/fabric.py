@@ -22,7 +22,7 @@ from pathfleet.store import Store
 
 @click.group()
 def fabric() -> None:
-    """Set fabric letters, join arrays, or mark a part as replaced."""
+    """Set fabric letters, join arrays, or declare LUNs on demand."""
 
 
 @fabric.command("list")
@@ -34,7 +34,8 @@ def list_(ctx: click.Context, output: str) -> None:
     if san.trouble:
         raise Malformed(san.trouble)
     found = san.document()
-    render.show({"fabrics": found.fabrics, "arrays": found.arrays}, output, lambda: _print(found))
+    listed = {"fabrics": found.fabrics, "arrays": found.arrays, "on-demand": found.on_demand}
+    render.show(listed, output, lambda: _print(found))
     warn_unknown(san)
 
 
@@ -88,6 +89,24 @@ def replaced(ctx: click.Context, component: str) -> None:
     warn_unknown(after)
 
 
+@fabric.command("on-demand")
+@click.argument("component", metavar="cluster|ARRAY", shell_complete=complete_component)
+@click.option("--undo", is_flag=True, help="Remove the declaration.")
+@click.pass_context
+def on_demand(ctx: click.Context, component: str, *, undo: bool) -> None:
+    """Declare that a plug-in attaches and detaches LUNs as needed.
+
+    Such a LUN is expected on a node only while something uses it there. LUNs that a storage or their property `nodes`
+    expects stay expected.
+    """
+    found = change(ctx, lambda graph: edits.on_demand(graph, component, undo=undo)).document()
+    render.print_line(_on_demand(found))
+
+
+def _on_demand(found: FabricDocument) -> str:
+    return f"LUNs on demand: {', '.join(labeled(each, found.names.get(each)) for each in found.on_demand) or 'none'}"
+
+
 def change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:
     """Change the notes, and return the SAN with them."""
 
@@ -106,3 +125,5 @@ def _print(found: FabricDocument) -> None:
         if others := [labeled(other, found.names.get(other)) for other in each.joined]:
             rows.append((each.id, each.state, ", ".join(others)))
     render.print_table(None, ("COMPONENT", "STATE", "KNOWN AS"), rows)
+    if found.on_demand:
+        render.print_line(_on_demand(found))

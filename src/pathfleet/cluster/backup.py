@@ -65,7 +65,8 @@ class Backup(_Head, frozen=True, rename="kebab"):
             own = notes.decode(self.files.get(notes.FILE))
         except Malformed:
             return [*found, notes.FILE]
-        return [*found, "names of parts"] if own.names or own.joined or own.controllers else found
+        told = {"names of parts": own.names or own.joined or own.controllers, "LUNs on demand": own.on_demand}
+        return [*found, *(subject for subject, is_there in told.items() if is_there)]
 
 
 async def take(store: Store, now: int) -> Backup:

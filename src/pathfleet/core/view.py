@@ -270,6 +270,7 @@ class View:
             captures=self.captures,
             forgotten=tuple(sorted(self.forgotten)),
             blocking=self.fabric.blocking,
+            notes=self.fabric.stored_notes,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:

@@ -108,6 +108,17 @@ def _close(san: San, name: str, _: str, there: bool) -> None:
             node.kernel.maps[wwid].open = not there
 
 
+def _detach(san: San, name: str, value: str, there: bool) -> None:
+    kernel, live = san.node(value).kernel, san.fabric.lun(name)
+    if there:
+        if map_ := kernel.maps.get(live.wwid):
+            map_.open = False
+        kernel.delete([*kernel.by_wwid.get(live.wwid, ())])
+    san.fabric.set_hidden(name, kernel.host, hidden=there)
+    for adapter in () if there else {f"host{nexus.instance}" for nexus in kernel.listed() if not nexus.array.native}:
+        kernel.scan(adapter)
+
+
 def _lag(san: San, name: str, _: str, there: bool) -> None:
     (san.fabric.lagging.add if there else san.fabric.lagging.discard)(name)
 
@@ -140,6 +151,7 @@ FAULTS: Mapping[str, Fault] = {
     ),
     "offline": Fault("the path device is set offline in sysfs", ("path",), _offline),
     "unmap": Fault("the array no longer presents the LUN to HOST, or to any host", ("lun",), _hide, "[HOST]"),
+    "detach": Fault("a plug-in closes the LUN on HOST, deletes its disks and unmaps it", ("lun",), _detach, "HOST"),
     "resize": Fault("the LUN has another size", ("lun",), _resize, "SIZE"),
     "clone": Fault("the LUN reports the WWID of another LUN", ("lun",), _clone, "LUN"),
     "reuse": Fault("the LUN's number leads to another LUN, and sysfs keeps the old WWID", ("lun",), _reuse),

@@ -147,8 +147,10 @@ class NvmeHost:
 
     def _devices(self) -> Iterator[Device]:
         above = "devices/virtual/nvme-subsystem/nvme-subsys"
-        for number in self._subsystems.values():
-            yield Device(f"{above}{number}", f"class/nvme-subsystem/nvme-subsys{number}", {"iopolicy": "numa"})
+        nqns = {nexus.array.name: nexus.node for nexus in self._nexuses}
+        for array, number in self._subsystems.items():
+            files = {"iopolicy": "numa", "subsysnqn": nqns[array]}
+            yield Device(f"{above}{number}", f"class/nvme-subsystem/nvme-subsys{number}", files)
         for lun, head in self.heads.items():
             yield Device(f"{above}{head.subsystem}/{head.name}", f"block/{head.name}", _of_namespace(lun, head))
         for nexus, controller in self.controllers.items():

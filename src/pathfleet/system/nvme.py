@@ -110,6 +110,11 @@ class Namespaces:
             self._reading = self._assembled()
         return self._reading
 
+    def subsystems(self) -> frozenset[str | None]:
+        """Return the NQNs of all subsystems, with None for one that cannot be read."""
+        names = self._sysfs.names("class/nvme-subsystem") or ()
+        return frozenset(self._sysfs.attribute("nvme-subsystem", name, "subsysnqn") for name in names)
+
     def _follow(self, states: dict[str, str | None], now: float) -> None:
         if states != self._states:
             self.expect_change()

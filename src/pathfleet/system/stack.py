@@ -20,6 +20,7 @@ _OCTAL: Final = re.compile(r"\\([0-7]{3})")
 _ANONYMOUS: Final = "0:"
 
 #: Mount points by device number. Those without the number of a disk are also below their source, such as /dev/sda1.
+#: So are those on an NVMe disk, which has no number after the kernel removed it.
 Mounts = Mapping[str | None, list[str]]
 
 
@@ -65,7 +66,7 @@ def by_device(entries: Iterable[MountEntry]) -> Mounts:
     found: dict[str | None, list[str]] = {}
     for entry in entries:
         found.setdefault(entry.number, []).append(entry.place)
-        if entry.number.startswith(_ANONYMOUS) and entry.source.startswith("/dev/"):
+        if entry.source.startswith("/dev/" if entry.number.startswith(_ANONYMOUS) else "/dev/nvme"):
             found.setdefault(entry.source, []).append(entry.place)
     return found
 

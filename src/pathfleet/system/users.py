@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import threading
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path, PurePosixPath
@@ -11,11 +12,13 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.facts import Disk
 from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, MOUNT, POOL, User, Users
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, LOST_EARLIER, MOUNT, POOL, User, Users
 from pathfleet.core.storage.volumes import volume_of_dm
+from pathfleet.system.dead_disks import dead_disks
 from pathfleet.system.guests import Guest, guests, used_devices
-from pathfleet.system.stack import Layer, MountEntry, Stacks, btrfs, mounts_of
+from pathfleet.system.stack import Layer, MountEntry, Stacks, btrfs, by_device, mounts_of
 from pathfleet.system.sysfs import Sysfs
 
 #: Proxmox VE names a volume after its guest, which also finds the disks that were added or moved after the start.
@@ -37,7 +40,7 @@ class _Device(Struct, frozen=True):
 
 
 class LunUsers:
-    """Reads them again and again. `proc` and `run` are beside `sysfs`. Not for several threads at once."""
+    """Reads them again and again. `proc` and `run` are beside `sysfs`."""
 
     def __init__(self, sysfs: Path) -> None:
         self._sysfs = Sysfs(sysfs)
@@ -51,9 +54,18 @@ class LunUsers:
         self._calls = 0
         self._made_of: object = None
         self._found: tuple[User, ...] = ()
+        self._is_unsure = False
+        self._lock = threading.Lock()
 
     def read(self, luns: Mapping[str, str]) -> Users:
-        """Return the users of LUNs, which are given by WWID with their `dm-N` or `nvmeXnY`."""
+        """Return the users of LUNs, which are given by WWID with their `dm-N` or `nvmeXnY`.
+
+        A lost namespace has its last disk, or "" if that is unknown. It keeps those of its users that still exist.
+        """
+        with self._lock:
+            return self._read(luns)
+
+    def _read(self, luns: Mapping[str, str]) -> Users:
         self._calls += 1
         self._running = dict(guests(self._proc, self._running if self._calls % _CALLS else {}))
         self._pools = self._zfs.names("") or ()
@@ -62,11 +74,26 @@ class LunUsers:
         mounts = of_host or mounts_of(self._proc / "self") or []
         made_of = luns, self._running, self._pools, mounts, block, self._calls // _CALLS
         if made_of != self._made_of:
-            devices = self._devices(luns, Stacks(self._sysfs, {}, block))
+            there = {*block}
+            lost = {w: name for w, name in luns.items() if name not in there and name[:4] in ("", "nvme")}
+            dead = {each.device: each for each in dead_disks(self._sysfs, there, by_device(mounts))} if lost else {}
+            devices = self._devices(luns, Stacks(self._sysfs, {}, block), dead)
             images = self._images(block, has_pool=any(each.pool for each in devices.values()))
-            self._found = _users(devices.values(), mounts, btrfs(self._sysfs).values(), self._guests(), images)
+            found = _users(devices.values(), mounts, btrfs(self._sysfs).values(), self._guests(), images)
+            self._found = self._with_last(found, lost) if lost else found
+            self._is_unsure = "" in lost.values() and bool(dead or self._running or self._pools)
             self._made_of = made_of
-        return Users(users=self._found, unseen=HIDEPID if mounts and not of_host else None)
+        unseen = HIDEPID if mounts and not of_host else LOST_EARLIER if self._is_unsure else None
+        return Users(users=self._found, unseen=unseen)
+
+    def _with_last(self, found: Iterable[User], lost: Iterable[str]) -> tuple[User, ...]:
+        """Add the guests and pools that used these LUNs and still exist. A dead disk has no trace of them."""
+        luns = {(user.kind, user.name): user.luns for user in found}
+        there = {*((GUEST, each.title) for each in self._running.values()), *((POOL, each) for each in self._pools)}
+        for user in self._found:
+            if (key := (user.kind, user.name)) in there and (kept := user.luns.intersection(lost)):
+                luns[key] = kept.union(luns.get(key, ()))
+        return tuple(User(*key, of) for key, of in luns.items())
 
     def _guests(self) -> Iterator[Guest]:
         for pid, guest in self._running.items():
@@ -88,11 +115,14 @@ class LunUsers:
         """Return udev's record of a device. The agent has a /dev of its own, so it cannot follow links."""
         return (self._udev.content(f"b{number}") or b"").decode(errors="replace")
 
-    def _devices(self, luns: Mapping[str, str], stacks: Stacks) -> dict[str, _Device]:
+    def _devices(self, luns: Mapping[str, str], stacks: Stacks, dead: Mapping[str, Disk]) -> dict[str, _Device]:
         """Return the LUNs and all devices on top of them."""
         devices: dict[str, _Device] = {}
         for wwid, name in luns.items():
-            for layer in (each for part in stacks.parts(name) for each in (part, *stacks.above(part))):
+            lowest = [name, *(each.device for each in dead[name].holders)] if name in dead else filter(None, [name])
+            parts = [part for each in lowest for part in stacks.parts(each)]
+            parts += [Layer(each, f"block/{name}/{each}") for each in dead[name].partitions] if name in dead else []
+            for layer in (each for part in parts for each in (part, *stacks.above(part))):
                 if layer.name not in devices:
                     devices[layer.name] = self._device(layer)
                 devices[layer.name].luns.add(wwid)

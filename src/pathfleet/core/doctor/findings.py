@@ -20,11 +20,14 @@ from pathfleet.core.doctor.broken import Broken, Effects, broken, effects
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.maintenance import Planned
+from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.redundancy import Weakness
+from pathfleet.core.fabric.report import NO_PATH, profiles_of
 from pathfleet.core.fabric.users import Blocking
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination, proxmox
@@ -189,6 +192,11 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     forgotten: tuple[str, ...] = ()
     #: The routes that alerts do not reach, each with the reason.
     failing_routes: tuple[tuple[str, str], ...] = ()
+    notes: Notes = NO_NOTES
+
+    def is_on_demand(self, node: str, wwid: str) -> bool:
+        """Return whether a LUN that a node has or had comes on demand."""
+        return Demand(self.notes, self.expectations).covers(node, wwid, _targets(self.columns.get(node), wwid))
 
     @cached_property
     def results(self) -> Mapping[str, Examination]:
@@ -369,6 +377,14 @@ def code_of(cause: CauseEntry) -> str:
 def subject_of(cause: CauseEntry) -> str:
     """Return the subject of the finding about a cause."""
     return shortened(cause.id, SUBJECT_LIMIT)
+
+
+def _targets(column: Column | None, wwid: str) -> Iterator[str]:
+    """Yield the target ports at which a node has or had a LUN."""
+    if column and (report := column.published.fabric) and (wwids := column.counted_by(report)):
+        for profile in (profile for profile, luns in profiles_of(report, wwids) if wwid in luns):
+            over = zip(report.nexuses, profile, strict=True)
+            yield from (report.targets[target].name for (_, target, _), letter in over if letter != NO_PATH)
 
 
 def _reported(column: Column, luns: Iterable[str]) -> Iterator[NodeMap]:

@@ -6,7 +6,7 @@ import hashlib
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import product
+from itertools import islice, product
 from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
@@ -35,6 +35,7 @@ from pathfleet.core.fabric.users import used_by
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report.examination import mark
+from pathfleet.core.report.users import Users
 from pathfleet.core.typed import hint, in_order
 from pathfleet.errors import BadRequest, NotFound
 
@@ -322,12 +323,37 @@ def _problem(
     same = [match.subject] if match.kind == "cause" else ids[rule.cause]
     cause = next((causes.pop(name) for name in same if name in causes), None)
     if cause is None:
-        return found
+        return _with_demand(found, examined)
     cells = tuple(Concerned(each.nodes, each.luns, each.effect) for each in cause.cells)
     found = replace(found, id=cause.id, cause=cause.id, title=cause.title, since=cause.since, settled=cause.settled)
     action = action_of(cause) if match.kind == "cause" else found.action
     remedy = found.remedy if match.kind == "cause" else cause.remedy
-    return replace(found, cells=cells, detail=cause.effect, remedy=remedy, action=action, note=cause.note)
+    found = replace(found, cells=cells, detail=cause.effect, remedy=remedy, action=action, note=cause.note)
+    return _with_demand(found, examined)
+
+
+def _with_demand(problem: Problem, examined: Examined) -> Problem:
+    """Name the declaration of LUNs on demand in a remedy, if that can end the problem."""
+    if examined.captures is not None or problem.code not in ("luns-missing", "lun-not-served", "part-down"):
+        return problem
+    cells = [(node, each.luns) for each in problem.cells for node in each.nodes]
+    if not cells or not all(_have_left_unused(examined, node, luns) for node, luns in cells):
+        return problem
+    remedy = "If a plug-in attaches LUNs on demand, run `pathfleet fabric on-demand cluster`, or name one array there."
+    return replace(problem, remedy=f"{problem.remedy} {remedy}")
+
+
+def _have_left_unused(examined: Examined, node: str, luns: Collection[str]) -> bool:
+    """Return whether these LUNs have no users, and are missing only because the node had them."""
+    column, expected = examined.columns.get(node), examined.expectations
+    if column is None or column.doubt or column.by_proxmox:
+        return False
+    if any(w in column.maps or w not in column.had or (w in expected and expected[w].on(node)) for w in luns):
+        return False
+    known = reported_users([column]).get(node, Users())
+    is_unsure = (known.unseen or known.cut) and not column.nvme.had.keys().isdisjoint(luns)  # a gone map had none
+    is_used = is_unsure or any(not user.luns.isdisjoint(luns) for user in known.users)
+    return not (is_used or any(examined.is_on_demand(node, wwid) for wwid in islice(luns, 1)))
 
 
 def _runnable(problem: Problem, match: Match) -> Problem:

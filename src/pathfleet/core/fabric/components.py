@@ -97,7 +97,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
     """All parts of the SAN that the nodes see. `unknown`: nodes of which nothing is known now.
 
     `answers`: by id, whether a part can be taken out alone, if the query wants them. `names`: by id, those that admins
-    gave to parts and to the `cluster`.
+    gave to parts and to the `cluster`. `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`.
     """
 
     fabrics: tuple[FabricEntry, ...]
@@ -110,6 +110,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
     unknown: tuple[str, ...] = ()
     answers: Mapping[str, Answer] = {}
     names: Mapping[str, str] = {}
+    on_demand: tuple[str, ...] = ()
 
 
 def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collection[str]) -> FabricDocument:
@@ -142,6 +143,7 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
         tuple(_connections(graph, states)),
         tuple(in_order(unknown)),
         names=names.own,
+        on_demand=graph.notes.on_demand,
     )
 
 

@@ -106,6 +106,21 @@ def unnamed(graph: Graph, component: str) -> Notes:
     return replace(graph.notes, names={each: own for each, own in names.items() if each not in parts})
 
 
+def on_demand(graph: Graph, component: str, *, undo: bool = False) -> Notes:
+    """Declare that the LUNs of the cluster or an array come on demand, or undo that. Raises BadRequest, NotFound."""
+    notes = graph.notes
+    # no node sees an array whose LUNs are all detached
+    spellings = (component.strip(), f"array:{component.strip()}", *notes.owners(component))
+    part = next((each for each in spellings if each in notes.on_demand), None) or _owner(graph, component)
+    if part != CLUSTER and not part.startswith("array:"):
+        raise BadRequest({"component": f"{part} is neither `cluster` nor an array: see `pathfleet fabric list`"})
+    others = tuple(each for each in notes.on_demand if notes.whole(each) != notes.whole(part))
+    if undo and others == notes.on_demand:
+        declared = ", ".join(others) or "none"
+        raise BadRequest({"component": f"{part} was not declared to have LUNs on demand; declared: {declared}"})
+    return replace(notes, on_demand=others if undo else tuple(sorted((*others, part))))
+
+
 def _owner(graph: Graph, component: str) -> str:
     is_cluster = component.strip().lower() == CLUSTER or CLUSTER in graph.notes.owners(component)
     return CLUSTER if is_cluster else _part(graph, component).id

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 import msgspec
@@ -26,7 +26,7 @@ class Notes(Struct, frozen=True):
     Agents add `letters` (by array port and by name of a fabric), `arrays` and `ports` (names by array port), so that
     ids stay when the SAN grows. Admins add `joined` (the array that another one is part of) and `replaced` (by id,
     the time up to which the losses of a part do not count), `names` (by id) and `controllers` (ids of those that are
-    the same hardware).
+    the same hardware), and `on_demand` (the ids of arrays whose LUNs come on demand, or `cluster`).
     """
 
     version: int = VERSION
@@ -37,6 +37,19 @@ class Notes(Struct, frozen=True):
     replaced: Mapping[str, Time] = {}
     names: Mapping[str, str] = {}
     controllers: tuple[tuple[str, ...], ...] = ()
+    on_demand: tuple[str, ...] = ()
+
+    def whole(self, array: str) -> str:
+        """Return the id of the array that the one with this id is part of. Any other id stays."""
+        name = array.removeprefix("array:")
+        return f"array:{self.joined[name]}" if name in self.joined else array
+
+    def is_on_demand(self, targets: Iterable[str]) -> bool:
+        """Return whether the LUNs behind these target ports come on demand."""
+        if not self.on_demand or CLUSTER in self.on_demand:
+            return bool(self.on_demand)
+        arrays = {self.whole(f"array:{name}") for port in targets if (name := self.arrays.get(portal_of(port)))}
+        return not arrays.isdisjoint(map(self.whole, self.on_demand))
 
     def owners(self, name: str) -> list[str]:
         """Return the ids to which an admin gave this name, which can follow the kind of the part and a colon."""
@@ -80,6 +93,7 @@ def decode(content: bytes | None) -> Notes:
 
 def encode(notes: Notes) -> bytes:
     """Return the file. Raises Malformed for notes of a later release, of which a part would be lost."""
-    content = msgspec.json.encode(notes, order="sorted")
+    fields = {key: each for key, each in msgspec.structs.asdict(notes).items() if each or key != "on_demand"}
+    content = msgspec.json.encode(fields, order="sorted")
     FORM.refuse_later(content)
     return content

@@ -29,6 +29,7 @@ class Snapshot(Struct, frozen=True, dict=True):
     vendor and product of its LUNs. `unread_state` has the errors of the files with the expected LUNs and paths.
 
     `nvme` has the same for NVMe namespaces, with the `host_nqns` of their controllers. It is None without NVMe.
+    Its `dead` has the lost namespaces that may still have users, each with its last disk, or "" if that is unknown.
     """
 
     daemon: Daemon
@@ -43,6 +44,13 @@ class Snapshot(Struct, frozen=True, dict=True):
     unread_state: tuple[str, ...] = ()
     nvme: Snapshot | None = None
     host_nqns: tuple[str, ...] = ()
+    dead: Mapping[str, str] = {}
+
+    @property
+    def devices(self) -> dict[str, str]:
+        """By WWID, the device of each LUN that can have users."""
+        present = {each.map.uuid: each.map.sysfs for each in self.luns.verdicts if each.map.sysfs}
+        return {**self.nvme.dead, **present} if self.nvme else present
 
     @property
     def has_namespaces(self) -> bool:

@@ -21,6 +21,8 @@ VERSION: Final = 1
 GUEST, MOUNT, POOL, GROUP = KINDS = ("guest", "mount", "zfs-pool", "volume-group")
 #: Reasons for unseen users: the agent sees no other processes, its release reports no users, or it has just started.
 HIDEPID, OLD, STARTING = "hidepid", "old-release", "starting"
+#: A further reason: a namespace was lost before the agent started, and a guest or a dead disk may belong to it.
+LOST_EARLIER: Final = "lost-earlier"
 _NAME_LIMIT: Final = 100
 
 _Name = Annotated[str, Meta(max_length=_NAME_LIMIT)]

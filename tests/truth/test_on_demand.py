@@ -1,0 +1,87 @@
+"""A LUN on demand is expected only while something uses it."""
+
+import asyncio
+import json
+
+import pytest
+
+from pathfleet.cli.client import Client
+from pathfleet.core.fabric.components import FabricDocument
+from pathfleet.lab.faults import inflict
+from tests.truth.admin import ISCSI, NVME, rehearse, site
+from tests.truth.test_remedies import write
+
+#: Only the LUN `other` is on the second array.
+SECOND = """
+    [[arrays]]
+    name = "array2"
+    controllers = 1
+    ports = 2
+    {}
+    [[luns]]
+    name = "other"
+    array = "array2"
+    size = "1G"
+    in-use = false
+"""
+
+
+def on_san(*arrays):
+    def decorate(work):
+        @pytest.mark.parametrize("array", arrays, ids=lambda text: text.split('"')[1])
+        def test(array):
+            rehearse(site(array, hosts=2) + SECOND.format(array), work)
+
+        return test
+
+    return decorate
+
+
+async def missing(admin):
+    """Return the names of the LUNs that pve2 lacks, and the remedies of all problems."""
+    status = await admin.reads("status")
+    names = {live.wwid: name for name, live in admin.demo.san.fabric.luns.items()}
+    lacking = {names[lun["wwid"]] for lun in status["luns"] if lun["nodes"].get("pve2", {}).get("state") == "missing"}
+    return lacking, " ".join(each["remedy"] for each in status["problems"])
+
+
+@on_san(ISCSI, NVME)
+async def test_a_declaration_ends_the_error_of_an_unused_lun_until_it_is_undone(admin):
+    await admin.breaks("spare", "detach", "pve2", wait=5)
+    lacking, remedy = await missing(admin)
+    assert (lacking, "`pathfleet fabric on-demand cluster`" in remedy) == ({"spare"}, True)
+    assert (await admin.types("fabric on-demand cluster")).out == "LUNs on demand: cluster\n"
+    await asyncio.sleep(12)
+    assert await missing(admin) == (set(), "")
+    assert admin.wwid("spare") not in json.loads((admin.directory / "pve2/baseline.json").read_text())
+
+    await admin.repairs("spare", "detach", "pve2", wait=5)
+    await admin.breaks("pve2", wait=1)
+    inflict(admin.demo.san, "detach", "spare", "pve2")
+    inflict(admin.demo.san, "logout", "array2")  # with the sessions or controllers of `other`
+    await admin.repairs("pve2", wait=12)
+    assert await missing(admin) == (set(), "")
+
+    await admin.types("fabric on-demand cluster --undo")
+    await admin.repairs("spare", "detach", "pve2", wait=5)
+    await admin.breaks("spare", "detach", "pve2", wait=5)
+    assert (await missing(admin))[0] == {"spare"}
+
+
+@on_san(ISCSI, NVME)
+async def test_a_declaration_covers_only_its_array_and_no_lun_that_a_file_expects(admin):
+    await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tnodes pve1,pve2\n")
+    found = await Client(admin.directory / "pve1.api").get(("cluster", "multipath", "fabric"), FabricDocument)
+    (first,) = {each.array for each in found.array_ports if "array1" in each.name or "array1" in each.array}
+    await admin.types(f"fabric on-demand {first}")
+    for lun in ("spare", "other", "vm1"):
+        await admin.breaks(lun, "detach", "pve2", wait=0)
+    await asyncio.sleep(12)
+    assert (await missing(admin))[0] == {"other", "vm1"}
+
+    await admin.types(f"store backup {admin.directory}/saved")
+    await admin.types(f"fabric on-demand {first} --undo")
+    assert "was not declared" in (await admin.types(f"fabric on-demand {first} --undo", code=None)).err
+    assert "neither" in (await admin.types("fabric on-demand fabric:A", code=None)).err
+    await admin.types(f"store restore {admin.directory}/saved --yes")
+    assert (await admin.reads("fabric list"))["on-demand"] == [first]
