@@ -226,6 +226,7 @@ class Agent:
                 event = await uevents.next()
                 log.debug("uevent action=%s device=%s dm-action=%s", event.action, event.device, event.dm_action)
                 self._collector.hear(event)
+                self._publisher.failures.hear(event)
                 self._on_uevent(event)
                 if event.of_map or event.of_nvme:
                     self._wake.set()

@@ -7,15 +7,17 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
+from pathfleet.agent.failed_io import Failures
 from pathfleet.cluster.node_values import NodeValues
 from pathfleet.core.paths.maps import Daemon
-from pathfleet.core.report import boot, node, nvme, proxmox, report, users
+from pathfleet.core.report import boot, failed_io, node, nvme, proxmox, report, users
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import Details, detail_of
 from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.snapshot import Snapshot, contents
+from pathfleet.core.report.users import Users
 from pathfleet.core.wire import Content
-from pathfleet.errors import StoreError
+from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import Store
 
 __all__ = ["Publisher", "contents"]
@@ -40,6 +42,10 @@ class Publisher:
         self._boot = booted and boot.encode(booted)
         #: The last users that the store had. `agent.users` writes them.
         self._users: bytes | None = None
+        self._decoded: tuple[bytes | None, Users | None] = None, None
+        self.failures = Failures()
+        self._has_read = False
+        self._wall_clock = wall_clock
         self._store = store
         self._values = NodeValues(store, clock=clock, wall_clock=wall_clock)
         self._key = report.KEY
@@ -49,10 +55,17 @@ class Publisher:
 
     async def publish(self, snapshot: Snapshot, info: NodeInfo) -> bool:
         """Write the values that are due. Return whether the store has all of them. Never raises."""
+        is_published = await self._publish(snapshot, info)
+        if self._values.is_troubled("reading", failed_io.KEY):
+            self.failures.prolong(int(self._wall_clock()))
+        return is_published
+
+    async def _publish(self, snapshot: Snapshot, info: NodeInfo) -> bool:
         try:
             stored = await self._read()
         except Exception as error:  # noqa: BLE001 - no error of a store may end the loop
             self._values.troubled("reading", error)
+            self.failures.see(snapshot, None, int(self._wall_clock()))
             return False
         self._values.recovered("reading")
         self._values.check(stored)
@@ -61,6 +74,8 @@ class Publisher:
         if snapshot is not self._snapshot:
             self._snapshot, self._contents = snapshot, contents(snapshot, self._key, self._details_of)
         wanted: dict[str, Content | None] = {**self._contents, node.KEY: node.content(info)}
+        if (failed := self._failed_io(snapshot, info, stored)) or failed_io.KEY in stored:
+            wanted[failed_io.KEY] = failed
         leftovers = {key for key in stored if report.is_chunk(key, report.EXPECTED_KEY) and key not in wanted}
         if snapshot.daemon is not Daemon.NOT_RESPONDING:
             leftovers |= {key for key in stored if _is_of_a_report(key) and key not in wanted}
@@ -73,6 +88,20 @@ class Publisher:
             if waits or not await self._values.write(key, content):
                 unwritten.append(key)
         return not unwritten
+
+    def _failed_io(self, snapshot: Snapshot, info: NodeInfo, stored: Mapping[str, bytes]) -> Content | None:
+        """Return the content of the value about failed I/O, None without any."""
+        now, has_read, self._has_read = int(self._wall_clock()), self._has_read, True
+        with suppress(Malformed):
+            if not has_read and failed_io.KEY in stored:
+                self.failures.restore(failed_io.decode(stored[failed_io.KEY]), now)
+        with suppress(Malformed):
+            if self._users and self._users != self._decoded[0]:
+                self._decoded = self._users, users.decode(self._users)
+        known = self._decoded[1]
+        self.failures.expire(now)
+        self.failures.see(snapshot, known if known and known.start == info.start else None, now)
+        return self.failures.found and failed_io.content(self.failures.found)
 
     async def _tell_boot(self, stored: Mapping[str, bytes]) -> None:
         """Write the boot id first: without it, readers take a restart of the agent for a reboot."""

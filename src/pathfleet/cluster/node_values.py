@@ -92,6 +92,10 @@ class NodeValues:
             defect = None if isinstance(error, StoreError) else error
             log.warning("store-trouble %s error=%s next=trying-again-each-cycle", what, text, exc_info=defect)
 
+    def is_troubled(self, *what: str) -> bool:
+        """Return whether one of these has a trouble now."""
+        return not self._troubles.keys().isdisjoint(what)
+
     def recovered(self, what: str) -> None:
         """Log the end of a trouble."""
         if self._troubles.pop(what, None) is not None:

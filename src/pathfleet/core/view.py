@@ -142,7 +142,8 @@ class View:
             if published.torn and not whole:
                 torn.append(node)
             elif of_node:
-                if published.examination != self._published.get(node, _NOTHING).examination:
+                before = self._published.get(node, _NOTHING)
+                if (published.examination, published.failed_io) != (before.examination, before.failed_io):
                     self._problems_for = None
                 self._published[node] = published
             else:

@@ -14,6 +14,7 @@ from pathfleet.core.doctor.findings import PATHS, Examined, Match, Rule, Severit
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Concerned, Problem, in_use, title
 from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.users import without_users
@@ -42,7 +43,7 @@ class Condition(Struct, frozen=True):
 
     It must last for `delay` seconds before it is reported. `settled`: only a further failure can change it.
     `by_proxmox`: notifications of Proxmox VE report each of its cells too. `evidence`: the effect without its users.
-    `short_id`, `action` and `note` are those of its problem.
+    `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O that it is about.
     """
 
     id: str
@@ -63,6 +64,7 @@ class Condition(Struct, frozen=True):
     action: str = ""
     note: str = ""
     evidence: str = ""
+    marks: tuple[str, ...] = ()
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
@@ -130,11 +132,18 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             cause.note if cause else problem.note,
             without_users(problem.detail, cause.users) if cause else _evidence(problem, without_users(problem.detail)),
         )
+        whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
         for each in _lun_by_lun(whole, problem, aliases, examined) if is_of_luns else [whole]:
             found.setdefault(each.id, each)
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
+
+
+def _of_failed_io(whole: Condition, examined: Examined) -> Condition:
+    """Return the condition with all users, for which the problem has no room."""
+    text = " ".join(f"{each.seen}. {BY_CODE[IO_FAILED].meaning}" for each in BY_CODE[IO_FAILED].find(examined))
+    return replace(whole, effect=text, evidence=text, marks=marks_of(failures(examined)))
 
 
 def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import by_proxmox
+from pathfleet.core.alerts import by_proxmox, failed_io
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition
 from pathfleet.core.alerts.record import Alert, Event, Item, Message, Record
 from pathfleet.core.alerts.room import fitted
@@ -18,6 +18,7 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
 from pathfleet.core.doctor.harm import Harm
 from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.typed import natural
 
@@ -78,7 +79,8 @@ def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: 
         before = known.get(name)
         if before and before.message:
             unshown = (before.unshown or now.time) if _owed(each, before, now.routes) else None
-            found[name] = replace(before, over=None, unshown=unshown)
+            waits = None if {*before.marks}.issuperset(each.marks) else before.waits or now.time
+            found[name] = replace(before, over=None, unshown=unshown, waits=waits)
         elif before or each.settled:
             began = before.since if before else min(now.time, each.since or now.time)
             found[name] = Alert(each.title, each.kind, each.severity, began, each.nodes)
@@ -103,7 +105,7 @@ def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
     for name, alert in known.items():
         waits = name.startswith(UNSTEADY) and now.time - (alert.over or now.time) < UNSTEADY_SECONDS
         if (alert.message or waits) and name not in named:
-            is_unknown = bool(alert.nodes) and now.unknown.issuperset(alert.nodes)
+            is_unknown = alert.kind != IO_FAILED and bool(alert.nodes) and now.unknown.issuperset(alert.nodes)
             goes_on = is_unknown or now.heir(name) is not None
             found[name] = alert if goes_on or alert.over else replace(alert, over=now.time)
     return found
@@ -119,8 +121,8 @@ def _announced(
         for name, each in present.items()
         if each.settled and name not in new and now.time - (alerts[name].unshown or now.time) >= _UNSHOWN_SECONDS
     }
-    due = _due({name: alerts[name].since + each.delay for name, each in new.items()}, alerts, now.time)
-    wanted = {name: _wanting(new[name], now.routes) for name in due}
+    due = _due({name: failed_io.due_at(each, alerts[name]) for name, each in new.items()}, alerts, now.time)
+    wanted = {name: () if failed_io.is_told(new[name], alerts) else _wanting(new[name], now.routes) for name in due}
     wanted |= {name: _owed(each, alerts[name], now.routes) for name, each in late.items()}
     new, due = new | late, {*wanted}
     heirs = {name: now.heir(name) for name, each in alerts.items() if each.message and name not in present}
@@ -138,6 +140,9 @@ def _announced(
             is_left=each.by_proxmox and any(route.is_proxmox for route in now.routes.values()),
             items=(item, *included),
             spread=now.time if _has_spread(each, alerts[name]) else alerts[name].spread,
+            marks=each.marks,
+            marked=now.time if each.marks else None,
+            waits=None,
         )
     for told, to in _shared(wanted, after, now):
         earlier = [alerts[name].title for name, heir in heirs.items() if heir in told]
@@ -156,7 +161,7 @@ def _announced(
 
 
 def _is_news(condition: Condition, alert: Alert, now: int) -> bool:
-    if not alert.message or alert.muted or (condition.severity == "error" and alert.severity != "error"):
+    if not alert.message or alert.muted or alert.waits or (condition.severity == "error" and alert.severity != "error"):
         return True
     return _has_spread(condition, alert) and now - (alert.spread or alert.since) >= _SPREAD_SECONDS
 
@@ -185,7 +190,8 @@ def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], lis
     due, messages = _due(over, alerts, now.time), []
     left = {name: each for name, each in alerts.items() if name not in due}
     for told, to in _shared({name: alerts[name].to for name in due}, alerts, now):
-        message = _message("end", told, [_end(each, now.zone) for each in told.values()][:_SHOWN], to, now)
+        parts = [_end(each, now.zone) for each in told.values()][:_SHOWN]
+        message = _message("end", told, [*parts, *failed_io.notes(told.values(), now.conditions)], to, now)
         # a replaced alert ends too, unless it is open again
         replaced = (item for each in told.values() for item in each.items[1:] if item.id not in alerts)
         messages.append(replace(message, alerts=(*message.alerts, *replaced)))
@@ -281,13 +287,15 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
     about += [f"unmuted {each.muted}" for each in alerts.values() if each.muted and event == "begin"]
     about += [f"spread {each.spread}" for each in alerts.values() if each.spread and event == "begin"]
     about += [f"unshown {each.unshown}" for each in alerts.values() if each.unshown and event == "begin"]
+    about += [f"marked {each.marked}" for each in alerts.values() if each.marked and event == "begin"]
     about += ["worse"] if event == "begin" and any(each.message for each in alerts.values()) else []
+    is_past = event == "end" and first.kind == IO_FAILED
     return Message(
         message_id(event, *about),
         event,
         first.severity,
         now.time,
-        _clean(tag + _PREFIXES[event] + title),
+        _clean(tag + (failed_io.PREFIX if is_past else _PREFIXES[event]) + title),
         "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
         to,
         first.message,
@@ -330,6 +338,8 @@ def _paragraph(condition: Condition, zone: tzinfo, *, with_users: bool) -> str:
 
 
 def _end(alert: Alert, zone: tzinfo) -> str:
+    if alert.kind == IO_FAILED:
+        return f"{alert.title}.\n{failed_io.ENDING}"
     end = alert.over or alert.since
     part = alert.title.removesuffix(" is down")
     text = f"{part} works again" if part != alert.title else f"This is over: {alert.title}"

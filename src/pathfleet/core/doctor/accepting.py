@@ -13,6 +13,7 @@ from pathfleet.core.doctor.findings import Examined, Match, Rule, subject_of
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
 from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run
 from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
@@ -67,7 +68,7 @@ def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, r
         if obstacle is None:
             return _lowering(problem, luns, examined)
     steps = [f"The baseline stays, because {obstacle}."] if obstacle else []
-    needs_date = problem.severity == "error"
+    needs_date = problem.severity == "error" and problem.code != IO_FAILED  # which ends by itself
     end = f"until {date} at the latest" if until else "until a date, which an error needs" if needs_date else None
     steps.append(f"Mute this {'advice' if problem.advice else problem.severity} {end or 'while it lasts'}.")
     quiet = "does not count in `doctor`" if problem.advice else "sends no alert and is OK in `status --one-line`"

@@ -28,6 +28,7 @@ from pathfleet.core.doctor.findings import (
 from pathfleet.core.doctor.findings import Plugin as Plugin  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.doctor.mutes import Affected, Mute, grouped
 from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of
 from pathfleet.core.doctor.rules.now import check_failed, together
 from pathfleet.core.fabric.actions import action_of
 from pathfleet.core.fabric.document import CauseEntry
@@ -206,6 +207,7 @@ def acceptance(problem: Problem, examined: Examined, until: int, reason: str) ->
         subject = f"luns-{_digest(repr(cells))[:5]}"
     found = (each for node, each in examined.published.get(problem.code, ()) if node in problem.nodes)
     evidence = tuple(sorted({mark(each.seen) for each in found if each.kind == "node" and not each.advice}))
+    evidence = marks_of(failures(examined)) if problem.code == IO_FAILED else evidence
     return Mute(problem.code, until, reason, subject, tuple(affected), accepted=problem.severity, evidence=evidence)
 
 

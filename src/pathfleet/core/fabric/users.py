@@ -11,7 +11,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.effects import Affected
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.naming import count, listed
-from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, KINDS, MOUNT, OLD, POOL, STARTING, Users
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, KINDS, MOUNT, OLD, POOL, STARTING, User, Users
 from pathfleet.core.typed import in_order, natural
 
 Fate = Literal["no-path", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
@@ -123,6 +123,12 @@ def used_by(cells: Iterable[tuple[str, Collection[str]]], known: Mapping[str, Us
     names = listed(_names(affected_users(hits, known)), _NAMED)
     unknown = listed(incomplete((node for _, node, _ in hits), known))
     return (names and f"; in use by {names}") + (unknown and f"; not all users on {unknown} are known")
+
+
+def by_name(users: Iterable[tuple[str, User]]) -> list[str]:
+    """Return each user once with its nodes, guests first. Each is given with a node."""
+    ordered = sorted(users, key=lambda each: (KINDS.index(each[1].kind), natural(each[1].name)))
+    return _names([AffectedUser(node, user.kind, user.name, "no-path") for node, user in ordered])
 
 
 def summary(users: Collection[tuple[str, str, str]]) -> str:

@@ -14,11 +14,12 @@ from pathfleet.core.config import applied
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.fabric import report as fabric
 from pathfleet.core.fabric.report import FabricReport
-from pathfleet.core.report import boot, detail, examination, node, proxmox, report, users
+from pathfleet.core.report import boot, detail, examination, failed_io, node, proxmox, report, users
 from pathfleet.core.report import nvme as nvme_keys
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import Detail, MapDetail
 from pathfleet.core.report.examination import Examination
+from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.report.users import Users
@@ -62,6 +63,7 @@ class Published(Struct, frozen=True):
     users: Users | None = None
     examination: Examination | None = None
     boot: Boot | None = None
+    failed_io: FailedIo | None = None
 
 
 def read(values: Mapping[str, bytes], before: Published | None = None) -> Published:
@@ -90,6 +92,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         info=info,
         users=used if used and info and used.start == info.start else None,
         boot=kept(boot.KEY, before.boot, boot.decode),
+        failed_io=kept(failed_io.KEY, before.failed_io, failed_io.decode),
         applied=_of_key(values, applied.KEY, applied.decode, warnings),
         fabric=_of_key(values, fabric_key, fabric.decode, warnings),
         warnings=(*found.warnings, *warnings, *(each for each in (nvme.warnings if nvme else ()) if each != CUT)),

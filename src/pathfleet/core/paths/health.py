@@ -156,7 +156,7 @@ def judge(map_: Map, facts: Facts) -> Verdict:
         return _judge_unmanaged(map_, kernel, facts)
     if any(nvme.is_unknown(path) for group in map_.path_groups for path in group.paths):
         return Verdict(map_, Health.UNKNOWN, 0, total, size=size, transport=transport)
-    return Verdict(map_, Health.FAILED, 0, total, queueing=_waiting(map_), size=size, transport=transport)
+    return Verdict(map_, Health.FAILED, 0, total, queueing=waiting(map_), size=size, transport=transport)
 
 
 def judge_all(maps: Iterable[Map], facts: Facts, before: Iterable[Verdict] = ()) -> tuple[Verdict, ...]:
@@ -192,14 +192,14 @@ def _judge_unmanaged(map_: Map, kernel: KernelMap, facts: Facts) -> Verdict:
         health,
         active,
         kernel.count,
-        queueing=_waiting(map_) if health is Health.FAILED else None,
+        queueing=waiting(map_) if health is Health.FAILED else None,
         size=facts.sizes.get(map_.sysfs),
         transport=_transport(map_, facts),
         unmanaged=True,
     )
 
 
-def _waiting(map_: Map) -> str | None:
+def waiting(map_: Map) -> str | None:
     """Return multipathd's word for queued I/O without a path, None if I/O fails.
 
     For `-`, the kernel's feature decides (multipath.conf(5), no_path_retry).

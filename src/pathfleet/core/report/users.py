@@ -59,7 +59,7 @@ def guest(kind: str, number: str | None, name: str | None) -> str:
     return f"{kind} {number} ({name})" if number and name else f"{kind} {number or name}"
 
 
-def encode(users: Iterable[User], start: int, unseen: str | None = None) -> bytes:
+def encode(users: Iterable[User], start: int, unseen: str | None = None, *, limit: int = wire.VALUE_LIMIT) -> bytes:
     """Return the value. Where room is short, guests are kept first."""
     kept = everyone = sorted(users, key=lambda user: (KINDS.index(user.kind), natural(user.name)))
     while True:
@@ -70,7 +70,7 @@ def encode(users: Iterable[User], start: int, unseen: str | None = None) -> byte
         value = msgspec.json.encode(
             _Value(VERSION, start, tuple(places), rows, len(everyone) - len(kept), unseen), order="sorted"
         )
-        if len(value) < wire.VALUE_LIMIT:
+        if len(value) < limit:
             return value
         kept = kept[: len(kept) * 9 // 10]
 

@@ -9,6 +9,7 @@ from pathfleet.core.doctor.rules import (
     captures,
     compared,
     delivery,
+    failed_io,
     files,
     identity,
     leftovers,
@@ -28,6 +29,7 @@ def _rules(*modules: ModuleType) -> tuple[Rule, ...]:
 
 RULES = _rules(
     now,
+    failed_io,
     identity,
     lvm,
     compared,

@@ -1,0 +1,156 @@
+"""Notice when LUNs in use fail I/O, and remember it after their paths are back."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.agent.users import READ_SECONDS
+from pathfleet.core.paths.health import Health, Verdict, waiting
+from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import GUEST, User, Users
+from pathfleet.system.uevents import LOST, Uevent
+
+#: After a longer time without a reading, it is unknown whether a path returned before the queueing ran out.
+_WATCHED_SECONDS: Final = 12
+#: A user that began just before a failure is reported within this time.
+_LATE_SECONDS: Final = READ_SECONDS + _WATCHED_SECONDS
+_UNSEEN: Final = GUEST, "unknown guests"
+
+#: The kinds and names of users.
+_Whom = frozenset[tuple[str, str]]
+
+
+class _Failure(Struct, frozen=True):
+    """The failure of one LUN."""
+
+    start: int
+    end: int | None = None
+    whom: _Whom = frozenset()
+
+
+class Failures:
+    """The failures of I/O on this node. `found` has those that are over and had users."""
+
+    def __init__(self) -> None:
+        self.found: FailedIo | None = None
+        self._failures: dict[str, _Failure] = {}
+        self._luns: Snapshot | None = None
+        self._by_device: dict[str, Verdict] = {}
+        self._users = Users()
+        self._seen_at = 0
+        #: When the queueing of maps without a path runs out.
+        self._deadlines: dict[str, int] = {}
+        #: By device, whether its paths work: by the uevents since the last reading, and those during it.
+        self._heard: defaultdict[str, dict[str, bool]] = defaultdict(dict)
+        self._heard_before: Mapping[str, Mapping[str, bool]] = {}
+        #: The LUNs that failed I/O since the last reading, which the next one may not show.
+        self._between: set[str] = set()
+
+    def hear(self, event: Uevent) -> None:
+        """Add a uevent. A map can lose its last path and get one back between two readings."""
+        if event == LOST:
+            self._heard, self._heard_before = defaultdict(dict), {}
+        if not (event.from_kernel and event.path and (verdict := self._by_device.get(event.device or ""))):
+            return
+        map_ = verdict.map
+        self._heard[map_.sysfs][event.path] = event.dm_action != "PATH_FAILED"
+        read = {path.dev: path.dm_st == "active" for group in map_.path_groups for path in group.paths}
+        works = {**read, **self._heard_before.get(map_.sysfs, {}), **self._heard[map_.sysfs]}
+        if event.path in read and not any(works.values()) and not _holds(verdict):
+            self._between.add(map_.uuid)
+
+    def see(self, snapshot: Snapshot, users: Users | None, now: int) -> None:
+        """Add a reading. `users` is None if they are unknown now."""
+        luns, before = snapshot.luns, self._luns
+        had = {each.map.uuid for each in before.verdicts} if before and luns is not before else set()
+        vanished = had.intersection(snapshot.nvme.gone if snapshot.nvme and not snapshot.nvme.failing else ())
+        pathless = {each.map.uuid: each for each in luns.verdicts if not each.active}
+        failing = {wwid for wwid, each in pathless.items() if each.health is Health.FAILED and not _holds(each)}
+        is_watched = now - self._seen_at <= _WATCHED_SECONDS
+        ran_out = {wwid for wwid, end in self._deadlines.items() if is_watched and end < now and wwid not in pathless}
+        for wwid in failing | vanished | ran_out | self._between:
+            if wwid not in self._failures or self._failures[wwid].end is not None:
+                self._failures[wwid] = _Failure(now)
+        self._name(vanished)  # the next users lack these LUNs
+        self._users = users or self._users
+        self._name(self._failures)
+        if self._failures:
+            self._end(snapshot, now)
+        if luns is not before:
+            self._luns, self._by_device = luns, {each.map.sysfs: each for each in luns.verdicts}
+        self._deadlines = {wwid: now + left for wwid, each in pathless.items() if (left := _seconds_left(each))}
+        self._heard, self._heard_before, self._between, self._seen_at = defaultdict(dict), self._heard, set(), now
+
+    def _name(self, wwids: Collection[str]) -> None:
+        """Add the current users to the failures of these LUNs."""
+        whom = defaultdict[str, set[tuple[str, str]]](set)
+        for user in self._users.users if wwids else ():
+            for wwid in user.luns:
+                whom[wwid].add((user.kind, user.name))
+        unseen = {_UNSEEN} if self._users.unseen or self._users.cut else set()
+        for wwid in wwids:
+            failure = self._failures[wwid]
+            self._failures[wwid] = replace(failure, whom=failure.whom | (whom[wwid] or unseen))
+
+    def _end(self, snapshot: Snapshot, now: int) -> None:
+        """End the failures of LUNs that have a path again, and forget the LUNs that left the node."""
+        active = {each.map.uuid: each.active for each in snapshot.luns.verdicts}
+        ended, left = dict[str, _Failure](), dict[str, _Failure]()
+        for wwid, each in self._failures.items():
+            failure = replace(each, end=now) if each.end is None and active.get(wwid) else each
+            if failure.end is None:
+                left |= {wwid: failure} if wwid in active or wwid in snapshot.luns.gone or snapshot.failing else {}
+            elif failure.whom:
+                ended[wwid] = failure
+            elif 0 <= now - failure.start < _LATE_SECONDS:
+                left[wwid] = failure
+        self._failures = left
+        if ended:
+            start = min(each.start for each in ended.values())
+            users = (User(*user, frozenset([wwid])) for wwid, each in ended.items() for user in each.whom)
+            self._add(FailedIo(start, max(each.end or now for each in ended.values()), 1, _joined(users)), now)
+
+    def _add(self, new: FailedIo, now: int) -> None:
+        if old := self.found:
+            times = old.times + new.times - (new.start < old.end)  # paths of one outage return one after the other
+            users = _joined((*old.users, *new.users))
+            new = FailedIo(min(old.start, new.start), max(old.end, new.end), times, users)
+        self.found = replace(new, until=now + SHOWN_SECONDS)
+
+    def restore(self, stored: FailedIo, now: int) -> None:
+        """Add what an earlier agent published."""
+        if stored.is_shown(now):
+            new, self.found = self.found, stored
+            if new:
+                self._add(new, now)
+
+    def prolong(self, now: int) -> None:
+        """Begin the time again for which failures are shown, because others may not have been able to read them."""
+        self.found = self.found and replace(self.found, until=now + SHOWN_SECONDS)
+
+    def expire(self, now: int) -> None:
+        """Forget the failures that were shown for long enough."""
+        self.found = self.found if self.found and self.found.is_shown(now) else None
+
+
+def _holds(verdict: Verdict) -> bool:
+    """Return whether I/O waits if the map has no path."""
+    return waiting(verdict.map) is not None or verdict.map.dm_st == "suspend"
+
+
+def _seconds_left(verdict: Verdict) -> int | None:
+    number, _, unit = (verdict.queueing or "").partition(" ")
+    return int(number) if unit == "sec" and number.isdecimal() else None
+
+
+def _joined(users: Iterable[User]) -> tuple[User, ...]:
+    luns = defaultdict[tuple[str, str], set[str]](set)
+    for user in users:
+        luns[user.kind, user.name] |= user.luns
+    return tuple(User(*whom, frozenset(luns[whom])) for whom in sorted(luns))

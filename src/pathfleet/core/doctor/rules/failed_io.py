@@ -1,0 +1,67 @@
+"""The rule about I/O that failed under a user. It is the only one about the past, because its harm can last."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
+from typing import Final
+
+from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.fabric.naming import count
+from pathfleet.core.fabric.users import by_name
+from pathfleet.core.report.examination import mark
+from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
+from pathfleet.core.typed import in_order
+
+IO_FAILED: Final = "io-failed"
+_USERS_NAMED: Final = 200
+
+
+def failures(examined: Examined) -> dict[str, FailedIo]:
+    """Return the failures that count now, by node."""
+    found = {node: each.published.failed_io for node, each in examined.columns.items() if each.published.failed_io}
+    return {node: found[node] for node in in_order(found) if found[node].is_shown(examined.now)}
+
+
+def marks_of(found: Mapping[str, FailedIo]) -> tuple[str, ...]:
+    """Return a mark for each node, which changes with a further failure."""
+    return tuple(mark(f"{node} {each.end} {each.times} {len(each.users)}") for node, each in found.items())
+
+
+def to_check(found: Mapping[str, FailedIo]) -> str:
+    """Return the sentence with the users, guests first."""
+    names = by_name((node, user) for node, each in found.items() for user in each.users)
+    more = len(names[_USERS_NAMED:]) + sum(each.cut for each in found.values())
+    return f"Check {', '.join(names[:_USERS_NAMED])}{f' and {more} more' if more else ''}."
+
+
+def _moment(time: int) -> str:
+    return f"{datetime.fromtimestamp(min(time, 1 << 36), UTC):%H:%M:%S}"
+
+
+@rule(
+    IO_FAILED,
+    "error",
+    "A LUN in use had no path, and its I/O failed instead of waiting. It has a path again, but its users may have "
+    "stopped, lost writes, or made their file systems read-only.",
+    "Look for I/O errors in the logs of these users, then resume or restart them, and check their file systems. "
+    f"pathfleet cannot see their state, so this problem ends by itself after {SHOWN_SECONDS // 60} minutes. "
+    "A longer `no_path_retry`, or for NVMe `ctrl_loss_tmo` without `fast_io_fail_tmo`, lets I/O wait.",
+    title="I/O to {luns} in use failed on {nodes}",
+    action="check their users",
+    delay=30,
+)
+def io_failed(examined: Examined) -> Iterator[Match]:
+    if not (found := failures(examined)):
+        return
+    luns = tuple(sorted({wwid for each in found.values() for user in each.users for wwid in user.luns}))
+    start, end = min(each.start for each in found.values()), max(each.end for each in found.values())
+    times, names = max(each.times for each in found.values()), examined.aliases()
+    how_often = f" {count(times, 'time')}" if times > 1 else ""
+    seen = (
+        f"I/O failed{how_often} between {_moment(start)} and {_moment(end)} UTC on "
+        f"{listed(names.get(wwid, wwid) for wwid in luns)}. {to_check(found)}"
+    )
+    accepted = (each for each in examined.mutes if each.code == IO_FAILED and each.accepted)
+    mute = next((each for each in accepted if {*marks_of(found)}.issubset(each.evidence)), None)
+    yield Match("cluster", "cluster", seen.removesuffix("."), tuple(found), mute=mute, luns=luns)
