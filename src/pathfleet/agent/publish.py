@@ -101,7 +101,7 @@ class Publisher:
         known = self._decoded[1]
         self.failures.expire(now)
         self.failures.see(snapshot, known if known and known.start == info.start else None, now)
-        return self.failures.found and failed_io.content(self.failures.found)
+        return failed_io.content(self.failures.found) if self.failures.found else None
 
     async def _tell_boot(self, stored: Mapping[str, bytes]) -> None:
         """Write the boot id first: without it, readers take a restart of the agent for a reboot."""

@@ -161,7 +161,12 @@ def _announced(
 
 
 def _is_news(condition: Condition, alert: Alert, now: int) -> bool:
-    if not alert.message or alert.muted or alert.waits or (condition.severity == "error" and alert.severity != "error"):
+    if (
+        not alert.message
+        or alert.muted
+        or alert.waits
+        or (condition.severity == "error" and alert.severity != "error")
+    ):
         return True
     return _has_spread(condition, alert) and now - (alert.spread or alert.since) >= _SPREAD_SECONDS
 

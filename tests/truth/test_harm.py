@@ -1,0 +1,131 @@
+"""Failed I/O is in a message, and the last message about a subject is true of the present."""
+
+import time
+
+from msgspec.structs import replace
+
+from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.core.alerts.follow import follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.report import failed_io
+from pathfleet.core.report.users import GUEST, MOUNT, User, Users
+from pathfleet.lab.faults import inflict, relieve
+from tests.truth.test_alerts import now
+from tests.truth.test_maintenance import FC, ISCSI, NVME, in_lab
+
+ROUTES = {"mail": Route("mailto://mail.example.com"), "pager": Route("json://pager.example.com", only_errors=True)}
+FAILS, QUEUES, RUNS_OUT = (f"[defaults]\nno_path_retry = {each}" for each in ('"fail"', '"queue"', 2))
+FAILED = "I/O to 2 LUNs in use failed on pve1, pve2, pve3"
+
+
+def _users(node, luns):
+    found = User(GUEST, f"VM 10{node[-1]} (web)", frozenset(luns)), User(MOUNT, "/srv", frozenset(luns))
+    return Users(users=found if luns else ())
+
+
+class Reader:
+    """Follows a lab as the sender of alerts does."""
+
+    def __init__(self, site, users=_users):
+        self.site, self.record, self.began = site, Record(), {}
+        site.cluster.users = users
+
+    async def passes(self, seconds, step=10):
+        for _ in range(seconds // step):
+            await self.site.cluster.after(step, examines=False)
+            found = now(self.site)
+            self.began = {each.id: self.began.get(each.id, found.time) for each in found.conditions}
+            conditions = tuple(replace(each, since=each.since or self.began[each.id]) for each in found.conditions)
+            harm = Conditions(self.site.store, self.site.live).harm
+            self.record = follow(self.record, replace(found, conditions=conditions, routes=ROUTES, harm=harm))
+
+    def breaks(self, *names):
+        for name in names:
+            inflict(self.site.cluster.san, "break", name)
+
+    def repairs(self, *names):
+        for name in names:
+            relieve(self.site.cluster.san, "break", name)
+        for node in self.site.cluster.san.nodes.values():
+            node.kernel.nvme.connect()
+
+    async def loses(self, name, *pauses):
+        """Break a part and repair it, while no node looks at alerts."""
+        await self.site.cluster.after(1, 1)
+        self.breaks(name)
+        await self.site.cluster.after(*pauses)
+        self.repairs(name)
+
+    def messages(self, route="mail"):
+        return [each for each in self.record.messages if route in each.to]
+
+    def titles(self, route="mail"):
+        return [each.title for each in self.messages(route)]
+
+    def problems(self):
+        return [(each.code, each.severity) for each in self.site.live.view.problems(time.time())]
+
+
+@in_lab((FC, FAILS), (ISCSI, FAILS), (FC, RUNS_OUT), (f"{NVME}\nctrl-loss-tmo = 10",))
+async def test_an_outage_that_no_sender_saw_is_one_message_with_the_users(site):
+    reader = Reader(site)
+    await reader.loses("array1", *[6] * 6)
+    await site.cluster.after(10, 10, 10)
+    await reader.passes(120)
+    (message,) = reader.messages("pager")
+    assert (message.title, message.severity) == (FAILED, "error")
+    assert "Check VM 101 (web) on pve1, VM 102 (web) on pve2, VM 103 (web) on pve3, /srv on 3 nodes." in message.text
+    assert reader.problems() == [("io-failed", "error")]
+    await reader.passes(900, 30)
+    assert reader.titles() == [FAILED, f"Not repeated: {FAILED}"]
+    assert "cannot see whether the users have recovered" in reader.messages()[1].text
+    assert (reader.problems(), reader.record.alerts) == ([], {})
+    assert failed_io.KEY not in await site.store.values("pve1")
+
+
+@in_lab((FC, QUEUES), (FC, "[defaults]\nno_path_retry = 12"), (NVME,))
+async def test_a_short_loss_that_was_queued_is_no_message(site):
+    reader = Reader(site)
+    await reader.loses("array1", 6, 6)
+    await reader.passes(120)
+    assert (reader.titles(), reader.problems()) == ([], [])
+
+
+@in_lab((FC, FAILS))
+async def test_luns_without_users_fail_no_io(site):
+    reader = Reader(site, lambda *_: Users())
+    await reader.loses("array1", 6, 6)
+    await reader.passes(120)
+    assert (reader.titles(), reader.problems()) == ([], [])
+
+
+@in_lab((FC, FAILS))
+async def test_a_window_and_a_restart_of_the_agent_hide_no_failure(site):
+    reader = Reader(site)
+    await site.start("fabric:A")
+    reader.breaks("switch-a")
+    await reader.loses("cable:pve3-hba1", 6, 2)
+    await site.cluster.after(10, 10, 10)
+    for change in inflict, relieve:
+        change(site.cluster.san, "agent", "pve3")
+        await site.cluster.after(1)
+    await reader.passes(120)
+    assert reader.titles() == ["I/O to 2 LUNs in use failed on pve3"]
+
+
+@in_lab((FC, FAILS))
+async def test_the_end_of_a_reported_outage_names_the_users_and_a_further_failure_is_sent(site):
+    reader = Reader(site)
+    await reader.passes(20)
+    reader.breaks("array1")
+    await reader.passes(60)
+    reader.repairs("array1")
+    await reader.passes(150)
+    begin, end = reader.messages("pager")
+    assert (begin.event, end.event) == ("begin", "end")
+    assert "Check VM 101 (web) on pve1" in end.text
+    await reader.loses("array1", 6, 2)
+    await reader.passes(90)
+    assert reader.titles()[2:] == [FAILED]
+    assert "I/O failed 2 times" in reader.messages()[2].text
