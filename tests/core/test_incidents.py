@@ -41,3 +41,21 @@ def test_changes_that_the_cause_does_not_explain_stay():
         change(1500, "optimal", "degraded"),
     )
     assert [time for time, _, _ in folded(*outage(1000), *others)] == [1000, 1010, 1020, 1030, 1500]
+
+
+def test_luns_that_failed_stay_with_each_outage_and_their_return_is_its_end():
+    def failure(start):
+        return *outage(start), change(start + 5, "degraded", "failed"), change(start + 105, "failed", "optimal")
+
+    assert [time for time, _, _ in folded(*failure(1000), *failure(2000))] == [1000, 1005, 2000, 2005]
+
+
+def test_a_cause_of_seconds_is_an_incident_unless_paths_are_returning():
+    def brief(start):
+        about = {"cause": "lun:a@array-port:1", "nodes": ("pve1",), "luns": ("a",), "lun_count": 1}
+        return (
+            Entry("cause", "not served", None, "down", time=start, first=start, **about),
+            Entry("cause", "not served", "down", None, time=start + 3, first=start + 3, **about),
+        )
+
+    assert folded(*outage(1000), *brief(1101), *brief(1500)) == [(1000, 1, 100), (1500, 1, 3)]

@@ -10,21 +10,26 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.maintenance import PLANNED, MaintenanceWindow
+from pathfleet.core.fabric.watch import SETTLE_SECONDS
 from pathfleet.core.history import Entry
 
 #: Path checkers and sessions notice a failure or a repair within this time of each other.
 _NEAR_SECONDS: Final = 40
+#: Paths return within this time after a repair.
+_RETURN_SECONDS: Final = 10
 #: More incidents of one cause are one entry.
 _APART: Final = 5
 #: The states that a cause explains. A LUN that fails or is missing always keeps its entry.
 _OF_PATHS: Final = frozenset(("optimal", "degraded"))
 _OF_SILENCE: Final = _OF_PATHS | {"unknown"}
+_LOST: Final = ("failed", "missing")
 _OF_NODE: Final = ("report:", "daemon:")
 
 
 def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = ()) -> list[Entry]:
     """Return single changes as incidents, both with the newest first. Other changes that repeat are one entry."""
     causes = _paired(each for each in reversed(changes) if each.kind == "cause")
+    causes = [each for each in causes if not _is_left_by_repair(each, causes)]
     planned = [*windows]
     spans = [(each.time - _NEAR_SECONDS, _end(each) + _NEAR_SECONDS, each) for each in causes if each.after]
     rest = [
@@ -33,9 +38,12 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
         if each.kind != "cause"
         and not any(start <= each.time <= end and _explains(cause, each) for start, end, cause in spans)
     ]
+    # LUNs that failed stay with their incident
+    failed = [each for each in rest if each.kind == "lun" and each.after in _LOST]
+    rest = [*_merged(failed, _APART), *_merged((each for each in rest if each.kind != "lun" or each.after not in _LOST), 1)]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
     return sorted(
-        (*_merged(rest, 1), *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time
+        (*rest, *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time
     )
 
 
@@ -52,6 +60,15 @@ def _paired(changes: Iterable[Entry]) -> list[Entry]:
         if each.after or place is None:
             found.append(each)
     return found
+
+
+def _is_left_by_repair(cause: Entry, causes: Iterable[Entry]) -> bool:
+    """Return whether a cause was found only for a moment, while the paths of a longer one returned."""
+    if cause.seconds is None or cause.seconds >= SETTLE_SECONDS:
+        return False
+    longer = (each for each in causes if (each.seconds or 0) >= SETTLE_SECONDS and each.time < cause.time)
+    repaired = (each for each in longer if -_RETURN_SECONDS <= _end(each) - cause.time <= cause.seconds)
+    return {node for each in repaired for node in each.nodes}.issuperset(cause.nodes or [""])
 
 
 def _of_window(window: MaintenanceWindow) -> Entry:
@@ -75,6 +92,8 @@ def _includes(window: MaintenanceWindow, cause: Entry) -> bool:
 
 def _explains(cause: Entry, change: Entry) -> bool:
     is_of_node = (cause.cause or "").startswith(_OF_NODE)
+    if change.kind == "lun" and not is_of_node and _is_return(cause, change):
+        return True
     if cause.after == "unsteady" or not {*change.nodes}.issubset(cause.nodes):
         return False
     if change.kind != "lun":
@@ -82,6 +101,14 @@ def _explains(cause: Entry, change: Entry) -> bool:
     has_luns = cause.lun_count > len(cause.luns) or {*change.luns}.issubset(cause.luns)
     states = _OF_SILENCE if is_of_node else _OF_PATHS
     return has_luns and {change.before, change.after} <= states and not change.has_flags
+
+
+def _is_return(cause: Entry, change: Entry) -> bool:
+    """Return whether LUNs got paths back at the end of a cause. The entry of the failure and its duration tell that."""
+    is_better = change.before in _LOST and change.after in _OF_PATHS
+    has_luns = cause.lun_count > len(cause.luns) or {*change.luns}.issubset(cause.luns)
+    is_at_end = abs(change.time - _end(cause)) <= _NEAR_SECONDS
+    return is_better and is_at_end and has_luns and {*change.nodes}.issubset(cause.nodes)
 
 
 def _merged(entries: Iterable[Entry], apart: int) -> Iterator[Entry]:
