@@ -129,3 +129,48 @@ async def test_the_end_of_a_reported_outage_names_the_users_and_a_further_failur
     await reader.passes(90)
     assert reader.titles()[2:] == [FAILED]
     assert "I/O failed 2 times" in reader.messages()[2].text
+
+
+@in_lab((FC, QUEUES))
+async def test_the_last_message_about_a_dead_switch_that_came_and_went_is_that_it_is_down(site):
+    reader = Reader(site)
+    for _ in range(3):
+        reader.breaks("switch-a")
+        await reader.passes(20)
+        reader.repairs("switch-a")
+        await reader.passes(40, 20)
+    reader.breaks("switch-a")
+    await reader.passes(160, 20)
+    assert reader.titles() == ["Switch 1 of fabric A is down"]
+    await reader.passes(900, 60)
+    assert reader.titles() == ["Switch 1 of fabric A is down"]
+
+
+@in_lab((FC, QUEUES))
+async def test_an_error_ends_when_the_luns_have_a_path_again(site):
+    reader = Reader(site)
+    reader.breaks("switch-a", "cable:pve3-hba1")
+    await reader.passes(40)
+    assert "Guests without a path: VM 103 (web) on pve3." in reader.messages()[0].text
+    reader.repairs("cable:pve3-hba1")
+    await reader.passes(140, 20)
+    begun, ended = (
+        {item.id for each in reader.messages("pager") if each.event == event for item in each.alerts}
+        for event in ("begin", "end")
+    )
+    assert begun == ended
+    last = [each for each in reader.messages() if each.alerts[0].id == "switch:A/1"][-1]
+    assert (last.event, last.severity) == ("begin", "warning")
+    assert last.title == "No longer an error: Switch 1 of fabric A is down"
+
+
+@in_lab((FC, QUEUES))
+async def test_an_error_ends_when_only_maintenance_is_left(site):
+    reader = Reader(site)
+    await site.start("fabric:A")
+    reader.breaks("switch-a", "cable:pve3-hba1")
+    await reader.passes(40)
+    reader.repairs("cable:pve3-hba1")
+    await reader.passes(140, 20)
+    assert (reader.messages("pager")[-1].event, reader.record.alerts) == ("end", {})
+    assert all("Switch 1 of fabric A works again" not in each.text for each in reader.messages())

@@ -28,6 +28,7 @@ MOVED: Final = {
     "cli.remarks:Remark": "_released.matrix",
     "cli.remarks:remarks": "_released.matrix",
     "cluster.expected_luns:ExpectedLuns": "_released.expected_luns",
+    "core.alerts.conditions:AGAIN_SECONDS": "_released.conditions",
     "core.alerts.conditions:of_causes": "_released.conditions",
     "core.alerts.conditions:of_findings": "_released.conditions",
     "core.doctor.problems:HANDLING": "_released.handling",

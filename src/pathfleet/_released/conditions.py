@@ -14,6 +14,9 @@ from pathfleet.core.doctor.problems import problems
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.document import CauseEntry
 
+#: The delay that releases 0.2 and 0.3 have for a part that is down, and is known to come and go.
+AGAIN_SECONDS = 3600
+
 
 def of_causes(
     causes: Collection[CauseEntry], mutes: Collection[Mute] = (), *, by_proxmox: bool = False

@@ -6,7 +6,6 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import (
-    AGAIN_SECONDS,
     UNSTEADY_SECONDS,
     Condition,
     for_rules,
@@ -45,10 +44,10 @@ def test_causes_are_conditions_unless_they_concern_no_lun() -> None:
     assert error.delay == 0
 
 
-def test_the_failure_of_a_part_that_comes_and_goes_is_reported_only_if_it_lasts() -> None:
+def test_the_failure_of_a_part_that_comes_and_goes_has_its_normal_delay() -> None:
     shaky = replace(SWITCH, id="unsteady:switch:A/1", state="unsteady")
-    assert [each.delay for each in of_causes([SWITCH, shaky])] == [AGAIN_SECONDS, UNSTEADY_SECONDS]
-    assert [len(for_rules(of_causes([SWITCH, shaky]), NOW + later)) for later in (0, AGAIN_SECONDS)] == [1, 2]
+    assert [each.delay for each in of_causes([SWITCH, shaky])] == [120, UNSTEADY_SECONDS]
+    assert len(for_rules(of_causes([SWITCH, shaky]), NOW + UNSTEADY_SECONDS)) == 2
     assert [each.delay for each in of_causes([replace(SWITCH, severity="error"), shaky])] == [0, UNSTEADY_SECONDS]
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.conditions import AGAIN_SECONDS, Condition
+from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import OVER_SECONDS, Now, follow
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
@@ -96,15 +96,15 @@ def test_a_wider_problem_takes_over_what_it_includes() -> None:
 def test_a_port_that_comes_and_goes_is_one_alert() -> None:
     story, hour = Story(), 3600
     shaky = replace(PORT, id=f"unsteady:{PORT.id}", title="Port 1 on a comes and goes", delay=600)
-    down = replace(PORT, delay=AGAIN_SECONDS)
-    story.at(0, shaky, down)
+    story.at(0, shaky, PORT)
     for _ in range(7):
         for _ in range(20):
-            story.at(60, shaky, down)
+            story.at(60, shaky)
+            story.at(60, shaky, PORT)
         story.at(24 * hour, shaky)
     assert [each.title for each in story.messages] == ["Port 1 on a comes and goes"]
-    story.at(60, shaky, down)
-    assert story.at(hour, shaky, down) == ["Port 1 on a is down"]
+    story.at(60, shaky, PORT)
+    assert story.at(120, shaky, PORT) == ["Port 1 on a is down"]
 
 
 def test_a_short_wider_problem_leaves_what_it_includes() -> None:

@@ -17,14 +17,15 @@ from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
-from pathfleet.core.fabric.users import without_users
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.fabric.users import LISTED, affected_users, without_users
+from pathfleet.core.matrix.column import reported_users
+from pathfleet.core.report.users import GUEST
 from pathfleet.core.matrix.reason import shortened
 
 #: How long a cause must last before it is reported. Errors have settled, which takes 10 to 25 s.
 DELAYS: Final[Mapping[Severity, int]] = {"error": 0, "warning": 120, "info": 120}
 UNSTEADY_SECONDS: Final = BY_CODE["part-unsteady"].delay or 0
-#: The same for a part that is down, and is known to come and go.
-AGAIN_SECONDS: Final = 3600
 #: Other findings do not settle.
 _FINDING_SECONDS: Final = 60
 #: While nodes apply a new configuration, they can lose paths until they verified it or rolled back.
@@ -36,6 +37,8 @@ _OF_STORE: Final = tuple(rule.code for rule in RULES if rule.cause == "store")
 _OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
 #: More LUNs with one problem are one alert, because the record has a size limit.
 _LUNS_ALONE: Final = 50
+#: So are the LUNs with these problems, which one restart of a controller gives to many, and one command repairs.
+_AS_ONE: Final = ("luns-non-optimal",)
 
 
 class Condition(Struct, frozen=True):
@@ -44,6 +47,7 @@ class Condition(Struct, frozen=True):
     It must last for `delay` seconds before it is reported. `settled`: only a further failure can change it.
     `by_proxmox`: notifications of Proxmox VE report each of its cells too. `evidence`: the effect without its users.
     `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O that it is about.
+    `guests`: a sentence with all guests whose LUNs have no path, because other texts only count them.
     """
 
     id: str
@@ -65,12 +69,13 @@ class Condition(Struct, frozen=True):
     note: str = ""
     evidence: str = ""
     marks: tuple[str, ...] = ()
+    guests: str = ""
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
-    """Return the conditions for the rules of Prometheus. These have shorter delays than `AGAIN_SECONDS`."""
-    due = (each for each in conditions if each.delay != AGAIN_SECONDS or now - (each.since or 0) >= AGAIN_SECONDS)
-    return tuple(each for each in due if each.settled and not each.muted)
+    """Return the conditions for the rules of Prometheus, which wait for the `delay` of each themselves."""
+    del now
+    return tuple(each for each in conditions if each.settled and not each.muted)
 
 
 def while_rolling(conditions: Iterable[Condition]) -> tuple[Condition, ...]:
@@ -87,11 +92,19 @@ def heir(former: str, conditions: Iterable[Condition], successor: Callable[[str]
     `successor` does this for causes.
     """
     kind, _, wwid = former.partition(":")
+    if former.startswith(UNSTEADY):  # a part that stays down no longer comes and goes, but is not repaired
+        return successor(former) or successor(former.removeprefix(UNSTEADY))
     if kind not in BY_CODE:
         return successor(former)
     as_bad = (each for each in conditions if each.severity == "error" or BY_CODE[kind].severity != "error")
     heirs = (each for each in as_bad if each.kind == kind or (kind in _OF_PATHS and _is_of_paths(each)))
     return next((each.id for each in heirs if each.id != former and _includes(each, kind, wwid)), None)
+
+
+def is_harming(nodes: Collection[str], conditions: Iterable[Condition]) -> bool:
+    """Return whether LUNs on one of these nodes have no path, or had none by its last report."""
+    errors = (each for each in conditions if each.severity == "error" and not {*nodes}.isdisjoint(each.nodes))
+    return any(_is_of_paths(each) or each.kind == "last-report-failed" for each in errors)
 
 
 def _is_of_paths(condition: Condition) -> bool:
@@ -121,7 +134,7 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             problem.remedy,
             cause.since if cause else None,
             problem.nodes,
-            _delay(problem, comes_back=UNSTEADY + problem.id in causes),
+            _delay(problem),
             problem.settled,
             problem.mute is not None,
             _is_by_proxmox(problem, cause, examined),
@@ -135,9 +148,20 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
         whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
         for each in _lun_by_lun(whole, problem, aliases, examined) if is_of_luns else [whole]:
-            found.setdefault(each.id, each)
+            found.setdefault(each.id, replace(each, guests=_guests(each, problem, examined)))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
+
+
+def _guests(condition: Condition, problem: Problem, examined: Examined) -> str:
+    if condition.severity != "error" or not _is_of_paths(condition):
+        return ""
+    luns = frozenset(condition.luns)
+    cells = [each for each in problem.cells if each.reason == "no-path" or not problem.cause]
+    known = reported_users(examined.columns[node] for node in condition.nodes if node in examined.columns)
+    hit = affected_users((("no-path", node, luns.intersection(e.luns)) for e in cells for node in e.nodes), known)
+    names = [f"{each.name} on {each.node}" for each in hit if each.kind == GUEST]
+    return f"Guests without a path: {listed(names, LISTED)}." if names else ""
 
 
 def _of_failed_io(whole: Condition, examined: Examined) -> Condition:
@@ -171,18 +195,16 @@ def _evidence(problem: Problem, detail: str) -> str:
     return detail if detail == problem.meaning else f"{problem.meaning} Reason: {detail}."
 
 
-def _delay(problem: Problem, *, comes_back: bool) -> int:
+def _delay(problem: Problem) -> int:
     if (delay := BY_CODE[problem.code].delay) is not None:
         return delay
-    if comes_back and problem.severity != "error":
-        return AGAIN_SECONDS
     return max(DELAYS[problem.severity], 0 if problem.cause else _FINDING_SECONDS)
 
 
 def _lun_by_lun(
     whole: Condition, problem: Problem, aliases: Mapping[str, str], examined: Examined
 ) -> Iterator[Condition]:
-    if len(whole.luns) > _LUNS_ALONE:
+    if len(whole.luns) > _LUNS_ALONE or problem.code in _AS_ONE:
         yield replace(whole, id=f"{problem.code}:cluster")
         return
     rule = BY_CODE[problem.code]

@@ -33,7 +33,7 @@ def is_told(condition: Condition, alerts: Mapping[str, Alert]) -> bool:
     """Return whether errors have reported this outage, and their end is about to name the users."""
     if condition.kind != IO_FAILED:
         return False
-    ending = [each for each in alerts.values() if each.over and not each.is_left and _is_outage(each)]
+    ending = [each for each in alerts.values() if (each.over or each.eased) and not each.is_left and _is_outage(each)]
     nodes = {node for each in ending for node in each.nodes}
     luns = {wwid for each in ending for item in each.items for wwid in item.luns}
     return nodes.issuperset(condition.nodes) and luns.issuperset(condition.luns)

@@ -11,13 +11,13 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import by_proxmox, failed_io
-from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition
+from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming
 from pathfleet.core.alerts.record import Alert, Event, Item, Message, Record
 from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
 from pathfleet.core.doctor.harm import Harm
-from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.typed import natural
@@ -35,6 +35,7 @@ _SPREAD_SECONDS: Final = 60
 _UNSHOWN_SECONDS: Final = 25
 _SHOWN: Final = 20
 _LUNS_SHOWN: Final = 50
+_EASED: Final = "No longer an error: "
 _PREFIXES: Final[Mapping[Event, str]] = {"begin": "", "end": "Resolved: ", "reminder": "Still open: "}
 
 
@@ -61,13 +62,14 @@ def follow(record: Record, now: Now) -> Record:
     now = replace(now, conditions=fitted(now.conditions, record.alerts))
     present = {each.id: each for each in now.conditions if not each.muted}
     alerts = {**_current(record.alerts, present, now), **_absent(record.alerts, now)}
+    alerts, eased = _eased(alerts, present, now)
     alerts, begun = _announced(alerts, present, now)
     alerts, ended = _ended({**alerts, **_muted(record.alerts, now)}, now)
     reminders = dict(_reminders(alerts, record.reminded, now))
     return replace(
         record,
         alerts=alerts,
-        messages=(*record.messages, *begun, *ended, *reminders.values()),
+        messages=(*record.messages, *eased, *begun, *ended, *reminders.values()),
         reminded={**record.reminded, **dict.fromkeys(reminders, now.time)},
     )
 
@@ -80,7 +82,9 @@ def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: 
         if before and before.message:
             unshown = (before.unshown or now.time) if _owed(each, before, now.routes) else None
             waits = None if {*before.marks}.issuperset(each.marks) else before.waits or now.time
-            found[name] = replace(before, over=None, unshown=unshown, waits=waits)
+            is_eased = before.severity == "error" != each.severity and not _may_harm(before, now)
+            eased = (before.eased or now.time) if is_eased else None
+            found[name] = replace(before, over=None, unshown=unshown, waits=waits, eased=eased)
         elif before or each.settled:
             began = before.since if before else min(now.time, each.since or now.time)
             found[name] = Alert(each.title, each.kind, each.severity, began, each.nodes)
@@ -107,8 +111,43 @@ def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
         if (alert.message or waits) and name not in named:
             is_unknown = alert.kind != IO_FAILED and bool(alert.nodes) and now.unknown.issuperset(alert.nodes)
             goes_on = is_unknown or now.heir(name) is not None
-            found[name] = alert if goes_on or alert.over else replace(alert, over=now.time)
+            is_eased = goes_on and not is_unknown and _has_lost_its_harm(name, alert, now)
+            over = alert.over or (now.time if is_eased or not goes_on else None)
+            found[name] = replace(alert, over=over, eased=over if is_eased else None)
     return found
+
+
+def _may_harm(alert: Alert, now: Now) -> bool:
+    """Return whether an error may only look better, because a node that had no path no longer reports."""
+    return is_harming(alert.nodes, (each for each in now.conditions if each.kind == "last-report-failed"))
+
+
+def _has_lost_its_harm(name: str, alert: Alert, now: Now) -> bool:
+    """Return whether the error about a cause now belongs to a warning or to maintenance."""
+    is_of_cause = alert.severity == "error" and name.partition(":")[0] not in BY_CODE
+    return is_of_cause and not is_harming(alert.nodes, now.conditions)
+
+
+def _eased(
+    alerts: Mapping[str, Alert], present: Mapping[str, Condition], now: Now
+) -> tuple[dict[str, Alert], list[Message]]:
+    """Turn errors into the warnings that they have become. For routes that only get errors, this is their end."""
+    times = {name: each.eased + OVER_SECONDS for name, each in alerts.items() if each.eased and name in present}
+    due = _due(times, alerts, now.time)
+    pagers = {name for name, route in now.routes.items() if route.only_errors}
+    messages = [*_ends({name: pagers.intersection(alerts[name].to) for name in due}, alerts, now)]
+    after = dict(alerts)
+    for name in due:
+        each, (item, *included) = present[name], _items(name, alerts[name], now)
+        items = replace(item, severity=each.severity, title=each.title), *included
+        to = tuple(route for route in alerts[name].to if route not in pagers)
+        after[name] = replace(alerts[name], severity=each.severity, title=each.title, items=items, to=to)
+    for told, to in _shared({name: after[name].to for name in due}, after, now):
+        parts = _beginning([replace(present[name], since=each.since) for name, each in told.items()], now)
+        parts += failed_io.notes([alerts[name] for name in told], now.conditions)
+        messages.append(_message("begin", told, parts, to, now))
+    # `spread` gives the message about a further error an id of its own
+    return after | {name: replace(after[name], eased=None, spread=now.time) for name in due}, messages
 
 
 def _announced(
@@ -116,6 +155,7 @@ def _announced(
 ) -> tuple[dict[str, Alert], list[Message]]:
     """Announce the problems that have lasted long enough or became errors. They replace the alerts they include."""
     new = {name: each for name, each in present.items() if each.settled and _is_news(each, alerts[name], now.time)}
+    new = {name: each for name, each in new.items() if not _stays_down(name, alerts, now)}
     late = {
         name: each
         for name, each in present.items()
@@ -156,8 +196,16 @@ def _announced(
         after[name] = replace(after[name], message=message, to=to, muted=None, unshown=None)
     for name, heir in heirs.items():
         if heir and heir in present and heir in after and after[heir].message:
+            if after[name].severity == "error" != after[heir].severity:  # it ends with its harm
+                continue
             after[heir] = _with(heir, after[heir], name, after.pop(name), now)
     return after, messages
+
+
+def _stays_down(name: str, alerts: Mapping[str, Alert], now: Now) -> bool:
+    """Return whether a part that came and went is announced as down, which is then the last word about it."""
+    down = alerts.get(now.heir(name) or "") if name.startswith(UNSTEADY) else None
+    return down is not None and down is not alerts[name] and bool(down.message)
 
 
 def _is_news(condition: Condition, alert: Alert, now: int) -> bool:
@@ -192,15 +240,18 @@ def _items(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
 def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], list[Message]]:
     """Return the alerts that are not over, and the messages about those that are."""
     over = {name: each.over + OVER_SECONDS for name, each in alerts.items() if each.over and each.message}
-    due, messages = _due(over, alerts, now.time), []
+    due = _due(over, alerts, now.time)
     left = {name: each for name, each in alerts.items() if name not in due}
-    for told, to in _shared({name: alerts[name].to for name in due}, alerts, now):
+    return left, [*_ends({name: alerts[name].to for name in due}, alerts, now)]
+
+
+def _ends(wanted: Mapping[str, Collection[str]], alerts: Mapping[str, Alert], now: Now) -> Iterator[Message]:
+    for told, to in _shared(wanted, alerts, now):
         parts = [_end(each, now.zone) for each in told.values()][:_SHOWN]
         message = _message("end", told, [*parts, *failed_io.notes(told.values(), now.conditions)], to, now)
         # a replaced alert ends too, unless it is open again
         replaced = (item for each in told.values() for item in each.items[1:] if item.id not in alerts)
-        messages.append(replace(message, alerts=(*message.alerts, *replaced)))
-    return left, messages
+        yield replace(message, alerts=(*message.alerts, *replaced))
 
 
 def _reminders(alerts: Mapping[str, Alert], reminded: Mapping[str, int], now: Now) -> Iterator[tuple[str, Message]]:
@@ -293,14 +344,16 @@ def _message(event: Event, alerts: Mapping[str, Alert], parts: list[str], to: tu
     about += [f"spread {each.spread}" for each in alerts.values() if each.spread and event == "begin"]
     about += [f"unshown {each.unshown}" for each in alerts.values() if each.unshown and event == "begin"]
     about += [f"marked {each.marked}" for each in alerts.values() if each.marked and event == "begin"]
+    about += [f"eased {each.eased}" for each in alerts.values() if each.eased]
     about += ["worse"] if event == "begin" and any(each.message for each in alerts.values()) else []
-    is_past = event == "end" and first.kind == IO_FAILED
+    prefix = failed_io.PREFIX if event == "end" and first.kind == IO_FAILED else _PREFIXES[event]
+    prefix = _EASED if first.eased and event != "reminder" else prefix
     return Message(
         message_id(event, *about),
         event,
         first.severity,
         now.time,
-        _clean(tag + (failed_io.PREFIX if is_past else _PREFIXES[event]) + title),
+        _clean(tag + prefix + title),
         "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
         to,
         first.message,
@@ -335,6 +388,7 @@ def _paragraph(condition: Condition, zone: tzinfo, *, with_users: bool) -> str:
     lines = (
         f"{condition.short_id}  {condition.title}.".lstrip(),
         condition.effect if with_users else condition.evidence or condition.effect,
+        condition.guests,
         condition.remedy,
         condition.note and f"Note: {condition.note}",
         f"Since {_moment(condition.since or 0, zone)}.",
@@ -345,6 +399,8 @@ def _paragraph(condition: Condition, zone: tzinfo, *, with_users: bool) -> str:
 def _end(alert: Alert, zone: tzinfo) -> str:
     if alert.kind == IO_FAILED:
         return f"{alert.title}.\n{failed_io.ENDING}"
+    if alert.eased:
+        return f"{alert.title}.\nThis goes on, but has not been an error since {_moment(alert.eased, zone)}."
     end = alert.over or alert.since
     part = alert.title.removesuffix(" is down")
     text = f"{part} works again" if part != alert.title else f"This is over: {alert.title}"

@@ -59,7 +59,8 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     `over`: when it was first absent. `items`: how it was announced, then the alerts that it replaced. `muted`: when
     it was muted after that. `spread`: when further nodes were last announced. `is_left`: its last announcement was
     left to the notifications of Proxmox VE. `unshown`: since when these do not cover it. `marks`: the failures of I/O
-    that were announced, last at `marked`. `waits`: since when further ones are not.
+    that were announced, last at `marked`. `waits`: since when further ones are not. `eased`: since when an error
+    is none, although its problem goes on.
     """
 
     title: str
@@ -78,6 +79,7 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     marks: tuple[str, ...] = ()
     marked: Time | None = None
     waits: Time | None = None
+    eased: Time | None = None
 
 
 class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):

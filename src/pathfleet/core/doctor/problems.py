@@ -320,6 +320,9 @@ def _problem(
         action=filled(rule.action, match),
         note=match.note,
     )
+    if rule.code == IO_FAILED:
+        places = ((node, {w for user in of.users for w in user.luns}) for node, of in failures(examined).items())
+        found = replace(found, cells=_cells(Broken("", w, node, rule.code, "") for node, of in places for w in of))
     found = _runnable(found, match)
     ids = {"store": ["store"], "node": [f"daemon:{match.subject}", f"report:{match.subject}"], None: []}
     same = [match.subject] if match.kind == "cause" else ids[rule.cause]

@@ -25,11 +25,17 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
     if not through & graph.current:
         return former
     if former.startswith(UNSTEADY):  # that the part is down now is another cause
-        return None
+        return _wider(former, UNSTEADY, through & graph.current, causes)
     fails = _of_lun(wwid, through, graph) if wwid else _of_part(through, graph)
     if not fails:
-        return None
+        return _wider(former, SLOW, through & graph.current, causes) if former.startswith(SLOW) else None
     return next((cause.id for cause in causes if cause.state != "unsteady" and not fails & ~cause.through), former)
+
+
+def _wider(former: str, prefix: str, through: int, causes: Iterable[Cause]) -> str | None:
+    """Return another cause of the same sort that has all these connections."""
+    alike = (cause for cause in causes if cause.id.startswith(prefix) and cause.id != former)
+    return next((cause.id for cause in alike if not through & ~cause.through), None)
 
 
 def _of_part(through: int, graph: Graph) -> int:

@@ -455,7 +455,7 @@ luns_non_optimal = _luns(
     "luns-non-optimal",
     "warning",
     "I/O uses a path group with a lower priority, although a better one works.",
-    "On NODE, run `multipathd switch map WWID group N` with the best path group, or set `failback immediate`.",
+    "On NODE, run `multipath -r`, which reloads each map with its best path group. Or set `failback immediate`.",
     title="{luns} {are} not on the best paths on {nodes}",
     action="switch to the best path group",
     delay=3600,

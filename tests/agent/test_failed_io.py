@@ -1,0 +1,47 @@
+"""Failures of I/O that no reading of the maps shows."""
+
+import pytest
+
+from pathfleet.agent.failed_io import Failures
+from pathfleet.core.paths.health import Facts, judge
+from pathfleet.core.paths.maps import Daemon, Map, Path, PathGroup
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.report.users import MOUNT, User, Users
+from pathfleet.system.uevents import Uevent
+
+USERS = Users(users=(User(MOUNT, "/srv", frozenset("a")),))
+
+
+def reading(queueing, state="active"):
+    group = PathGroup(paths=tuple(Path(dev, state, "running", "ready") for dev in ("sda", "sdb")))
+    return Snapshot(Daemon.RUNNING, verdicts=(judge(Map("a", "a", "dm-0", queueing, path_groups=(group,)), Facts()),))
+
+
+@pytest.mark.parametrize(
+    ("queueing", "events", "fails"),
+    [("off", "-a -b +a +b", True), ("on", "-a -b +a +b", False), ("off", "-a +a -b +b", False)],
+)
+def test_uevents_show_a_loss_of_all_paths_between_two_readings(queueing, events, fails):
+    failures = Failures()
+    failures.see(reading(queueing), USERS, 100)
+    for sign, disk in events.split():
+        failures.hear(Uevent("change", "dm-0", "PATH_FAILED" if sign == "-" else "PATH_REINSTATED", f"sd{disk}"))
+    failures.see(reading(queueing), USERS, 101)
+    assert (failures.found and failures.found.users) == (USERS.users if fails else None)
+
+
+@pytest.mark.parametrize(("back", "fails"), [(103, False), (108, True)])
+def test_queueing_can_run_out_between_two_readings(back, fails):
+    failures = Failures()
+    failures.see(reading("5 sec", "failed"), USERS, 100)
+    failures.see(reading("2 chk"), USERS, back)
+    assert bool(failures.found) == fails
+
+
+def test_a_user_that_is_reported_just_after_the_failure_counts():
+    failures = Failures()
+    failures.see(reading("off", "failed"), Users(), 100)
+    failures.see(reading("off"), Users(), 105)
+    assert failures.found is None
+    failures.see(reading("off"), USERS, 125)
+    assert (failures.found.start, failures.found.end) == (100, 105)
