@@ -40,11 +40,12 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
     ]
     # LUNs that failed stay with their incident
     failed = [each for each in rest if each.kind == "lun" and each.after in _LOST]
-    rest = [*_merged(failed, _APART), *_merged((each for each in rest if each.kind != "lun" or each.after not in _LOST), 1)]
+    rest = [
+        *_merged(failed, _APART),
+        *_merged((each for each in rest if each.kind != "lun" or each.after not in _LOST), 1),
+    ]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
-    return sorted(
-        (*rest, *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time
-    )
+    return sorted((*rest, *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time)
 
 
 def _paired(changes: Iterable[Entry]) -> list[Entry]:
@@ -104,7 +105,7 @@ def _explains(cause: Entry, change: Entry) -> bool:
 
 
 def _is_return(cause: Entry, change: Entry) -> bool:
-    """Return whether LUNs got paths back at the end of a cause. The entry of the failure and its duration tell that."""
+    """Return whether LUNs got paths back at the end of a cause, whose duration already tells that."""
     is_better = change.before in _LOST and change.after in _OF_PATHS
     has_luns = cause.lun_count > len(cause.luns) or {*change.luns}.issubset(cause.luns)
     is_at_end = abs(change.time - _end(cause)) <= _NEAR_SECONDS

@@ -20,8 +20,8 @@ from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.users import LISTED, affected_users, without_users
 from pathfleet.core.matrix.column import reported_users
-from pathfleet.core.report.users import GUEST
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.users import GUEST
 
 #: How long a cause must last before it is reported. Errors have settled, which takes 10 to 25 s.
 DELAYS: Final[Mapping[Severity, int]] = {"error": 0, "warning": 120, "info": 120}
