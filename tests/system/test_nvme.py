@@ -1,6 +1,8 @@
 """The reader of namespaces on the sysfs of a real kernel, which tests/vm/test_nvme.py records."""
 
 import json
+import math
+import shutil
 from pathlib import Path
 
 import pytest
@@ -8,8 +10,10 @@ import pytest
 from pathfleet.core.paths.health import judge_all
 from pathfleet.core.paths.listing import answer_of
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.traffic.timers import stall
 from pathfleet.system.nvme import Namespaces
 from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.traffic import Counters
 
 RECORDINGS = Path(__file__).parents[1] / "data/nvme"
 
@@ -113,3 +117,63 @@ def test_controllers_that_cannot_be_listed_are_not_absent(reader, tmp_path):
     assert reader.read().error is None
     (tmp_path / "class/nvme").touch()
     assert reader.read().error
+
+
+def write(root, files):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+
+
+def stall_of(root):
+    """Return the stall of the first namespace with these timers of its controllers."""
+    timers = {"kato": "5", "reconnect_delay": "2", "ctrl_loss_tmo": "600", "fast_io_fail_tmo": "off"}
+    sysfs = Sysfs(root)
+    namespace = next(each for each in Namespaces(sysfs).read().namespaces if each.nsid == 1)
+    for path in namespace.paths:
+        (root / "block" / path.dev / "device").symlink_to("..")
+        write(root / "block" / path.dev / "device", timers)
+    return stall(namespace, [Counters(sysfs).timers(path.dev) for path in namespace.paths], None)
+
+
+@pytest.mark.parametrize(("of_adapter", "of_port", "limit", "seconds"), [
+    ("30", None, "30", 30),
+    ("30", "60", "60", 60),
+    ("30", "2147483647", "off", 600),
+    ("", None, None, None),
+])  # fmt: skip
+def test_on_fibre_channel_the_lower_timer_ends_a_controller(tmp_path, of_adapter, of_port, limit, seconds):
+    restored("healthy", tmp_path)
+    near, far = "0x10000090fa000001", "0x20000090fa000002"
+    for controller in (tmp_path / "class/nvme").glob("*/ctrl_loss_tmo"):
+        address = f"traddr=nn-{far}:pn-{far},host_traddr=nn-{near}:pn-{near}"
+        write(controller.parent, {"transport": "fc", "address": address})
+    write(tmp_path / "class/fc_host/host7", {"port_name": near, "dev_loss_tmo": of_adapter})
+    write(tmp_path / "class/fc_remote_ports/rport-8:0-1", {"port_name": far, "dev_loss_tmo": "5"})
+    if of_port:
+        write(tmp_path / "class/fc_remote_ports/rport-7:0-1", {"port_name": far, "dev_loss_tmo": of_port})
+    assert {each.dev_loss_tmo for each in Namespaces(Sysfs(tmp_path)).read().controllers} == {limit}
+    assert stall_of(tmp_path).fails_after == seconds
+
+
+def test_a_delayed_removal_holds_io_past_fast_io_fail_tmo(tmp_path):
+    restored("past-fast-io-fail", tmp_path)
+    reader = Namespaces(Sysfs(tmp_path))
+    disk = rows(reader)[1].device
+    write(tmp_path, {f"block/{disk}/delayed_removal_secs": "120"})
+    assert (rows(reader)[1].queueing, rows(reader)[7].queueing) == ("on", None)
+    namespace = next(each for each in reader.read().namespaces if each.nsid == 1)
+    timers = {"kato": 5, "reconnect_delay": 3, "ctrl_loss_tmo": 30, "fast_io_fail_tmo": 10}
+    assert stall(namespace, [timers], None).fails_after == 8 + 60 + 120
+    assert stall(namespace, [timers | {"ctrl_loss_tmo": math.inf}], None).queues
+
+
+def test_a_disk_that_outlives_its_controllers_is_failed_and_queueing(reader, tmp_path):
+    disk = rows(reader)[1].device
+    write(tmp_path, {f"block/{disk}/delayed_removal_secs": "120"})
+    for controller in (tmp_path / "class/nvme").glob("*/ctrl_loss_tmo"):
+        controller.parent.unlink()
+    for each in (reader, Namespaces(Sysfs(tmp_path))):
+        assert [(row.device, row.health, row.queueing) for row in rows(each).values()] == [(disk, "failed", "120 sec")]
+    shutil.rmtree((tmp_path / "block" / disk).resolve())
+    assert rows(reader) == {}

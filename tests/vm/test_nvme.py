@@ -7,6 +7,8 @@ With PATHFLEET_VM_RECORD=1, sysfs in each state is written to tests/data/nvme.
 import json
 import os
 import shlex
+import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -108,6 +110,41 @@ def test_lvm_on_a_namespace_grows_and_does_not_wait_for_a_dead_one(host):
     finally:
         host.run(f"{command('restore')}; vgremove -f flash; values --write storage.cfg < /dev/null", check=False)
         host.run("systemctl stop pathfleet-executor")
+
+
+@thorough
+def test_a_mount_on_a_namespace_that_was_lost_and_connected_again_is_an_error(host, tmp_path):
+    def until(holds):
+        deadline = time.monotonic() + 240
+        while not holds(status := printed(host, "pathfleet status -o json")):
+            assert time.monotonic() < deadline, status["problems"]
+        return status
+
+    def dead(status):
+        return [each for each in status["problems"] if each["code"] == "nvme-dead-disk"]
+
+    def is_optimal(status):
+        return all(lun["cluster-state"] == "optimal" for lun in status["luns"])
+
+    mounted, below = (f"/dev/disk/by-id/nvme-uuid.{each}" for each in UUIDS.values())
+    try:
+        subprocess.run(["mke2fs", "-q", "-t", "ext4", tmp_path / "image", "4M"], check=True)
+        filling = f"udevadm settle && dd of={mounted} bs=1M conv=fsync && mount {mounted} /mnt"
+        host.run(filling, stdin=(tmp_path / "image").read_bytes())
+        host.run(f"echo kept > /mnt/file && sync && dmsetup create volume --table '0 2048 linear {below} 0'")
+        host.run(command(*both("host {} delete_controller 1")))
+        until(lambda status: any("/mnt" in each["detail"] for each in status["problems"] if each["cells"]))
+        host.run(command("restore"))
+        (problem,) = dead(until(lambda status: is_optimal(status) and dead(status)))
+        assert (problem["severity"], "/mnt on" in problem["seen"], "volume on" in problem["seen"]) == ("error", 1, 1)
+        assert host.run("dd if=/mnt/file iflag=direct of=/dev/null", check=False).returncode
+        audit = host.run("pathfleet audit --print-script | sh | pathfleet audit -", check=False)
+        assert b"removed NVMe disk" in audit.stdout
+        host.run(f"umount /mnt && dmsetup remove volume && udevadm settle && mount {mounted} /mnt")
+        assert host.run("cat /mnt/file").stdout == b"kept\n"
+        until(lambda status: not dead(status))
+    finally:
+        host.run(f"umount /mnt; dmsetup remove volume; {command('restore')}; wipefs -a {mounted}", check=False)
 
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=() if name == "port-off" else thorough) for name in STATES])

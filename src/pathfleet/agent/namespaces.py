@@ -77,7 +77,7 @@ class NvmeSource:
         lacking = {*self.known.lost, *(v.map.uuid for v in verdicts if v.total < baseline.get(v.map.uuid, 0))}
         facts = replace(facts, given_up=self._given_up(reading, lacking))
         dead = self._dead(reading)
-        if not reading.controllers and not self.known.lost:
+        if not (reading.controllers or reading.namespaces or self.known.lost):
             return None
         return Snapshot(
             Daemon.RUNNING,

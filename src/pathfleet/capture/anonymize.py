@@ -79,6 +79,7 @@ class Anonymizer:
             settings=tuple((values, self._wwids(wwids)) for values, wwids in of.settings),
             non_optimized=self._wwids(of.non_optimized),
             initiator_names=tuple(map(self._plain, of.initiator_names)),
+            dead_disks=tuple(map(self._disk_facts, of.dead_disks)),
         )
 
     def _map_facts(self, of: MapFacts) -> MapFacts:

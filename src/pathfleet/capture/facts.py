@@ -57,6 +57,8 @@ def of_outputs(
         mounts=mounts,
     )
     facts = _queueing(facts_of(capture.node, capture.time or 0, tree, told), capture)
+    if not is_script:  # only that lists all disks
+        facts = replace(facts, dead_disks=())
     if not (is_script or has_uses or facts.lvm):
         facts = replace(facts, disks=None)
     has_files = len(files) == len(texts) and bool(files or "etc" in outputs) and "unreadable" not in outputs

@@ -58,6 +58,7 @@ def with_kernel(
     unmapped = reader.unmapped(mapped) if reader else UnmappedDisks(sysfs, float, lambda: mounts).read(mapped)
     reader = reader or Connections(sysfs, clock=float, interfaces=lambda: unwatched.interfaces)
     access = ((path.dev, reader.access_state(path.dev)) for path in paths(*maps) if path.dev in ports)
+    on_disks = (places for device, places in mounts[0].items() if (device or "0")[0] in "123456789/")
     found = replace(
         capture,
         trouble=capture.trouble or nvme.error,
@@ -70,7 +71,7 @@ def with_kernel(
         sessions=reader.read(),
         access={device: state for device, state in access if state and state != "active/optimized"},
         unmapped=unmapped,
-        mounts=tuple(place for device, of in mounts[0].items() if (device or "0")[0] in "123456789/" for place in of),
+        mounts=tuple(dict.fromkeys(place for of in on_disks for place in of)),
     )
     found = replace(found, idle=_idle(found, sysfs, unwatched.interfaces, reader))
     return _with_ends(found, {**ports, **{disk.device: disk.port for disk in unmapped}}, reader)

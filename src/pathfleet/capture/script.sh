@@ -19,7 +19,8 @@ values() {
 
 names() {
     for name; do
-        [ -e "$name" ] && printf 'file %s\n' "$name"
+        # the link to a disk that the kernel removed leads nowhere
+        [ -e "$name" ] || [ -L "$name" ] && printf 'file %s\n' "$name"
     done
 }
 
@@ -102,7 +103,7 @@ sysfs() {
             values "$disk/device" state access_state wwid sas_address vendor model
             other_names
             target "${real%/*/block/*}" ;;
-        block/nvme*) values "$disk" size wwid nsid ro device/transport device/address ;;
+        block/nvme*) values "$disk" size wwid nsid ro delayed_removal_secs device/transport device/address ;;
         *) continue ;;
         esac
         for part in "$disk" "$disk/${disk#block/}"*; do
@@ -110,8 +111,8 @@ sysfs() {
             names "$part"/holders/*
         done
     done
-    class fc_host port_name port_state port_type port_id fabric_name
-    class fc_remote_ports port_name node_name port_state port_id roles
+    class fc_host port_name port_state port_type port_id fabric_name dev_loss_tmo
+    class fc_remote_ports port_name node_name port_state port_id roles dev_loss_tmo
     class iscsi_host ipaddress netdev hwaddress port_state
     class iscsi_session state targetname initiatorname
     class iscsi_connection address port persistent_address persistent_port
@@ -120,7 +121,8 @@ sysfs() {
     class scsi_host sgid dgid
     class net carrier operstate ifindex iflink type
     class nvme state transport address cntrltype subsysnqn hostnqn hostid model ctrl_loss_tmo fast_io_fail_tmo
-    class nvme-subsystem iopolicy
+    class nvme-subsystem iopolicy subsysnqn model
+    names class/nvme-subsystem/*/nvme*
     names class/net/*/lower_* class/net/*/device class/srp_host/*/* class/iscsi_host/*/../../../net/*
     names fs/btrfs/*/devices/*
     for path in class/nvme/*/nvme*c*n*; do
@@ -213,6 +215,9 @@ main() {
     while read -r _ _ device _ place more; do
         # Btrfs has device numbers of its own, so its source counts
         case "$device $more" in 0:*'- btrfs /dev/'*) device=${more#*- btrfs } device=${device%% *} ;; esac
+        # an NVMe disk that the kernel removed has only its name
+        source=${more#* - * }
+        case "$device $source" in [1-9]*' /dev/nvme'*) printf '%s %s\n' "${source%% *}" "$place" ;; esac
         case $device in 0:*) ;; *) printf '%s %s\n' "$device" "$place" ;; esac
     done <"$root/proc/self/mountinfo" || echo unreadable
     files

@@ -124,6 +124,7 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     reservation key of each map that has one. `settings` has the failover settings of maps, each set with its WWIDs.
     `non-optimized`: the LUNs whose paths are all non-optimized by ALUA or ANA. `initiator-names`: the iSCSI initiator
     names of its sessions. `stale`: the disks without a map whose target denies their LUN.
+    `dead-disks`: the NVMe disks that the kernel removed below a volume or a mount.
     """
 
     node: str
@@ -144,6 +145,7 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     non_optimized: tuple[str, ...] = ()
     initiator_names: tuple[str, ...] = ()
     stale: tuple[str, ...] = ()
+    dead_disks: tuple[Disk, ...] = ()
 
 
 def sharing(facts: NodeFacts, pool: dict[Any, Any]) -> NodeFacts:

@@ -30,7 +30,7 @@ def dead_disks(sysfs: Sysfs, block: Collection[str], mounts: Mounts) -> tuple[Di
         if name := dead(part := (source or "").removeprefix("/dev/")):
             places[name] += of
             parts[name] |= {part} - {name}
-    for device in (each for each in block if each.startswith("dm-")):
+    for device in sorted(each for each in block if each.startswith("dm-")):
         for name in {*filter(None, map(dead, sysfs.map_slaves(device) or ()))}:
             if not (uuid := sysfs.map_uuid(device) or "").startswith("mpath-"):  # multipathd replaces its paths
                 holders[name].append(Holder(device, sysfs.text(f"block/{device}/dm/name"), uuid or None))

@@ -15,6 +15,7 @@ from pathfleet.core.facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined,
 from pathfleet.core.paths.health import Facts, KernelMap, flags, judge, usable
 from pathfleet.core.paths.maps import Daemon, Map, Path
 from pathfleet.system import examine_disks, nvme
+from pathfleet.system.dead_disks import dead_disks
 from pathfleet.system.stack import Mounts
 from pathfleet.system.sysfs import MapDevice, Sysfs
 
@@ -78,6 +79,7 @@ def facts_of(
             sorted(lun.uuid for lun in (*listed, *namespaces) if _is_non_optimized(lun, sysfs, outputs.shown))
         ),
         initiator_names=_initiator_names(sysfs),
+        dead_disks=dead_disks(sysfs, {*(sysfs.names("block") or ())}, outputs.mounts[0]),
     )
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 import re
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Final
 
@@ -38,8 +38,11 @@ _PATHS_SECONDS: Final = 7.0
 _HEADS_SECONDS: Final = 300.0
 #: Subsystem, controller and namespace. None of these numbers is stable, and the last one is not the NSID.
 _PATH: Final = re.compile(r"nvme([0-9]+)c[0-9]+n([0-9]+)")
+_HEAD: Final = re.compile(r"nvme[0-9]+n[0-9]+")
 _WWID: Final = re.compile(r"(?:eui|nvme|uuid)\.[!-~]+")
 _DISCOVERY: Final = "nqn.2014-08.org.nvmexpress.discovery"
+#: The largest `dev_loss_tmo`, which stands for no limit.
+_NEVER: Final = (1 << 31) - 1
 
 
 class Reading(Struct, frozen=True):
@@ -71,6 +74,7 @@ class _Head(Struct, frozen=True, gc=False):
     size: int | None
     nsid: int | None
     is_read_only: bool
+    delayed_removal_secs: int = 0
 
 
 class Namespaces:
@@ -82,6 +86,8 @@ class Namespaces:
         self._connecting_since: dict[str, float] = {}
         self._listed: dict[str, _Listed] = {}
         self._heads: dict[str, _Head] = {}
+        #: The disks that outlive their last path, each with its subsystem and model. None before the first search.
+        self._pathless: dict[str, tuple[Subsystem, str]] | None = None
         self._holding: dict[str, str] = {}
         self._paths_at = self._heads_at = -math.inf
         self._reading = Reading()
@@ -96,7 +102,7 @@ class Namespaces:
         if names is None and "nvme" in (self._sysfs.names("class") or ()):
             return _UNREADABLE
         self._follow({name: self._sysfs.attribute("nvme", name, "state") for name in names or ()}, now)
-        before = self._listed, self._heads, self._holding
+        before = self._listed, self._heads, self._holding, self._pathless or {}
         pause = sum(len(each.paths) for each in self._listed.values()) // _PATHS_A_SECOND
         if now - self._paths_at >= min(pause, _PATHS_SECONDS):
             self._paths_at = now
@@ -104,9 +110,12 @@ class Namespaces:
             self._listed = self._listed if listed == self._listed else listed
         if self._listed is not before[0] or now - self._heads_at >= min(pause, _HEADS_SECONDS):
             self._heads_at = now
-            self._heads = {name: self._head(name, paths) for name, paths in self._by_head().items()}
+            heads = self._by_head()
+            if self._listed is not before[0] or self._pathless != {}:
+                self._pathless = dict(self._without_paths(heads))
+            self._heads = {name: self._head(name, heads.get(name, {})) for name in (*heads, *self._pathless)}
         self._holding = {name: word for name, each in self._listed.items() if (word := self._holds(each, now))}
-        if before != (self._listed, self._heads, self._holding):
+        if before != (self._listed, self._heads, self._holding, self._pathless or {}):
             self._reading = self._assembled()
         return self._reading
 
@@ -157,8 +166,9 @@ class Namespaces:
         known = before.paths if before else {}
         paths = self._ana_states(name, [each for each in entries if each in known or _PATH.fullmatch(each)])
         subsystem = _PATH.sub(r"nvme-subsys\1", next(iter(paths), ""))
+        timeouts = text("ctrl_loss_tmo") or None, text("fast_io_fail_tmo") or None
         return _Listed(
-            Controller(name, association, text("ctrl_loss_tmo") or None, text("fast_io_fail_tmo") or None),
+            Controller(name, association, *timeouts, dev_loss_tmo(self._sysfs, port)),
             self._states[name],
             port,
             text("model"),
@@ -185,13 +195,28 @@ class Namespaces:
                 found[f"{path.partition('c')[0]}n{path.rpartition('n')[2]}"][path] = listed
         return found
 
+    def _without_paths(self, with_paths: Container[str]) -> Iterator[tuple[str, tuple[Subsystem, str]]]:
+        """Yield the disks that `delayed_removal_secs` keeps, except those of a local controller."""
+        for subsystem in self._sysfs.names("class/nvme-subsystem") or ():
+            entries = self._sysfs.names(f"class/nvme-subsystem/{subsystem}") or ()
+            if any(each in self._states and each not in self._listed for each in entries):
+                continue
+            for name in (each for each in entries if _HEAD.fullmatch(each) and each not in with_paths):
+                if _number(self._sysfs.text(f"block/{name}/delayed_removal_secs")):
+                    nqn, policy, model = (
+                        self._sysfs.attribute("nvme-subsystem", subsystem, each)
+                        for each in ("subsysnqn", "iopolicy", "model")
+                    )
+                    yield name, (Subsystem(nqn or "", policy, ()), model or "")
+
     def _head(self, name: str, paths: Mapping[str, _Listed]) -> _Head:
         """Read a namespace. The kernel adds its disk only when a path is usable, but the paths have the same files."""
         places = (f"block/{name}", *(f"class/nvme/{of.controller.name}/{path}" for path, of in paths.items()))
         for place in places:
             if _WWID.fullmatch(wwid := self._sysfs.text(f"{place}/wwid") or ""):
                 sectors, nsid, ro = (_number(self._sysfs.text(f"{place}/{each}")) for each in ("size", "nsid", "ro"))
-                return _Head(wwid, True, place == places[0], sectors and sectors * 512, nsid, ro == 1)
+                delay = _number(self._sysfs.text(f"block/{name}/delayed_removal_secs")) or 0
+                return _Head(wwid, True, place == places[0], sectors and sectors * 512, nsid, ro == 1, delay)
         return _Head(self._heads[name].wwid if name in self._heads else "", False, True, None, None, False)
 
     def _assembled(self) -> Reading:
@@ -199,27 +224,31 @@ class Namespaces:
         namespaces = []
         for name, paths in sorted(self._by_head().items()):
             subsystem = _subsystem([*paths.values()])
-            namespaces.append(self._namespace(name, paths, shared.setdefault(subsystem, subsystem)))
+            model = next(iter(paths.values())).model
+            namespaces.append(self._namespace(name, paths, shared.setdefault(subsystem, subsystem), model))
+        namespaces += [self._namespace(name, {}, *of) for name, of in (self._pathless or {}).items()]
         facts = Facts(
             sizes={name: head.size for name, head in self._heads.items() if head.size is not None},
             ports={path: each.port for each in self._listed.values() for path in each.paths},
         )
         return Reading(tuple(namespaces), facts, tuple(each.controller for each in self._listed.values()))
 
-    def _namespace(self, name: str, paths: Mapping[str, _Listed], subsystem: Subsystem) -> Namespace:
+    def _namespace(self, name: str, paths: Mapping[str, _Listed], subsystem: Subsystem, model: str) -> Namespace:
         head, states = self._heads[name], {path: of.paths[path] for path, of in paths.items()}
         if not head.is_identified:
             states = dict.fromkeys(states)
         elif {*states.values()} - {NO_ANA, None}:  # a subsystem uses ANA on all controllers or on none
             states = {path: None if state == NO_ANA else state for path, state in states.items()}
-        holding = (self._holding.get(each.name, "") for each in subsystem.controllers)
-        vendor, _, product = next(iter(paths.values())).model.partition(" ")
+        holding = [self._holding.get(each.name, "") for each in subsystem.controllers]
+        if head.delayed_removal_secs:
+            holding = ["on" if paths else f"{head.delayed_removal_secs} sec"]
+        vendor, _, product = model.partition(" ")
         group = PathGroup(0, "active", tuple(nvme.path(path, of.state, states[path]) for path, of in paths.items()))
         return Namespace(
             head.wwid,
             head.wwid,
             name if head.exists else "",
-            queueing=max(holding) or "off",
+            queueing=max(holding, default="") or "off",
             dm_st="active",
             vend=vendor,
             prod=product,
@@ -227,6 +256,7 @@ class Namespaces:
             write_prot="ro" if head.is_read_only else "rw",
             subsystem=subsystem,
             nsid=head.nsid,
+            delayed_removal_secs=head.delayed_removal_secs,
         )
 
 
@@ -256,6 +286,26 @@ def subsystems(sysfs: Sysfs, known: Sequence[Namespace] | None = None) -> tuple[
         )
         for of, namespaces in found.items()
     )
+
+
+def dev_loss_tmo(sysfs: Sysfs, port: Port) -> str | None:
+    """Return the seconds or `off` for a controller on Fibre Channel, None if unknown or for another transport.
+
+    NVMe does not show it. The driver takes it from the remote port of SCSI, and without one from the adapter.
+    """
+    if port.transport != "nvme-fc":
+        return None
+
+    def named(kind: str, wwpn: str | None, prefix: str = "") -> list[str]:
+        names = (each for each in sysfs.names(f"class/{kind}") or () if each.startswith(prefix))
+        return [each for each in names if wwpn and sysfs.attribute(kind, each, "port_name") == wwpn]
+
+    for host in named("fc_host", port.initiator):
+        remote = named("fc_remote_ports", port.target, f"rport-{host.removeprefix('host')}:")
+        for kind, name in (*(("fc_remote_ports", each) for each in remote), ("fc_host", host)):
+            if (seconds := _number(sysfs.attribute(kind, name, "dev_loss_tmo"))) is not None:
+                return "off" if seconds >= _NEVER else str(seconds)
+    return None
 
 
 def _subsystem(listed: Sequence[_Listed]) -> Subsystem:

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.traffic import link_errors
 from pathfleet.core.traffic.timers import Timers, on_kernel
+from pathfleet.system.nvme import dev_loss_tmo
 from pathfleet.system.ports import by_parent
 from pathfleet.system.sysfs import Sysfs
 
@@ -31,7 +32,13 @@ class Counters:
         if device.startswith("nvme"):
             names = ("kato", "reconnect_delay", "ctrl_loss_tmo", "fast_io_fail_tmo")
             queue = {name: ms / 1000 for name, ms in self._times(f"block/{device}/queue", "io_timeout").items()}
-            return on_kernel(self._times(f"block/{device}/device", *names) | queue, os.uname().release)
+            timers = self._times(f"block/{device}/device", *names) | queue
+            port = self._sysfs.nvme_ports(f"block/{device}/device")
+            if limit := dev_loss_tmo(self._sysfs, port):
+                timers["dev_loss_tmo"] = math.inf if limit == "off" else float(limit)
+            elif port.transport == "nvme-fc":  # the other timer alone does not tell when the controller ends
+                timers.pop("ctrl_loss_tmo", None)
+            return on_kernel(timers, os.uname().release)
         transport, parent = by_parent((self._sysfs.real_path(f"block/{device}") or "").split("/"))
         if transport == "iscsi":
             connection = f"class/iscsi_connection/connection{parent.removeprefix('session')}:0"

@@ -44,12 +44,16 @@ class Association(Struct, frozen=True, order=True, rename="kebab", omit_defaults
 
 
 class Controller(Struct, frozen=True, rename="kebab"):
-    """A controller (`nvme1`). The timeouts are seconds or `off`, and null if unknown."""
+    """A controller (`nvme1`). The timeouts are seconds or `off`, and null if unknown.
+
+    Only Fibre Channel has `dev-loss-tmo`. It is that of the remote port, and ends the controller too.
+    """
 
     name: str
     association: Association
     ctrl_loss_tmo: str | None = None
     fast_io_fail_tmo: str | None = None
+    dev_loss_tmo: str | None = None
 
 
 class Subsystem(Struct, frozen=True, rename="kebab"):
@@ -76,10 +80,14 @@ class NvmePath(Path, frozen=True, gc=False):
 
 
 class Namespace(Map, frozen=True, gc=False):
-    """A namespace. Its name is its WWID, because its device `sysfs` (`nvme1n1`) changes with each connect."""
+    """A namespace. Its name is its WWID, because its device `sysfs` (`nvme1n1`) changes with each connect.
+
+    With `delayed_removal_secs`, it holds I/O as long as it has a controller, and for that time afterward.
+    """
 
     subsystem: Subsystem = Subsystem("", None, ())
     nsid: int | None = None
+    delayed_removal_secs: int = 0
 
     @property
     def paths(self) -> tuple[Path, ...]:

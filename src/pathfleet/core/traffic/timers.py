@@ -74,22 +74,32 @@ def stall(map_: Map, paths: Sequence[Timers], polling_interval: int | None) -> S
     shown = {name: max(each.get(name, 0) for each in paths) for path in paths for name in path}
     words = {name: "off" if seconds == math.inf else f"{seconds:.0f}" for name, seconds in shown.items()}
     if isinstance(map_, Namespace):
-        holds = [*map(_held_by_controller, paths)]
+        delay = map_.delayed_removal_secs
+        holds = [_held_by_controller(each, delay) for each in paths]
         held = None if None in holds else max(each or 0 for each in holds)
+        words |= {"delayed_removal_secs": str(delay)} if delay else {}
     else:
         held, settings = _held_by_map(map_, polling_interval)
         words |= settings
-    total = None if first is None or held is None or held == math.inf else round(first + held)
+    # a controller on Fibre Channel waits for no keep-alive once the fabric has reported the loss
+    start = 0 if isinstance(map_, Namespace) and all("dev_loss_tmo" in each for each in paths) else first
+    total = None if start is None or held is None or held == math.inf else round(start + held)
     limit = _UNREPORTED if "dev_loss_tmo" in shown else None
     return Stall(first if paths[1:] else None, total, held == math.inf, len(paths) > 1, words, limit)
 
 
-def _held_by_controller(timers: Timers) -> float | None:
-    """Return for how long a lost controller holds I/O. The kernel turns `ctrl_loss_tmo` into a number of attempts."""
+def _held_by_controller(timers: Timers, delayed_removal: int) -> float | None:
+    """Return for how long a lost controller holds I/O. The kernel turns `ctrl_loss_tmo` into a number of attempts.
+
+    On Fibre Channel, these fail at once, and `dev_loss_tmo` ends them too (`nvme_fc_reconnect_or_delete`). With a
+    delayed removal, `fast_io_fail_tmo` fails nothing (`nvme_available_path`).
+    """
     delay = timers.get("reconnect_delay")
     if not delay or not timers.keys() >= {"ctrl_loss_tmo", "fast_io_fail_tmo"}:
         return None
-    return min(timers["fast_io_fail_tmo"], timers["ctrl_loss_tmo"] * (1 + _CONNECT_SECONDS / delay))
+    limit = timers["ctrl_loss_tmo"]
+    life = min(limit, timers["dev_loss_tmo"]) if "dev_loss_tmo" in timers else limit * (1 + _CONNECT_SECONDS / delay)
+    return life + delayed_removal if delayed_removal else min(timers["fast_io_fail_tmo"], life)
 
 
 def _held_by_map(map_: Map, polling_interval: int | None) -> tuple[float | None, dict[str, str]]:

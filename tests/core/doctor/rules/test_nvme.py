@@ -45,3 +45,10 @@ def test_only_nodes_with_the_same_host_nqn_are_named():
 def test_a_name_stays_one_word_of_the_connect_command():
     columns = {"a": reporting("a", given_up=(replace(PORT, nqn="two words; three"),))}
     assert " '--nqn=two words; three' " in found(healthy(columns=columns), "nvme-controller-gone")[0].remedy
+
+
+@pytest.mark.parametrize(("limit", "seen"), [("off", "dev_loss_tmo is 30 s"), ("10", "ctrl_loss_tmo is 10 s")])
+def test_the_lower_timer_of_fibre_channel_is_named(limit, seen):
+    subsystem = SubsystemFacts("nqn.flash", "numa", (Controller("nvme1", PORT, limit, "off", "30"),), (WWID,), (WWID,))
+    (finding,) = found(healthy(facts={"a": facts("a", subsystems=(subsystem,))}), "nvme-ctrl-loss-tmo")
+    assert (finding.seen, "`dev_loss_tmo`" in finding.remedy) == (f"{seen} under {WWID}", True)

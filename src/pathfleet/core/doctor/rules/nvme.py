@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, filled, listed, on_node, rule
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.paths.nvme import Controller
 from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.typed import in_order
 
@@ -23,6 +24,29 @@ def _reported(examined: Examined) -> Iterator[tuple[str, NvmeInfo]]:
         column = examined.columns[node]
         if column.published.info and column.published.info.nvme and not (column.nvme.doubt or column.by_proxmox):
             yield node, column.published.info.nvme
+
+
+@rule(
+    "nvme-dead-disk",
+    "error",
+    "A volume or a mount lies on an NVMe disk that the kernel removed, so its I/O fails. A namespace that returns "
+    "gets a new disk, and the old one stays dead.",
+    "On NODE, stop what uses them, `umount` their file systems, and run `dmsetup remove` for each volume. When the "
+    "namespace is connected, activate the volumes with `vgchange -ay` and mount again. Or restart the node.",
+    title="A volume or mount on {nodes} lies on a removed NVMe disk",
+    action="unmount or deactivate, then start again",
+    groups=(TOGETHER,),
+    is_local=True,
+    needs=("disks",),
+)
+def nvme_dead_disk(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        seen = [
+            f"{listed([*disk.mounts, *(each.name or each.device for each in disk.holders)])} on {disk.device}"
+            for disk in facts.dead_disks
+        ]
+        if seen:
+            yield on_node(node, "; ".join(seen))
 
 
 @rule(
@@ -96,10 +120,12 @@ def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
 @rule(
     "nvme-ctrl-loss-tmo",
     "warning",
-    "After an outage longer than `ctrl_loss_tmo`, the path stays lost. With the last path, the kernel removes a disk "
-    "that is in use, and its users need a restart.",
+    "After an outage longer than `ctrl_loss_tmo`, or on Fibre Channel `dev_loss_tmo`, the kernel deletes the path. "
+    "With the last path, it removes a disk that is in use, and its users need a restart.",
     "On NODE, run `echo -1 | tee /sys/class/nvme/nvme*/ctrl_loss_tmo`. To keep it, add `--ctrl-loss-tmo=-1` where the "
-    "node connects, such as /etc/nvme/discovery.conf. If I/O must fail instead of waiting, set `fast_io_fail_tmo`.",
+    "node connects, such as /etc/nvme/discovery.conf. If I/O must fail instead of waiting, set `fast_io_fail_tmo`. "
+    "On Fibre Channel, the lower timer counts: also raise `dev_loss_tmo` of the adapters and their remote ports, as "
+    "far as the driver allows.",
     title="{nodes} gives up NVMe paths after a long outage",
     action="set `ctrl_loss_tmo` to -1",
     is_advice=True,
@@ -109,14 +135,22 @@ def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
 )
 def nvme_ctrl_loss_tmo(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        used, limits, luns = _in_use(examined, facts), set(), set()
+        used, limits, luns = _in_use(examined, facts), defaultdict[str, set[str]](set), set()
         for each in facts.subsystems:
-            finite = {f"{of.ctrl_loss_tmo} s" for of in each.controllers if (of.ctrl_loss_tmo or "").isdecimal()}
+            finite = [*filter(None, map(_limit, each.controllers))]
             if finite and (at_risk := {*each.written, *used.intersection(each.namespaces)}):
-                limits |= finite
+                for seconds, timer in finite:
+                    limits[timer].add(f"{seconds} s")
                 luns |= at_risk
         if luns:
-            yield on_node(node, f"ctrl_loss_tmo is {listed(in_order(limits))} under {listed(sorted(luns))}")
+            timers = " and ".join(f"{timer} is {listed(in_order(limits[timer]))}" for timer in sorted(limits))
+            yield on_node(node, f"{timers} under {listed(sorted(luns))}")
+
+
+def _limit(controller: Controller) -> tuple[int, str] | None:
+    """Return the seconds and the name of the timer that ends a controller first, None if none does."""
+    timers = {"ctrl_loss_tmo": controller.ctrl_loss_tmo or "", "dev_loss_tmo": controller.dev_loss_tmo or ""}
+    return min(((int(text), name) for name, text in timers.items() if text.isdecimal()), default=None)
 
 
 def _in_use(examined: Examined, facts: NodeFacts) -> set[str]:
