@@ -1,5 +1,6 @@
 """The users of LUNs in a sysfs and a /proc."""
 
+import os
 import shutil
 
 import pytest
@@ -65,6 +66,27 @@ def test_a_guest_is_found_on_its_lun_while_it_runs(tmp_path, arguments, guest):
     assert found(reader) == ALWAYS | ({("guest", *guest)} if guest else set())
     shutil.rmtree(tmp_path / "proc/77")
     assert found(reader) == ALWAYS
+
+
+@pytest.mark.skipif(os.getuid() != 0, reason="needs root to give a process to another user")
+@pytest.mark.parametrize(
+    ("owner", "cgroup", "is_trusted"),
+    [
+        (42436, "0::/machine/qemu-1-instance-0001.libvirt-qemu/emulator", True),
+        (42436, r"0::/machine.slice/machine-qemu\x2d1\x2dab.scope/libvirt/emulator", True),
+        (42436, "4:cpu,cpuacct:/machine.slice/machine-prod.slice/machine-qemu1.scope\n0::/", True),
+        (64055, "0::/system.slice/libvirtd.service", True),
+        (1000, "0::/user.slice/user-1000.slice/user@1000.service/machine.slice/machine-qemu1.scope", False),
+        (1000, "0::/user.slice/user-1000.slice/user@1000.service/0::/qemu.slice/1.scope", False),
+        (1000, "0::/system.slice/cron.service", False),
+        (100000, "0::/user.slice/user-1000.slice/session-3.scope", False),
+    ],
+)
+def test_a_guest_counts_only_if_the_system_started_it(tmp_path, owner, cgroup, is_trusted):
+    reader = host(tmp_path, (*LIBVIRT, "-drive", "file=/dev/dm-0"), {"proc/77/cgroup": cgroup + "\n"})
+    os.chown(tmp_path / "proc/77", owner, owner)
+    assert found(reader) == ALWAYS | ({("guest", "VM a,b", MAP)} if is_trusted else set())
+    assert reader.read(LUNS).unseen == (None if is_trusted else users.UNTRUSTED)
 
 
 def test_a_disk_that_libvirt_adds_later_is_found_by_its_io(tmp_path):

@@ -17,8 +17,15 @@ from pathfleet.system.sysfs import Sysfs, cleaned
 
 #: With libvirt's `set_process_name`, the process is `qemu:NAME`.
 _PROGRAMS: Final = (b"kvm\n", b"qemu-kvm", b"qemu-system", b"qemu:", b"lxc-start")
-#: People could pass any process off as a guest. Debian gives libvirt's user a number above this range.
-_PEOPLE: Final = range(1000, 60000)
+#: The user ids of the system. People could pass any process off as a guest, also with their subordinate ids.
+_SYSTEM: Final = (range(1000), range(60000, 65534))
+#: Only root fills these cgroups of libvirt, with and without systemd, and of Proxmox VE. Not so those of services,
+#: such as cron, which start programs of people.
+_OF_ROOT: Final = re.compile(
+    r"^[0-9]+:[^:\n]*:/(machine\.slice/([^/\n]+\.slice/)*machine-qemu[^/\n]*\.scope"
+    r"|machine/([^/\n]+\.partition/)*[^/\n]+\.libvirt-qemu|qemu\.slice/[0-9]+\.scope)(/|$)",
+    re.MULTILINE,
+)
 #: QEMU doubles a comma within a value.
 _VALUE: Final = r"(?:[^,]|,,)+"
 _FILE: Final = re.compile(rf'"filename": ?"(/[^"]+)"|(?:\A|[,.])file(?:name)?=(/{_VALUE})')
@@ -33,8 +40,11 @@ class Guest(Struct, frozen=True):
     disks: frozenset[str] = frozenset()
 
 
-def guests(proc: Path, known: Mapping[str, Guest]) -> Iterator[tuple[str, Guest]]:
-    """Yield the guests with their process ids. The `known` ones are not read again."""
+def guests(proc: Path, known: Mapping[str, Guest], skipped: set[str] | None = None) -> Iterator[tuple[str, Guest]]:
+    """Yield the guests with their process ids. The `known` ones are not read again.
+
+    Processes that look like guests, but that anyone could have started, are added to `skipped`.
+    """
     files = Sysfs(proc)
     for pid in filter(str.isdecimal, files.names("") or ()):
         if pid in known:
@@ -42,10 +52,19 @@ def guests(proc: Path, known: Mapping[str, Guest]) -> Iterator[tuple[str, Guest]
         # only these, because a command line cannot be read while its process waits for a page from a failed disk
         elif (files.content(f"{pid}/comm") or b"").startswith(_PROGRAMS):
             with suppress(OSError):
-                owner = (proc / pid).stat().st_uid
-                if owner not in _PEOPLE or owner == os.getuid():
+                if _is_trusted(proc / pid):
                     arguments = (proc / pid / "cmdline").read_text("utf-8", "replace").split("\0")
                     yield from ((pid, each) for each in _guest(arguments, proc.parent))
+                elif skipped is not None:
+                    skipped.add(pid)
+
+
+def _is_trusted(process: Path) -> bool:
+    """Return whether the system started a process. Raises OSError if it has ended."""
+    owner = process.stat().st_uid
+    if owner == os.getuid() or any(owner in each for each in _SYSTEM):
+        return True
+    return bool(_OF_ROOT.search((process / "cgroup").read_text("utf-8", "replace")))
 
 
 def _hostname(root: Path, number: str) -> str | None:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.facts import Disk
 from pathfleet.core.paths.dmstatus import unmangled
-from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, LOST_EARLIER, MOUNT, POOL, User, Users
+from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, LOST_EARLIER, MOUNT, POOL, UNTRUSTED, User, Users
 from pathfleet.core.storage.volumes import volume_of_dm
 from pathfleet.system.dead_disks import dead_disks
 from pathfleet.system.guests import Guest, guests, used_devices
@@ -67,7 +67,8 @@ class LunUsers:
 
     def _read(self, luns: Mapping[str, str]) -> Users:
         self._calls += 1
-        self._running = dict(guests(self._proc, self._running if self._calls % _CALLS else {}))
+        skipped = set[str]()
+        self._running = dict(guests(self._proc, self._running if self._calls % _CALLS else {}, skipped))
         self._pools = self._zfs.names("") or ()
         # a service has mounts of its own, so those of process 1 come first
         of_host, block = mounts_of(self._proc / "1"), self._sysfs.names("block") or ()
@@ -84,7 +85,7 @@ class LunUsers:
             self._is_unsure = "" in lost.values() and bool(dead or self._running or self._pools)
             self._made_of = made_of
         unseen = HIDEPID if mounts and not of_host else LOST_EARLIER if self._is_unsure else None
-        return Users(users=self._found, unseen=unseen)
+        return Users(users=self._found, unseen=unseen or (UNTRUSTED if skipped else None))
 
     def _with_last(self, found: Iterable[User], lost: Iterable[str]) -> tuple[User, ...]:
         """Add the guests and pools that used these LUNs and still exist. A dead disk has no trace of them."""

@@ -11,7 +11,19 @@ from msgspec import Struct
 from pathfleet.core.fabric.effects import Affected
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.naming import count, listed
-from pathfleet.core.report.users import GROUP, GUEST, HIDEPID, KINDS, MOUNT, OLD, POOL, STARTING, User, Users
+from pathfleet.core.report.users import (
+    GROUP,
+    GUEST,
+    HIDEPID,
+    KINDS,
+    MOUNT,
+    OLD,
+    POOL,
+    STARTING,
+    UNTRUSTED,
+    User,
+    Users,
+)
 from pathfleet.core.typed import in_order, natural
 
 Fate = Literal["no-path", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
@@ -36,6 +48,7 @@ _NOUNS: Final = {MOUNT: "mount", POOL: "ZFS pool", GROUP: "volume group"}
 _GUESTS_NAMED: Final = 3
 _UNSEEN: Final = {
     HIDEPID: "The guests on {} are unknown, because /proc has hidepid.",
+    UNTRUSTED: "Guests that ordinary users run on {} are unknown.",
     STARTING: "The guests and mounts on {} are not reported yet.",
     OLD: "The guests and mounts on {} are unknown until pathfleet is upgraded there.",
 }

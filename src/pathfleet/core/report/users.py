@@ -23,6 +23,8 @@ GUEST, MOUNT, POOL, GROUP = KINDS = ("guest", "mount", "zfs-pool", "volume-group
 HIDEPID, OLD, STARTING = "hidepid", "old-release", "starting"
 #: A further reason: a namespace was lost before the agent started, and a guest or a dead disk may belong to it.
 LOST_EARLIER: Final = "lost-earlier"
+#: Another reason: a process looks like a guest, but an ordinary user could have started it.
+UNTRUSTED: Final = "untrusted"
 _NAME_LIMIT: Final = 100
 
 _Name = Annotated[str, Meta(max_length=_NAME_LIMIT)]
