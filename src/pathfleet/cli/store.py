@@ -197,7 +197,7 @@ def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool) -> None:
             return f"would remove node {name} and its last report; nothing was changed"
         confirm.ask(f"Remove node {render.clean(name)} and its last report?", yes=yes)
         async with config_record.noted(opened, f"removed node {name} from the store"):
-            await opened.forget(name)
+            await forgotten.remove(opened, name, int(time.time()))
         return f"removed node {name}; it returns if its agent starts again"
 
     render.print_line(local.in_store(ctx, work, writing=not dry_run))

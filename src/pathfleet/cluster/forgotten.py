@@ -1,4 +1,7 @@
-"""Forget the agent of a Proxmox VE node, which stays in the cluster, and end that when an agent reports it again."""
+"""Forget the agent of a Proxmox VE node, which stays in the cluster, and end that when an agent reports it again.
+
+Other stores remove the node. There, the entry only keeps its executor from bringing it back.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +13,7 @@ from typing import Final
 from pathfleet.cluster.live import Live
 from pathfleet.core import forgotten
 from pathfleet.core.report import proxmox, report
+from pathfleet.core.report.node import KEY
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Busy, PathfleetError
 from pathfleet.store import Member, Store, change_file
@@ -17,6 +21,24 @@ from pathfleet.store import Member, Store, change_file
 log = logging.getLogger(__name__)
 
 _RETURN_SECONDS: Final = 5.0
+_REMOVED_KEPT: Final = 1000
+
+
+async def remove(store: Store, name: str, now: int) -> None:
+    """Remove a node from a store that manages its members, until its agent reports. Raises as `Store.forget`."""
+
+    def change(content: bytes | None) -> bytes | None:
+        latest = sorted(forgotten.salvage(content).items(), key=lambda each: each[1])[-_REMOVED_KEPT:]
+        return forgotten.encode({**dict(latest), name: now})
+
+    await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
+    await store.forget(name)
+
+
+async def is_removed(store: Store, name: str) -> bool:
+    """Return whether a node was removed, and its agent has not reported since. Raises StoreError."""
+    file = None if store.is_proxmox else await store.read(forgotten.FILE)
+    return file is not None and name in forgotten.salvage(file.content) and KEY not in await store.values(name)
 
 
 async def refuse_reporting(store: Store, name: str, member: Member, now: int) -> None:

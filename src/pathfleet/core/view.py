@@ -187,7 +187,7 @@ class View:
         return [*changes]
 
     def _forgotten(self) -> dict[str, bool | None]:
-        nodes = self.files.forgotten
+        nodes = self.files.forgotten if self.source.on_proxmox else {}  # other stores remove the node
         infos = {node: self._published.get(node, _NOTHING).info for node in nodes if node in self.online}
         return {
             node: self.online[node]

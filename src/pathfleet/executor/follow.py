@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._version import __version__
-from pathfleet.cluster import proxmox, rollout_state
+from pathfleet.cluster import forgotten, proxmox, rollout_state
 from pathfleet.cluster.node_values import NodeValues
 from pathfleet.cluster.patience import patiently
 from pathfleet.cluster.rollout_state import Cluster
@@ -84,6 +84,8 @@ class Follower:
         self._passed: Passed | None = None
         self._plan = Wanted()
         self._yields = False
+        #: The node was removed from the store. Any value would make it a member again, which only its agent may do.
+        self._is_removed = False
         self._is_large = Mode(False)
 
     @property
@@ -113,7 +115,7 @@ class Follower:
     async def _listen(self, is_large: bool) -> None:
         store = self._store
         async for change in store.file_changes() if is_large and isinstance(store, LargeStore) else store.changes():
-            if change == Change() or change.files & _FILES or (self._waiting and change.nodes):
+            if change == Change() or change.files & _FILES or ((self._waiting or self._is_removed) and change.nodes):
                 self._wake.set()
 
     async def _cycles(self) -> None:
@@ -333,7 +335,9 @@ class Follower:
         with contextlib.suppress(DiskTrouble):  # the outcome has this error
             kept = await self._applier.kept()
         content = applied.content(outcome.digest, outcome.error, left_out, kept)
-        await self._values.write(applied.KEY, content)
+        self._is_removed = await forgotten.is_removed(self._store, self._node)
+        if not self._is_removed:
+            await self._values.write(applied.KEY, content)
         if (current := (outcome.digest, outcome.error)) == self._logged or not self._logs:
             return
         self._logged = current

@@ -195,7 +195,15 @@ class Demo:
             self._trees[node.name].write()
 
     async def _executor(self, node: Node) -> None:
-        """Run a host's executor, which also applies the cluster configuration."""
+        """Run a host's executor, which also applies the cluster configuration, while the host is up."""
+        while True:
+            async with asyncio.TaskGroup() as tasks:
+                serving = tasks.create_task(self._execute(node))
+                await _until(lambda: not node.powered)
+                serving.cancel()
+            await _until(lambda: node.powered)
+
+    async def _execute(self, node: Node) -> None:
         state = self._directory / node.name
         async with executor.counter(node, state, state / "sys", self.groups).open(Path(f"{state}.executor")):
             await executor.follower_of(self._settings(node.name), node.sysfs).serve()
