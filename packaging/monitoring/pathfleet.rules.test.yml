@@ -7,14 +7,14 @@ tests:
   - name: a broken switch is one alert, although two agents export it
     interval: 30s
     input_series:
-      - series: pathfleet_alert{job="pathfleet", instance="a", id="switch:A/1", kind="switch", severity="warning", title="Switch 1 of fabric A is down"}
-        values: 1x20 _x20
-      - series: pathfleet_alert{job="pathfleet", instance="b", id="switch:A/1", kind="switch", severity="warning", title="Switch 1 of fabric A is down"}
-        values: 1x20 _x20
+      - series: pathfleet_alert_reported{job="pathfleet", instance="a", id="switch:A/1", kind="switch", severity="warning", title="Switch 1 of fabric A is down"}
+        values: _x4 1x16 _x20
+      - series: pathfleet_alert_reported{job="pathfleet", instance="b", id="switch:A/1", kind="switch", severity="warning", title="Switch 1 of fabric A is down"}
+        values: _x4 1x16 _x20
     alert_rule_test:
-      - eval_time: 1m
+      - eval_time: 90s
         alertname: PathfleetWarning
-      - eval_time: 3m
+      - eval_time: 2m
         alertname: PathfleetWarning
         exp_alerts:
           - exp_labels:
@@ -26,18 +26,18 @@ tests:
             exp_annotations:
               summary: Switch 1 of fabric A is down
               description: "`pathfleet alerts list` shows the effect and the fix."
-      - eval_time: 3m
+      - eval_time: 2m
         alertname: PathfleetError
       - eval_time: 18m
         alertname: PathfleetWarning
 
-  - name: a LUN without a path is critical after a minute
+  - name: a LUN without a path is critical as soon as pathfleet reports it
     interval: 30s
     input_series:
-      - series: pathfleet_alert{job="pathfleet", instance="a", id="luns-missing:3600a", kind="luns-missing", severity="error", title="LUN db is missing on a"}
-        values: 1x10
+      - series: pathfleet_alert_reported{job="pathfleet", instance="a", id="luns-missing:3600a", kind="luns-missing", severity="error", title="LUN db is missing on a"}
+        values: _x2 1x10
     alert_rule_test:
-      - eval_time: 90s
+      - eval_time: 1m
         alertname: PathfleetError
         exp_alerts:
           - exp_labels:
@@ -50,17 +50,17 @@ tests:
               summary: LUN db is missing on a
               description: "`pathfleet alerts list` shows the effect and the fix."
 
-  - name: a port that comes and goes waits for ten minutes
+  - name: a port that comes and goes has an alert of its own
     interval: 30s
     input_series:
-      - series: pathfleet_alert{job="pathfleet", instance="a", id="unsteady:host-port:a/0x21", kind="host-port", severity="warning", title="Port 0x21 comes and goes"}
-        values: 1x40
+      - series: pathfleet_alert_reported{job="pathfleet", instance="a", id="unsteady:host-port:a/0x21", kind="host-port", severity="warning", title="Port 0x21 comes and goes"}
+        values: _x20 1x20
     alert_rule_test:
       - eval_time: 9m
         alertname: PathfleetUnsteady
-      - eval_time: 9m
+      - eval_time: 10m
         alertname: PathfleetWarning
-      - eval_time: 11m
+      - eval_time: 10m
         alertname: PathfleetUnsteady
         exp_alerts:
           - exp_labels:
@@ -84,8 +84,8 @@ tests:
         values: 1x60
       - series: up{job="pathfleet", instance="c"}
         values: 0x60
-      - series: pathfleet_alert_route_up{job="pathfleet", instance="a", route="ops"}
-        values: 0x60
+      - series: pathfleet_alert_reported{job="pathfleet", instance="a", id="alert-route-failing:route-ops", kind="alert-route-failing", severity="warning", title="Alerts do not reach the route ops"}
+        values: 1x60
     alert_rule_test:
       - eval_time: 9m
         alertname: PathfleetStoreDown
@@ -119,6 +119,8 @@ tests:
               summary: pathfleet cannot send alerts to ops
               description: "`pathfleet alerts routes` shows the reason."
       - eval_time: 16m
+        alertname: PathfleetWarning
+      - eval_time: 16m
         alertname: PathfleetAbsent
 
   - name: Prometheus reads no agent
@@ -135,3 +137,27 @@ tests:
             exp_annotations:
               summary: Prometheus reads no agent of pathfleet
               description: Check the scrape configuration and its token.
+
+  - name: a problem that pathfleet has not reported yet is no alert, but an agent that cannot tell is one
+    interval: 30s
+    input_series:
+      - series: pathfleet_alert{job="new", instance="a", id="luns-non-optimal:3600a", kind="luns-non-optimal", severity="warning", title="LUN db is not on the best paths on a"}
+        values: 1x60
+      - series: pathfleet_luns{job="new", instance="a", state="failed"}
+        values: 0x60
+      - series: pathfleet_series_omitted{job="new", instance="a", kind="alert-reported"}
+        values: 0x60
+      - series: pathfleet_luns{job="old", instance="b", state="failed"}
+        values: 0x60
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: PathfleetWarning
+      - eval_time: 30m
+        alertname: PathfleetAgentTooOld
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: old
+            exp_annotations:
+              summary: The agents of old are too old for these rules, so no problem is reported
+              description: Upgrade pathfleet on the nodes that Prometheus reads for the cluster.

@@ -5,6 +5,8 @@ groups:
     rules:
       - record: cluster:pathfleet_alert:max
         expr: max without (instance) (pathfleet_alert)
+      - record: cluster:pathfleet_alert_reported:max
+        expr: max without (instance) (pathfleet_alert_reported)
       - record: cluster:pathfleet_luns:max
         expr: max without (instance) (pathfleet_luns)
       - record: cluster:pathfleet_lun_node_state:max
@@ -12,36 +14,34 @@ groups:
       - record: cluster:pathfleet_port_state:max
         expr: max without (instance) (pathfleet_port_state)
 
-  # The same problems as those of `pathfleet alerts`: one alert for each cause, not for each LUN.
+  # The same alerts as pathfleet sends. The agents have applied its delays, so these rules have no `for`.
   - name: pathfleet-alerts
     rules:
       - alert: PathfleetError
-        expr: cluster:pathfleet_alert:max{severity="error"} == 1
-        for: 1m
+        expr: cluster:pathfleet_alert_reported:max{severity="error"} == 1
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.title }}"
           description: "`pathfleet alerts list` shows the effect and the fix."
       - alert: PathfleetWarning
-        expr: cluster:pathfleet_alert:max{severity="warning", id!~"unsteady:.+"} == 1
-        for: 2m
+        expr: cluster:pathfleet_alert_reported:max{severity="warning", id!~"unsteady:.+", kind!="alert-route-failing"} == 1
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.title }}"
           description: "`pathfleet alerts list` shows the effect and the fix."
       - alert: PathfleetUnsteady
-        expr: cluster:pathfleet_alert:max{severity="warning", id=~"unsteady:.+"} == 1
-        for: 10m
+        expr: cluster:pathfleet_alert_reported:max{severity="warning", id=~"unsteady:.+"} == 1
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.title }}"
           description: "Replace the cable or the transceiver before the connection fails."
       - alert: PathfleetRouteDown
-        expr: min without (instance) (pathfleet_alert_route_up) == 0
-        for: 15m
+        expr: >-
+          max without (id, kind, title) (label_replace(
+          cluster:pathfleet_alert_reported:max{kind="alert-route-failing"}, "route", "$1", "id", ".*?:route-(.+)"))
         labels:
           severity: warning
         annotations:
@@ -53,7 +53,7 @@ groups:
     rules:
       - alert: PathfleetStoreDown
         expr: max by (job) (pathfleet_store_up) == 0
-        for: 5m
+        for: 2m
         labels:
           severity: critical
         annotations:
@@ -67,6 +67,15 @@ groups:
         annotations:
           summary: "The agent at {{ $labels.instance }} does not respond"
           description: "Run `systemctl status pathfleet-agent` there."
+      - alert: PathfleetAgentTooOld
+        expr: >-
+          max by (job) (pathfleet_luns) unless max by (job) (pathfleet_series_omitted{kind="alert-reported"})
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The agents of {{ $labels.job }} are too old for these rules, so no problem is reported"
+          description: "Upgrade pathfleet on the nodes that Prometheus reads for the cluster."
       - alert: PathfleetAbsent
         expr: absent(pathfleet_build_info)
         for: 10m

@@ -5,7 +5,6 @@ scrape_configs:
   # Two nodes for the whole cluster, so that one can be down.
   - job_name: pathfleet
     scheme: https
-    metrics_path: /api2/json/metrics
     authorization:
       credentials_file: /etc/prometheus/pathfleet.token
     tls_config:
@@ -16,7 +15,6 @@ scrape_configs:
   # All other nodes, only with the metrics of their own maps.
   - job_name: pathfleet-nodes
     scheme: https
-    metrics_path: /api2/json/metrics
     params:
       cluster: ["0"]
     authorization:

@@ -12,6 +12,7 @@ from prometheus_client.parser import text_string_to_metric_families as plain_tex
 from pathfleet.api import metric_families, metrics
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.overview import RouteEntry
+from pathfleet.core.alerts.record import Alert
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.fabric.components import ArrayPort, FabricDocument, HostPort
 from pathfleet.core.fabric.document import CauseEntry
@@ -70,7 +71,7 @@ ROUTES = (RouteEntry("ops", "", only_errors=False), RouteEntry("pager", "", only
 
 
 def cluster(document: Document) -> metrics.Cluster:
-    return metrics.Cluster(document, FABRIC, (ALERT,), ROUTES)
+    return metrics.Cluster(document, FABRIC, (ALERT,), ROUTES, {ALERT.id: Alert(ALERT.title, "switch", "warning", 1)})
 
 
 def scraped(
@@ -163,6 +164,7 @@ def test_the_number_of_series_is_limited(monkeypatch: pytest.MonkeyPatch) -> Non
         ("cause",): 1,
         ("port",): 1,
         ("alert",): 0,
+        ("alert-reported",): 0,
     }
 
 
@@ -175,6 +177,12 @@ async def test_the_format_is_openmetrics_if_the_client_accepts_it() -> None:
             older = await here.get("/metrics", accept=accept)
             assert older.headers["content-type"].startswith("text/plain; version=0.0.4")
             assert list(plain_text(older.text))
+
+
+async def test_the_default_path_of_prometheus_needs_the_same_token() -> None:
+    async with site({"a": Speech({LUN1: ("optimal", 2, 2)})}) as here, here.connected(None) as stranger:
+        assert "pathfleet_lun_state" in (await here.get(f"{here.url}/metrics")).text
+        assert (await stranger.get(f"{here.url}/metrics")).status_code == 401
 
 
 async def test_the_query_selects_the_cluster_and_single_paths() -> None:

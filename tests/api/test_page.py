@@ -62,7 +62,8 @@ async def test_files_are_compressed_if_accepted(client: httpx2.AsyncClient) -> N
     "path", ["/nothing", "/assets/", "/index.html", "/sources.sha256", "/../pyproject.toml", "/assets/..%2findex.html"]
 )
 async def test_an_unknown_file_is_not_found(client: httpx2.AsyncClient, path: str) -> None:
-    assert (await client.get(path)).status_code == 404
+    response = await client.get(path)
+    assert (response.status_code, "not built" in response.text) == (404, False)
 
 
 async def test_the_web_ui_only_supports_reads(client: httpx2.AsyncClient) -> None:

@@ -12,7 +12,7 @@ from random import Random
 
 import pytest
 
-from pathfleet.core.alerts import record
+from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.system.deliver import NotDelivered
 from tests.cluster.alert_cluster import Cluster, cluster
@@ -95,3 +95,22 @@ def test_a_route_that_hangs_delays_no_other_and_is_reported_there(tmp_path: Path
             assert here.mails[-1][1] == "[cluster of node1] Resolved: Alerts do not reach the route mail"
 
     timelapse.run(story())
+
+
+def test_without_a_route_alerts_count_as_reported_at_the_times_of_their_messages(tmp_path: Path) -> None:
+    async def story(name: str) -> list[tuple[list[str], int]]:
+        (tmp_path / name).mkdir()
+        async with cluster(tmp_path / name) as here:
+            if name == "without":
+                file = await here.observer.read(routes.FILE)
+                await here.observer.swap(routes.FILE, None, file.revision)
+            found = []
+            for step in range(14):
+                here.is_broken = 0 < step < 8
+                await here.pass_time(1, step=35)
+                found.append(([*here.nodes["node1"].alerts.reported()], len(here.hooks)))
+            return found
+
+    sent, unsent = (timelapse.run(story(name)) for name in ("with", "without"))
+    assert [ids for ids, _ in unsent] == [ids for ids, _ in sent]
+    assert {(len(ids), messages) for ids, messages in sent} == {(0, 0), (1, 1), (0, 2)}

@@ -35,6 +35,8 @@ _HEADERS = {
     "referrer-policy": "no-referrer",
     "x-content-type-options": "nosniff",
 }
+#: Prometheus asks here by default, so this operation is also served without the prefix.
+_METRICS = "/metrics"
 
 
 class Resource:
@@ -110,6 +112,8 @@ def application(
     for operation in operations:
         at.setdefault(operation.path, []).append(operation)
     routes = [Route(PREFIX + path, Resource(here, service, authenticator)) for path, here in at.items()]
+    if _METRICS in at:
+        routes.append(Route(_METRICS, Resource(at[_METRICS], service, authenticator)))
 
     async def other(scope: Scope, receive: Receive, send: Send) -> None:
         if page is not None and not scope["path"].startswith(PREFIX):

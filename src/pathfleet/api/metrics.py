@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Final, TypeVar
 from weakref import WeakKeyDictionary
@@ -33,6 +33,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
 from pathfleet.core.alerts.conditions import Condition, for_rules
 from pathfleet.core.alerts.overview import RouteEntry, entries
+from pathfleet.core.alerts.record import Alert
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, State
 from pathfleet.core.paths.health import Flag, Health
@@ -51,6 +52,7 @@ LIMITS: Final = {
     "node": 1000,
     "cause": 200,
     "alert": 200,
+    "alert-reported": 200,
     "port": 2000,
     "port-io": 256,
 }
@@ -122,12 +124,14 @@ class Cluster(Struct, frozen=True):
     fabric: FabricDocument
     alerts: tuple[Condition, ...] = ()
     routes: tuple[RouteEntry, ...] = ()
+    reported: Mapping[str, Alert] = {}
 
 
 def _cluster(call: Call) -> Cluster:
     live, alerts = call.service.live, call.service.alerts
     current = for_rules(alerts.conditions.current(), time.time())
-    return Cluster(live.document(), live.fabric.document(), current, entries(alerts.record, alerts.routes))
+    routes = entries(alerts.record, alerts.routes)
+    return Cluster(live.document(), live.fabric.document(), current, routes, alerts.reported())
 
 
 def _format(accept: str) -> tuple[Callable[[Collector], bytes], str]:
@@ -275,6 +279,16 @@ class Scrape(Collector):
             "1 for each current alert that is not muted.",
             ("id", "kind", "severity", "title"),
             [((alert.id, alert.kind, alert.severity, alert.title), 1) for alert in alerts],
+        )
+        reported = sorted(cluster.reported.items(), key=lambda each: each[1].severity != "error")
+        yield gauge(
+            "pathfleet_alert_reported",
+            "1 for each alert from the time of its first message until that of its end, even without a route.",
+            ("id", "kind", "severity", "title"),
+            [
+                ((name, alert.kind, alert.severity, alert.title), 1)
+                for name, alert in self._kept("alert-reported", reported, lambda each: each[0])
+            ],
         )
         yield gauge(
             "pathfleet_alert_route_up",

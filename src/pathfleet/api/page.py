@@ -25,6 +25,7 @@ POLICY: Final = (
 )
 _INDEX: Final = "index.html"
 _IMMUTABLE: Final = "public, max-age=31536000, immutable"
+_NOT_FOUND: Final = "No such page. The web UI is at /, the API at /api2/json, and metrics are at /metrics.\n"
 _NOT_BUILT: Final = "The web UI is not built; run `uv sync`. The API is at api2/json.\n"
 
 
@@ -51,7 +52,7 @@ class Page:
             return PlainTextResponse("Use GET.\n", 405, {"allow": "GET, HEAD"})
         file = self._files.get(request.scope["path"])
         if file is None:
-            return PlainTextResponse(_NOT_BUILT, 404)
+            return PlainTextResponse(_NOT_FOUND if "/" in self._files else _NOT_BUILT, 404)
         headers = file.headers | {"vary": "accept-encoding"}
         if takes_gzip(request.headers.get("accept-encoding", "")):
             return Response(_compressed(file.content), 200, headers | {"content-encoding": "gzip"}, file.media)

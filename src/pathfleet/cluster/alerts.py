@@ -23,7 +23,7 @@ from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
-from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.record import Alert, Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import LockBusy, Malformed, PathfleetError, StoreError
 from pathfleet.store import Store, keep_aside
@@ -84,6 +84,8 @@ class Alerts:
         self._writing = asyncio.Lock()
         self.outage = Outage(store.node or "", self._tried, ask, outage_file)
         self._trouble: str | None = None
+        #: Without routes, the record that this node follows in memory once `reported` is asked for.
+        self._unsent: Record | None = None
 
     async def run(self) -> None:
         """Send alerts until cancelled."""
@@ -115,6 +117,15 @@ class Alerts:
         """Return the current alerts and the state of the routes, as of the last step."""
         return self._overview(self.record, self.routes)
 
+    def reported(self) -> Mapping[str, Alert]:
+        """Return by id the alerts that were announced and have not ended, or that would be if there were a route."""
+        self._unsent = self._unsent or Record()
+        known = self._unsent if self._is_unused() else self.record
+        return {name: each for name, each in known.alerts.items() if each.message and not each.muted}
+
+    def _is_unused(self) -> bool:
+        return not self.routes and self.record == Record()
+
     def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
         unread = None if self._live.ready else "the agent has not read the store yet"
         trouble, conditions = self._trouble or unread, self.conditions.current()
@@ -143,7 +154,9 @@ class Alerts:
             await self._read()
             self._read_at = changes
         await self.outage.back(self.record)
-        if (not self.routes and self.record == Record()) or (self._is_later and self._place()):
+        if self._unsent is not None:
+            self._unsent = follow(self._unsent, self._present()) if self._is_unused() else Record()
+        if self._is_unused() or (self._is_later and self._place()):
             return
         following = self._next()
         if following == self.record and not record.due(following, int(self._wall_clock())):
@@ -174,11 +187,15 @@ class Alerts:
             self.record = record.decode(kept.content if kept else None)
         self._revision = kept.revision if kept else None
 
-    def _next(self) -> Record:
-        """Return the record with all messages that are due now."""
+    def _present(self) -> Now:
+        """Return the current conditions, each with its start."""
         found, time_ = self.conditions.current(), int(self._wall_clock())
         self._began = {each.id: self._began.get(each.id, time_) for each in found if not each.muted}
-        now = self._now(tuple(replace(each, since=each.since or self._began.get(each.id)) for each in found))
+        return self._now(tuple(replace(each, since=each.since or self._began.get(each.id)) for each in found))
+
+    def _next(self) -> Record:
+        """Return the record with all messages that are due now."""
+        now = self._present()
         known = record.of_routes(self.outage.into(self.record), self.routes)
         for route, message in self._accepted:
             known = record.accepted(known, route, message, now.time)
