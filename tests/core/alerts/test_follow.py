@@ -237,3 +237,13 @@ def test_another_failure_does_not_restart_the_wait_of_a_port_that_comes_and_goes
     story, shaky = Story(), replace(PORT, id=f"unsteady:{PORT.id}", title="It comes and goes", delay=600)
     assert [story.at(0, shaky), story.at(240, SWITCH), story.at(90, SWITCH), story.at(1, shaky)] == [[]] * 4
     assert story.at(269, shaky) == ["It comes and goes"]
+
+
+def test_an_error_is_sent_again_for_further_guests_but_not_because_an_old_node_dropped_its_marks() -> None:
+    story, error = Story(), replace(SWITCH, severity="error", delay=0, nodes=("a",), marks=("one",))
+    assert story.at(0, error) == ["Switch 1 is down"]
+    alerts = {name: replace(each, marks=(), marked=None) for name, each in story.record.alerts.items()}
+    story.record = replace(story.record, alerts=alerts)
+    assert story.at(100, error) == []
+    assert story.at(5, replace(error, marks=("one", "two"))) == ["Switch 1 is down"]
+    assert story.at(100, error) == []

@@ -21,6 +21,7 @@ from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.users import LISTED, affected_users, without_users
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.report.examination import mark
 from pathfleet.core.report.users import GUEST
 
 #: How long a cause must last before it is reported. Errors have settled, which takes 10 to 25 s.
@@ -46,8 +47,8 @@ class Condition(Struct, frozen=True):
 
     It must last for `delay` seconds before it is reported. `settled`: only a further failure can change it.
     `by_proxmox`: notifications of Proxmox VE report each of its cells too. `evidence`: the effect without its users.
-    `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O that it is about.
-    `guests`: a sentence with all guests whose LUNs have no path, because other texts only count them.
+    `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O, or guest
+    without a path. `guests`: a sentence with all these guests, because other texts only count them.
     """
 
     id: str
@@ -73,7 +74,7 @@ class Condition(Struct, frozen=True):
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
-    """Return the conditions for the rules of Prometheus, which wait for the `delay` of each themselves."""
+    """Return the conditions for the metric `pathfleet_alert`, whether or not their delay has passed."""
     del now
     return tuple(each for each in conditions if each.settled and not each.muted)
 
@@ -148,20 +149,21 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
         whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
         for each in _lun_by_lun(whole, problem, aliases, examined) if is_of_luns else [whole]:
-            found.setdefault(each.id, replace(each, guests=_guests(each, problem, examined)))
+            found.setdefault(each.id, _with_guests(each, problem, examined))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
 
 
-def _guests(condition: Condition, problem: Problem, examined: Examined) -> str:
+def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> Condition:
     if condition.severity != "error" or not _is_of_paths(condition):
-        return ""
+        return condition
     luns = frozenset(condition.luns)
     cells = [each for each in problem.cells if each.reason == "no-path" or not problem.cause]
     known = reported_users(examined.columns[node] for node in condition.nodes if node in examined.columns)
     hit = affected_users((("no-path", node, luns.intersection(e.luns)) for e in cells for node in e.nodes), known)
     names = [f"{each.name} on {each.node}" for each in hit if each.kind == GUEST]
-    return f"Guests without a path: {listed(names, LISTED)}." if names else ""
+    text = f"Guests without a path: {listed(names, LISTED)}." if names else ""
+    return replace(condition, guests=text, marks=tuple(map(mark, names[:LISTED])))
 
 
 def _of_failed_io(whole: Condition, examined: Examined) -> Condition:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Alert
 from pathfleet.core.doctor.findings import PATHS
@@ -19,14 +21,26 @@ ENDING: Final = (
 )
 #: Further failures on the same nodes are announced at most this often.
 _REPEATED_SECONDS: Final = 300
+#: The same for all other news.
+_PAUSE: Final = 60
+
+
+def waiting(condition: Condition, alert: Alert, now: int) -> Alert:
+    """Return an announced alert with the time since which it has further failures or guests.
+
+    Release 0.3 drops the marks whenever it writes the record. Only a further node then shows that there is news.
+    """
+    if condition.marks and alert.marked is None and {*alert.nodes}.issuperset(condition.nodes):
+        return replace(alert, marks=condition.marks, marked=alert.since, waits=None)
+    return replace(alert, waits=None if {*alert.marks}.issuperset(condition.marks) else alert.waits or now)
 
 
 def due_at(condition: Condition, alert: Alert) -> int:
     """Return when the news of any condition is due."""
     if alert.waits is None:
         return alert.since + condition.delay
-    is_repeated = bool(alert.to) and {*alert.nodes}.issuperset(condition.nodes)
-    return max(alert.waits + condition.delay, (alert.marked or 0) + _REPEATED_SECONDS if is_repeated else 0)
+    is_repeated = alert.kind == IO_FAILED and bool(alert.to) and {*alert.nodes}.issuperset(condition.nodes)
+    return max(alert.waits + condition.delay, (alert.marked or 0) + (_REPEATED_SECONDS if is_repeated else _PAUSE))
 
 
 def is_told(condition: Condition, alerts: Mapping[str, Alert]) -> bool:

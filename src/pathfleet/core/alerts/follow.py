@@ -81,10 +81,9 @@ def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: 
         before = known.get(name)
         if before and before.message:
             unshown = (before.unshown or now.time) if _owed(each, before, now.routes) else None
-            waits = None if {*before.marks}.issuperset(each.marks) else before.waits or now.time
             is_eased = before.severity == "error" != each.severity and not _may_harm(before, now)
             eased = (before.eased or now.time) if is_eased else None
-            found[name] = replace(before, over=None, unshown=unshown, waits=waits, eased=eased)
+            found[name] = failed_io.waiting(each, replace(before, over=None, unshown=unshown, eased=eased), now.time)
         elif before or each.settled:
             began = before.since if before else min(now.time, each.since or now.time)
             found[name] = Alert(each.title, each.kind, each.severity, began, each.nodes)

@@ -58,9 +58,9 @@ class Alert(Struct, frozen=True, omit_defaults=True):
 
     `over`: when it was first absent. `items`: how it was announced, then the alerts that it replaced. `muted`: when
     it was muted after that. `spread`: when further nodes were last announced. `is_left`: its last announcement was
-    left to the notifications of Proxmox VE. `unshown`: since when these do not cover it. `marks`: the failures of I/O
-    that were announced, last at `marked`. `waits`: since when further ones are not. `eased`: since when an error
-    is none, although its problem goes on.
+    left to the notifications of Proxmox VE. `unshown`: since when these do not cover it. `marks`: its failures or
+    guests that were announced, last at `marked`. `waits`: since when further ones are not. `eased`: since when an
+    error is none, although its problem goes on.
     """
 
     title: str
