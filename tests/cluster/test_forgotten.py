@@ -160,7 +160,8 @@ async def test_the_command_refuses_an_agent_that_reports(tmp_path: Path, monkeyp
     assert "nothing was changed" in (await cluster.ask("store", "forget", "pve3", "--dry-run")).out
     assert (await cluster.ask("status", "--one-line")).code == 3
     assert "guests are not seen" in (await cluster.ask("store", "forget", "pve3")).out
-    assert (await cluster.ask("status", "--one-line")).code == 0
+    line = await cluster.ask("status", "--one-line")
+    assert (line.code, "pve3" in line.out.partition("not fully examined: ")[2]) == (0, True)
     assert "pathfleet does not see pve3" in (await cluster.ask("status")).out
     asked = await cluster.ask("impact", "fabric:A")
     assert (asked.code, UNSEEN in asked.out) == (3, True)

@@ -21,6 +21,7 @@ _WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
 _THRESHOLDS = {State.FAILED: ";0", State.MISSING: ";0", State.DEGRADED: "0;"}
 _WORST_FIRST = ("CRITICAL", "WARNING", "UNKNOWN", "OK")
 _SHOWN = 6
+_WITHOUT_AGENT = ("node-forgotten", "node-without-agent")
 
 
 class Verdict(Struct, frozen=True):
@@ -44,8 +45,8 @@ def verdict(document: Document, *, skip_known: bool = False) -> Verdict:
         word, texts = "UNKNOWN", ["no node has reported yet"]
     luns = f"{number(len(document.luns), 'LUN')} optimal" if document.luns else "no LUNs"
     text = "; ".join(texts) or f"{luns} on {number(len(document.nodes), 'node')}"
-    if word == "OK" and status.unexamined:
-        nodes = in_order({node for each in status.unexamined for node in each.nodes})
+    gaps = (*status.unexamined, *(each for each in status.problems if each.code in _WITHOUT_AGENT))
+    if word == "OK" and (nodes := in_order({node for each in gaps for node in each.nodes})):
         text += _safe(f"; not fully examined: {listed(nodes)}", 250)
     return Verdict(_WORDS.index(word), f"PATHFLEET {word} - {text} | {_performance(document)}")
 
