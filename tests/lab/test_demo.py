@@ -353,7 +353,7 @@ SAMPLES = {
     "path": "pve1:sda",
     "store": "store",
 }
-VALUES = {"resize": "20G", "clone": "vm2", "alua": "array1-ct0=standby", "suspend": "pve1"}
+VALUES = {"resize": "20G", "clone": "vm2", "alua": "array1-ct0=standby", "suspend": "pve1", "detach": "pve1"}
 
 
 async def test_no_fault_stops_an_agent_or_the_lab(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
