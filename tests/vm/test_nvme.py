@@ -9,6 +9,7 @@ import os
 import shlex
 import subprocess
 import time
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -67,6 +68,13 @@ def printed(guest, line):
     return json.loads(guest.run(line, check=False).stdout)
 
 
+def status_when(guest, holds):
+    deadline = time.monotonic() + 240
+    while not holds(status := printed(guest, "pathfleet status -o json")):
+        assert time.monotonic() < deadline, status["problems"]
+    return status
+
+
 @pytest.fixture(scope="module")
 def connected(installed):
     installed.run(f"{command('target', 'restore')} && systemctl start pathfleet-agent")
@@ -114,11 +122,7 @@ def test_lvm_on_a_namespace_grows_and_does_not_wait_for_a_dead_one(host):
 
 @thorough
 def test_a_mount_on_a_namespace_that_was_lost_and_connected_again_is_an_error(host, tmp_path):
-    def until(holds):
-        deadline = time.monotonic() + 240
-        while not holds(status := printed(host, "pathfleet status -o json")):
-            assert time.monotonic() < deadline, status["problems"]
-        return status
+    until = partial(status_when, host)
 
     def dead(status):
         return [each for each in status["problems"] if each["code"] == "nvme-dead-disk"]
@@ -145,6 +149,22 @@ def test_a_mount_on_a_namespace_that_was_lost_and_connected_again_is_an_error(ho
         until(lambda status: not dead(status))
     finally:
         host.run(f"umount /mnt; dmsetup remove volume; {command('restore')}; wipefs -a {mounted}", check=False)
+
+
+@thorough
+def test_a_namespace_on_demand_is_missing_only_while_it_is_open(host):
+    def states(status):
+        return [lun["cluster-state"] for lun in status["luns"] if lun["wwid"].startswith("uuid.")]
+
+    host.run("pathfleet fabric on-demand cluster && udevadm settle")
+    try:
+        host.run(f"dmsetup create volume --table '0 2048 linear /dev/disk/by-id/nvme-{WWID} 0'")
+        host.run(command(*both("host {} delete_controller 1")))
+        status_when(host, lambda status: states(status)[:1] == ["missing"] and "optimal" not in states(status))
+        host.run("dmsetup remove volume")
+        status_when(host, lambda status: not states(status) and not status["causes"])
+    finally:
+        host.run("dmsetup remove volume; pathfleet fabric on-demand cluster --undo", check=False)
 
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=() if name == "port-off" else thorough) for name in STATES])

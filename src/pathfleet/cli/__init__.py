@@ -47,7 +47,7 @@ COMMANDS = {
         "config": "Show, check and change the multipath configuration.",
         "accept": "Accept a problem that you know, until it gets worse.",
         "baseline": "Show or accept the LUNs and paths expected on a node.",
-        "fabric": "Set fabric letters, join arrays, or mark a part as replaced.",
+        "fabric": "Set fabric letters, join arrays, or declare LUNs on demand.",
         "name": "Name the cluster, fabrics, switches, arrays and ports.",
         "maintenance": "Announce work on a part, and wait until its paths are back.",
     },
