@@ -92,7 +92,7 @@ class NvmeSource:
     def _dead(self, reading: Reading) -> dict[str, str]:
         """Return the lost namespaces that may still be open, each with its last disk."""
         present = {each.uuid: each.sysfs for each in reading.namespaces}
-        taken, lost, (_, is_new_boot) = {*present.values()} - {""}, self.known.lost, self.known.boot
+        taken, lost, (_, is_new_boot) = {"", *present.values()}, self.known.lost, self.known.boot
         # the kernel gives the name of a disk to another one only after it was closed
         dead = {wwid: name for wwid, name in self._disks.items() if wwid in lost and name not in taken}
         earlier = () if is_new_boot else lost.keys() - self._seen
