@@ -5,15 +5,31 @@ import json
 
 import pytest
 
+from pathfleet.cluster import config
 from pathfleet.cluster.config_import import node_files
 from pathfleet.core.config import blacklist, retired
 from pathfleet.core.config.syntax import parse
+from pathfleet.store import open_store
 from tests.truth.admin import rehearse
-from tests.truth.test_remedies import SAN, configures
+from tests.truth.test_remedies import SAN
 
 
 def mapped(admin):
     return [name for name, node in admin.demo.san.nodes.items() if admin.wwid("spare") in node.kernel.maps]
+
+
+async def configures(admin, *lines):
+    """Change the configuration, and wait until each node has verified it."""
+    for line in lines:
+        await admin.types(f"config {line} --no-canary --yes")
+    async with open_store(f"sqlite://{admin.directory}/store/cluster.db") as store:
+        wanted = (await config.read(store)).wanted_digest
+        for _ in range(60):
+            values = (await store.all_values()).values()
+            if all(json.loads(each.get("multipath-apply", "{}")).get("digest") == wanted for each in values):
+                return
+            await asyncio.sleep(2)
+    pytest.fail(f"not applied: {lines}")
 
 
 async def is_ok(admin):
@@ -42,7 +58,6 @@ def test_a_retired_lun_gets_no_map_until_it_is_allowed_again(policy):
             await configures(admin, f"lun add {lun}", f"set find-multipaths={policy}")
         assert "remark" not in (await admin.types(f"storage retire {lun} --yes")).out
         assert "it was retired on pve1, pve2" in (await admin.types("storage rescan")).out
-        await asyncio.sleep(60)
         await admin.breaks("pve2", wait=2)
         await admin.repairs("pve2", wait=10)
         await is_ok(admin)
@@ -51,8 +66,8 @@ def test_a_retired_lun_gets_no_map_until_it_is_allowed_again(policy):
         await is_ok(admin)
         assert mapped(admin) == []
         await configures(admin, f"lun add {lun}")
+        await admin.until(lambda _: mapped(admin) == ["pve1", "pve2"])
         await is_ok(admin)
-        assert mapped(admin) == ["pve1", "pve2"]
         assert not (root / "conf.d" / retired.FILE).exists()
 
     rehearse(SAN, work)
@@ -72,6 +87,20 @@ def test_a_lun_leaves_one_node_and_returns():
         await configures(admin, f"lun set {lun} nodes=pve1,pve2")
         await admin.until(lambda _: mapped(admin) == ["pve1", "pve2"])
         await is_ok(admin)
+
+    rehearse(SAN, work)
+
+
+def test_a_lun_on_demand_gets_a_map_again_after_its_leftover_was_removed():
+    async def work(admin):
+        await configures(admin, f"lun add {admin.wwid('spare')}")
+        await admin.types("fabric on-demand cluster")
+        assert (await admin.problem("leftover-map"))["advice"]
+        await admin.types(f"storage retire {admin.wwid('spare')} --node pve2 --yes")
+        assert mapped(admin) == ["pve1"]
+        await is_ok(admin)
+        await admin.types("storage rescan")
+        await admin.until(lambda _: mapped(admin) == ["pve1", "pve2"])
 
     rehearse(SAN, work)
 

@@ -161,6 +161,11 @@ async def _lun_unmapped_from_one_node(admin):
     await admin.breaks("spare", "unmap", "pve2")
 
 
+@case("leftover-map", "storage retire")
+async def _unused_lun_on_demand(admin):
+    await admin.types("fabric on-demand cluster")
+
+
 @case("stale-disks", "storage retire")
 async def _rescan_before_unmapping(admin):
     await admin.types(f"storage retire {admin.wwid('spare')} --yes")

@@ -106,15 +106,18 @@ def _growing(having: Mapping[str, MapUse], leader: str | None) -> Iterator[Step]
 
 
 def _retiring(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool) -> Iterator[Step]:
-    if by_proxmox and not scope.keeping:
+    if by_proxmox and not (scope.keeping or scope.leaves_entry):
         yield Step(None, "remove the entry of Proxmox VE, and wait until all nodes have applied that")
     for node, use in uses.items():
         if use.device is not None:
             yield Step(node, f"flush map {use.device} with {count(len(use.paths), 'path')}")
     for node in scope.where:
         yield Step(node, "delete the path devices of the LUN")
-    if scope.keeping:
+    if scope.keeping and not scope.leaves_entry:
         yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
-    else:
+    elif not scope.leaves_entry:
         yield Step(None, "remove the LUN from the allowlist")
     yield Step(None, f"stop expecting the LUN on {', '.join(scope.where) if scope.keeping else 'all nodes'}")
+    for node in scope.where:
+        if node not in scope.on_demand:
+            yield Step(node, "give the LUN no map until it is allowed again")

@@ -7,6 +7,7 @@ entry changes first.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from shlex import quote
 from typing import Final
@@ -46,11 +47,16 @@ class Retired(Struct, frozen=True, rename="kebab"):
 
 
 class Scope(Struct, frozen=True):
-    """The nodes `where` a LUN leaves, and those `without` which it does. `keeping`: others that have or need it."""
+    """The nodes `where` a LUN leaves, and those `without` which it does. `keeping`: others that have or need it.
+
+    `on_demand`: the nodes to which a plug-in may attach it again. `leaves_entry`: the allowlist does not change.
+    """
 
     where: tuple[str, ...]
     without: tuple[str, ...] = ()
     keeping: tuple[str, ...] = ()
+    on_demand: frozenset[str] = frozenset()
+    leaves_entry: bool = False
 
     def includes(self, nodes: Collection[str] | None) -> bool:
         """Return whether the LUN leaves any of these nodes. None stands for all."""
@@ -63,18 +69,25 @@ _EVERYWHERE: Final = Scope(())
 async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), only: Collection[str] = ()) -> Scope:
     """Return the nodes of a retirement: `only` these, or else all. Raises Unfit, StoreError."""
     everyone = await names(store, without)
+    view = await live.look(store)
+    examined = view.view.examined(time.time())
+    # without a map, the array of the LUN is unknown
+    mapless = {node for node, each in view.columns.items() if examined.notes.on_demand and wwid not in each.maps}
+    on_demand = frozenset(node for node in everyone if examined.is_on_demand(node, wwid))
+    unsure = mapless if wwid not in examined.expectations else set()
     if not only:
-        return Scope(tuple(everyone), tuple(without))
+        return Scope(tuple(everyone), tuple(without), on_demand=on_demand | unsure)
     chosen = {typed.node(name, everyone) for name in only}
     if strangers := sorted(chosen.difference(everyone)):
         raise Unfit({"nodes": f"node {strangers[0]!r} does not exist or is left out; nodes: {', '.join(everyone)}"})
-    view, members = await live.look(store), (await store.members()).nodes
+    members = (await store.members()).nodes
     entry = view.files.configuration.wwids.get(wwid, {})
     others = {node: view.columns.get(node) for node in members.keys() - chosen}
     keeping = {node for node, each in others.items() if not each or each.doubt or wwid in {*each.maps, *each.had}}
     if "nodes" in entry:
         keeping = ({*entry["nodes"].split(",")} - chosen) or keeping
-    return Scope(tuple(typed.in_order(chosen)), keeping=tuple(typed.in_order(keeping)))
+    where, on_demand = tuple(typed.in_order(chosen)), on_demand | unsure
+    return Scope(where, (), tuple(typed.in_order(keeping)), on_demand, leaves_entry=chosen <= on_demand)
 
 
 async def retire(
@@ -111,13 +124,13 @@ async def _remove(
     for node, use in uses.items():
         tell(Step(node, "does not use the LUN" if use.device else "has no map of the LUN"))
     view = await live.look(store)
-    was_allowed = by_proxmox and await _unlist(store, nodes, wwid, scope, tell)
+    was_allowed = by_proxmox and not scope.leaves_entry and await _unlist(store, nodes, wwid, scope, tell)
     paths = await _flush(nodes, wwid, [node for node, use in uses.items() if use.device], tell)
     retired = await _delete(nodes, wwid, where, paths, tell)
     # Late, because each node then reconfigures, and multipathd would create new maps of remaining paths.
-    if not by_proxmox:
+    if not (by_proxmox or scope.leaves_entry):
         was_allowed = await _disallow(store, wwid, scope, tell)
-    elif not scope.keeping:
+    elif not (scope.keeping or scope.leaves_entry):
         await _forget(nodes, wwid, where, tell)
     was_expected, remarks = await _expect_no_more(nodes, wwid, where, tell)
     # a misspelled WWID must not be blacklisted, but a node that was down may have nothing left of a real one
@@ -127,7 +140,8 @@ async def _remove(
         raise NotFound(f"nothing to retire: LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
     remarks += (f"node {node}: when it is back, {_AGAIN.format(quote(wwid), quote(node))}" for node in scope.without)
     if not any(wwid in each.nvme.had for each in view.columns.values()):
-        remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, where, tell)
+        for_good = [node for node in where if node not in scope.on_demand]
+        remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
     served = tuple(node for node, use in uses.items() if use.usable or (use.paths and not use.device))
     return replace(retired, remarks=(*retired.remarks, *remarks), served=served)
 

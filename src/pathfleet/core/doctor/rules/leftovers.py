@@ -7,7 +7,31 @@ from collections.abc import Iterator
 
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
 from pathfleet.core.facts import Disk
+from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
+
+
+@rule(
+    "leftover-map",
+    "warning",
+    "The LUN comes on demand, and no guest, mount or volume group uses its map. A plug-in may have left it behind. It "
+    "fails when the array unmaps the LUN.",
+    "Unless a workload is starting or opens the map itself, run `pathfleet storage retire WWID --node NODE`.",
+    title="{luns} {have} an unused map on {nodes}",
+    action="remove the map",
+    is_advice=True,
+    needs=("cluster",),
+)
+def leftover_map(examined: Examined) -> Iterator[Match]:
+    known = reported_users(examined.columns.values()) if examined.notes.on_demand else {}
+    for node, users in known.items():
+        if users.unseen or users.cut:
+            continue
+        maps = examined.columns[node].dm.maps
+        for wwid in sorted(set(maps).difference(*(each.luns for each in users.users))):
+            # one without a path is `luns-failed`
+            if maps[wwid].paths_active and examined.is_on_demand(node, wwid):
+                yield Match("lun", wwid, f"no known user on {shortened(node, 100)}", (node,), detail="no known user")
 
 
 @rule(
