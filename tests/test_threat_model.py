@@ -42,7 +42,8 @@ ATTACKS: dict[str, tuple[Callable[..., Any], ...]] = {
     ),
     "Agent's user: tasks for the executor": (
         test_service.test_the_agents_user_destroys_no_volume_since_it_may_be_in_use_on_another_node,
-        test_service.test_a_map_in_use_or_without_a_path_is_not_flushed,
+        test_service.test_an_open_map_is_not_flushed,
+        test_service.test_a_lun_with_a_map_is_not_blacklisted,
         test_service.test_no_group_is_made_on_data,
         test_service.test_a_user_who_floods_the_executor_leaves_descriptors_and_log_to_others,
         test_service.test_root_waits_for_at_most_one_task_of_another_user,

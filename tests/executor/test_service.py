@@ -213,6 +213,11 @@ async def test_an_open_map_is_not_flushed(host: Host) -> None:
     assert not [question for question in host.daemon.questions if question.startswith("del")]
 
 
+async def test_a_lun_with_a_map_is_not_blacklisted(host: Host) -> None:
+    with pytest.raises(Busy, match="has a map"):
+        await host.executor.do(tasks.KeepRetired(WWID, forget=True))
+
+
 @pytest.mark.parametrize("answer", ["fail\nmap or partition in use\n", "ok\n"])
 async def test_a_map_that_multipathd_keeps_is_not_flushed(host: Host, answer: str) -> None:
     host.answers(f"del map {WWID}", answer)

@@ -122,10 +122,10 @@ class Executor:
         return replace(found, luns=luns, warnings=await self._strays())
 
     async def _keep_retired(self, task: tasks.KeepRetired) -> tasks.Paths:
-        if self._retired is None:
-            raise Refused("this executor does not change the files of multipathd")
         if (await self._maps.use(task.wwid)).device is not None:
             raise Busy(f"LUN {task.wwid} has a map; flush it first")
+        if self._retired is None:
+            raise Refused("this executor does not change the files of multipathd")
         return tasks.Paths((), await self._retired.add(task.wwid, forget=task.forget))
 
     async def _strays(self) -> tuple[str, ...]:

@@ -209,12 +209,13 @@ class DeletePaths(LunTask[Paths], frozen=True, tag="delete-paths"):
     paths: Annotated[tuple[PathSeen, ...], Meta(max_length=1024)] = ()
 
 
-class KeepRetired(LunTask[Paths], frozen=True, tag="keep-retired"):
+class KeepRetired(Task[Paths], frozen=True, tag="keep-retired"):
     """Give a LUN without a map none until the allowlist has it for this node. Remarks tell why it can still get one.
 
     `forget`: also remove it from the node's wwids file.
     """
 
+    wwid: Wwid
     forget: bool = False
 
 
