@@ -45,9 +45,10 @@ def verdict(document: Document, *, skip_known: bool = False) -> Verdict:
         word, texts = "UNKNOWN", ["no node has reported yet"]
     luns = f"{number(len(document.luns), 'LUN')} optimal" if document.luns else "no LUNs"
     text = "; ".join(texts) or f"{luns} on {number(len(document.nodes), 'node')}"
-    gaps = (*status.unexamined, *(each for each in status.problems if each.code in _WITHOUT_AGENT))
-    if word == "OK" and (nodes := in_order({node for each in gaps for node in each.nodes})):
-        text += _safe(f"; not fully examined: {listed(nodes)}", 250)
+    unseen = {node for each in status.unexamined for node in each.nodes}
+    unseen.update(*(each.nodes for each in status.problems if each.code in _WITHOUT_AGENT))
+    if word == "OK" and unseen:
+        text += _safe(f"; not fully examined: {listed(in_order(unseen))}", 250)
     return Verdict(_WORDS.index(word), f"PATHFLEET {word} - {text} | {_performance(document)}")
 
 
