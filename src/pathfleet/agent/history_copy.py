@@ -5,10 +5,9 @@ from __future__ import annotations
 from sqlite3 import Connection
 from typing import Final
 
-import msgspec
-
 from pathfleet.agent import history_tables as tables
 from pathfleet.core.history import Change, CopiedEntry, Copy, Present
+from pathfleet.decoding import decoded
 
 #: A page ends with the second in which its entries reach this number of names.
 _NAMES: Final = 50_000
@@ -26,8 +25,8 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
     for time, change, concerned in tables.after(db, after):
         if count >= _NAMES and time > entries[-1].time:
             return Copy(entries[-1].time, entries)
-        about = [[texts[name] for name in names] for names in msgspec.json.decode(concerned, type=list[list[int]])]
-        entries.append(CopiedEntry(time, msgspec.json.decode(change, type=Change), about))
+        about = [[texts[name] for name in names] for names in decoded(concerned, list[list[int]])]
+        entries.append(CopiedEntry(time, decoded(change, Change), about))
         count += 1 + sum(map(len, about))
     nodes: dict[tuple[bytes, str], list[str]] = {}
     for node, facts, luns in db.execute("SELECT node, facts, group_concat(lun) FROM present GROUP BY node, facts"):

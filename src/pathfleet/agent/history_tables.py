@@ -15,6 +15,7 @@ from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.slow import SLOW
 from pathfleet.core.history import Change, Entry, Point, Query, completed, grouped, lun_changes, node_changes, steps
+from pathfleet.decoding import decoded
 
 VERSION: Final = 1
 SCHEMA: Final = (
@@ -91,7 +92,7 @@ def jump(db: Connection, now: int, seconds: int) -> None:
         ahead = db.execute("SELECT * FROM entry WHERE id >= ? ORDER BY id", (leap,)).fetchall()
         _delete(db, [(number, concerned) for number, _, concerned in ahead])
         for number, change, concerned in ahead:
-            _insert(db, min((number >> _NUMBERS) + seconds, now), msgspec.json.decode(change, type=Change), concerned)
+            _insert(db, min((number >> _NUMBERS) + seconds, now), decoded(change, Change), concerned)
     way, marks = ("ahead", (_GAP, _LEAP)) if seconds > 0 else ("back", (_GAP,))
     add(Ids(db), now, Change("gap", f"the clock of this node jumped {duration(abs(seconds))} {way}"), (), (), marks)
     alive(db, now)
@@ -187,7 +188,7 @@ def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) ->
 def record_causes(db: Connection, now: int, causes: Iterable[CauseEntry], end_of: Callable[[str], int | None]) -> None:
     """Record the causes that began or ended. `end_of` returns when a former cause ended, None if it may go on."""
     query = "SELECT text, facts FROM present JOIN name ON id = lun WHERE node = 0"
-    known = {name: msgspec.json.decode(facts, type=Change) for name, facts in db.execute(query).fetchall()}
+    known = {name: decoded(facts, Change) for name, facts in db.execute(query).fetchall()}
     ids = Ids(db)
     for cause in causes:
         before = known.pop(cause.id, None)
@@ -226,7 +227,7 @@ def _insert(db: Connection, time: int, change: Change, concerned: str) -> None:
 
 
 def _ids_in(concerned: str) -> set[int]:
-    return {name for names in msgspec.json.decode(concerned, type=list[list[int]]) for name in names}
+    return {name for names in decoded(concerned, list[list[int]]) for name in names}
 
 
 def trim(db: Connection, now: int, *, size_limit: int) -> None:
@@ -287,8 +288,8 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
     ids, same = Ids(db), dict[object, list[_Row]]()
     asked = {ids.get_known(name) for name in query.names}
     for number, text, concerned in rows:
-        nodes, luns, *_ = (_only(asked, names) for names in msgspec.json.decode(concerned, type=list[list[int]]))
-        change = msgspec.json.decode(text, type=Change)
+        nodes, luns, *_ = (_only(asked, names) for names in decoded(concerned, list[list[int]]))
+        change = decoded(text, Change)
         # paths of one failure can be lost in several steps, each with other LUNs
         is_step = change.kind == "lun" and change.before != change.after
         key = (change.before, change.after, tuple(nodes)) if is_step else (text, concerned)

@@ -13,6 +13,7 @@ from urllib.parse import quote, urlencode
 import msgspec
 from msgspec import Struct
 
+from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, Unreachable
 
 T = TypeVar("T")
@@ -101,8 +102,8 @@ class Agent(Struct, frozen=True):
             raise Unreachable(f"cannot reach {self.name}: {why}; {remedy}") from error
         try:
             if status != 200:
-                return status, msgspec.json.decode(body, type=Failure)
-            reply: Any = msgspec.json.decode(body, type=_Reply[kind], strict=False)  # type: ignore[valid-type]
+                return status, decoded(body, Failure)
+            reply: Any = decoded(body, _Reply[kind], strict=False)  # type: ignore[valid-type]
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise Malformed(f"{self.name} returned invalid data (status {status}): {error}") from error
         return status, reply.data

@@ -40,6 +40,7 @@ from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.listing import Answer, MapRow, PathRow
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.view import Status
+from pathfleet.decoding import decoded
 
 T = TypeVar("T")
 
@@ -88,7 +89,7 @@ async def metrics(call: Call, query: MetricsQuery) -> Response:
         # without a holder there are none: if every scraped node read all reports, the store would fail
         with suppress(msgspec.DecodeError, KeyError):
             content = await relay.get(PREFIX + of_cluster.path, call.principal)
-            relayed = msgspec.json.decode(content or b"", type=dict[str, Families])["data"]
+            relayed = decoded(content or b"", dict[str, Families])["data"]
     scrape = Scrape(
         call.service.maps(),
         _cluster(call) if query.cluster and live.ready and not rests else None,

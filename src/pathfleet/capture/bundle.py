@@ -18,6 +18,7 @@ from pathfleet._version import __version__
 from pathfleet.capture.model import CAPTURES_LIMIT, OBJECTS_LIMIT, SIZE_LIMIT, Capture, paths
 from pathfleet.core.paths.maps import PathGroup
 from pathfleet.core.paths.nvme import NvmePath
+from pathfleet.decoding import decoded
 from pathfleet.errors import CannotTell, PathfleetError
 
 START: Final = b'{"pathfleet-bundle":'
@@ -64,7 +65,7 @@ def read(first: bytes, stream: io.BufferedIOBase) -> Iterator[Capture]:
     """Yield the captures after the `first` line. Raises CannotTell and errors of the stream."""
     number, size = 1, 0
     try:
-        head = msgspec.json.decode(first, type=_Head)
+        head = decoded(first, _Head)
         if head.pathfleet_bundle != VERSION:
             raise CannotTell(f"the bundle has version {head.pathfleet_bundle}; upgrade pathfleet to read it")
         if not 0 < head.captures <= CAPTURES_LIMIT:
@@ -74,7 +75,7 @@ def read(first: bytes, stream: io.BufferedIOBase) -> Iterator[Capture]:
             number, size = number + 1, size + len(line)
             if why := _excess(line, size):
                 raise CannotTell(why)
-            yield _typed(msgspec.json.decode(line, type=Capture))
+            yield _typed(decoded(line, Capture))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise CannotTell(f"line {number}: the bundle is cut off or damaged: {error}") from error
     if stream.read(1024).strip():

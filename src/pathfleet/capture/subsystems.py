@@ -13,6 +13,7 @@ from pathfleet.capture.model import OBJECTS_LIMIT, Output, paths
 from pathfleet.capture.tree import Tree
 from pathfleet.core.paths import nvme
 from pathfleet.core.paths.maps import Map
+from pathfleet.decoding import decoded
 from pathfleet.errors import CannotTell
 
 #: The list names no namespaces, so a subsystem stands for them. Its WWID is this and its NQN.
@@ -70,7 +71,7 @@ def _has_namespaces(controller: str, tree: Tree) -> bool:
 def _json(output: Output) -> list[_Host]:
     text = output.text.strip()
     try:
-        return msgspec.json.decode(text if text[0] == "[" else f"[{text}]", type=list[_Host])
+        return decoded(text if text[0] == "[" else f"[{text}]", list[_Host])
     except (msgspec.DecodeError, RecursionError) as error:
         raise CannotTell(output.at(output.line, f"the JSON of `nvme list-subsys` is invalid: {error}")) from error
 

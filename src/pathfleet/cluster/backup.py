@@ -15,6 +15,7 @@ from pathfleet.cluster import proxmox, store_files
 from pathfleet.core.config import configuration, record
 from pathfleet.core.fabric import notes
 from pathfleet.core.wire import Time
+from pathfleet.decoding import decoded
 from pathfleet.errors import Busy, Malformed
 from pathfleet.store import Store
 
@@ -90,10 +91,10 @@ def encode(backup: Backup) -> bytes:
 def decode(text: str, name: str) -> Backup:
     """Return the backup in the file `name`. Raises Malformed."""
     try:
-        version = msgspec.json.decode(text, type=_Head).version
+        version = decoded(text, _Head).version
         if version > VERSION:
             raise Malformed(f"{name} is a backup of version {version}, which needs a later release; upgrade pathfleet")
-        backup = msgspec.json.decode(text, type=Backup)
+        backup = decoded(text, Backup)
     except (msgspec.DecodeError, RecursionError) as error:
         raise Malformed(f"{name} is damaged, or not a file of `pathfleet store backup`: {error}") from error
     if backup.sha256 != _checksum(backup):

@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from pathfleet.cluster.etcd_members import Cluster, Member, at
 from pathfleet.cluster.join_token import CLIENT
+from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError
 from pathfleet.store.etcd_url import PREFIX, Address, parse
 from pathfleet.system import certificates
@@ -73,7 +74,7 @@ class Machine(Struct, frozen=True):
     def record(self) -> Record | None:
         """Return the record, or None if this node is not a member. Raises StoreError."""
         try:
-            return msgspec.json.decode((self.directory / "node.json").read_bytes(), type=Record)
+            return decoded((self.directory / "node.json").read_bytes(), Record)
         except FileNotFoundError:
             return None
         except (OSError, msgspec.DecodeError) as error:

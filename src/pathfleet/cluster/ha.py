@@ -14,6 +14,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from pathfleet.decoding import decoded
 from pathfleet.store import Store
 
 _RESOURCES: Final = "ha/resources.cfg"
@@ -55,7 +56,7 @@ async def _held(store: Store, components: Iterable[str]) -> dict[str, bool | Non
         return {}
     status = await store.read(_STATUS)
     try:
-        requests = msgspec.json.decode(status.content if status else b"{}", type=_Status, strict=False).node_request
+        requests = decoded(status.content if status else b"{}", _Status, strict=False).node_request
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return dict.fromkeys(nodes)
     return {node: bool(requests.get(node, _Request()).maintenance) for node in nodes}

@@ -8,13 +8,13 @@ from __future__ import annotations
 import re
 from typing import Any
 
-import msgspec
 from msgspec import Raw, Struct
 from msgspec.structs import astuple, replace
 
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.paths.nvme import SubsystemFacts
 from pathfleet.core.wire import Bytes, Count, Time
+from pathfleet.decoding import decoded
 
 
 class Holder(Struct, frozen=True, rename="kebab"):
@@ -177,9 +177,9 @@ def decode(document: bytes | Raw) -> NodeFacts:
 
     Decodes one disk after the other and shares their texts, because a process keeps most memory that it once needed.
     """
-    pieces, decoder = msgspec.json.decode(document, type=_Pieces), msgspec.json.Decoder(Disk)
+    pieces = decoded(document, _Pieces)
     pool: dict[Any, Any] = {}
-    fields = map(astuple, map(decoder.decode, pieces.disks or ()))
+    fields = (astuple(decoded(each, Disk)) for each in pieces.disks or ())
     disks = tuple(Disk(*(pool.setdefault(value, value) for value in each)) for each in fields)
     return replace(NodeFacts(*astuple(pieces)), disks=None if pieces.disks is None else disks)
 

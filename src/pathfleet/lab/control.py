@@ -14,6 +14,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.core import typed
+from pathfleet.decoding import decoded
 from pathfleet.errors import PathfleetError, SettingsError
 from pathfleet.lab import timeline
 from pathfleet.lab.faults import inflict, relieve
@@ -81,7 +82,7 @@ class Control:
     def answer(self, line: bytes) -> Answer:
         """Return the answer to a line. An invalid question gets an error, not an exception."""
         try:
-            return self.do(msgspec.json.decode(line, type=Question))
+            return self.do(decoded(line, Question))
         except (PathfleetError, ValueError, RecursionError) as error:
             return Answer(error=str(error))
 
@@ -137,7 +138,7 @@ def ask(address: Path, question: Question) -> Answer:
                 raise SettingsError(f"the lab at {address} belongs to user {user}; name your own with --directory")
             connection.sendall(line)
             with connection.makefile("rb") as reader:
-                answer = msgspec.json.decode(reader.readline(), type=Answer)
+                answer = decoded(reader.readline(), Answer)
     except (OSError, msgspec.DecodeError) as error:
         raise SettingsError(
             f"no lab responds at {address} ({error}); start one with `pathfleet demo`, or name it with --directory"

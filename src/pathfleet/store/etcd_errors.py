@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Final
 
 import httpx2
-import msgspec
 from msgspec import Struct
 
+from pathfleet.decoding import decoded
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store.etcd_url import Address
 
@@ -72,7 +72,7 @@ def unreadable(address: Address, what: str, file: Path | None, error: Exception)
 def refusal(address: Address, status: int, content: bytes | bytearray) -> Exception:
     """Return the error for a response other than 200."""
     try:
-        error = msgspec.json.decode(content, type=_Error)
+        error = decoded(content, _Error)
     except ValueError:
         return Trouble(no_gateway(status, content), rounds=1 if status < 500 else math.inf)
     text = f"{error.message[:200]!r}"

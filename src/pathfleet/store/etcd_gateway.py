@@ -19,6 +19,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet import saved
+from pathfleet.decoding import decoded
 from pathfleet.errors import StoreError, StoreUnavailable
 from pathfleet.store.etcd_errors import (
     CONNECTION_ERRORS,
@@ -216,10 +217,10 @@ class Gateway:
                     continue
                 *lines, rest = rest.split(b"\n")
                 for line in filter(None, lines):
-                    piece = msgspec.json.decode(line, type=_Line)
+                    piece = decoded(line, _Line)
                     if piece.error is not None:
                         raise Trouble(f"{piece.error.message[:200]!r}")  # noqa: TRY301
-                    yield msgspec.json.decode(piece.result, type=kind, strict=False)
+                    yield decoded(piece.result, kind, strict=False)
         except Trouble as error:
             trouble = error
         except CONNECTION_ERRORS as error:
@@ -280,7 +281,7 @@ class Gateway:
         if response.status_code != 200:
             raise refusal(self._address, response.status_code, answer)
         try:
-            return msgspec.json.decode(answer, type=kind, strict=False)
+            return decoded(answer, kind, strict=False)
         except ValueError as error:
             raise Trouble(no_gateway(200, answer), rounds=1) from error
 

@@ -14,6 +14,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
+from pathfleet.decoding import decoded
 from pathfleet.errors import LockBusy, StoreError
 from pathfleet.store import within_lease
 from pathfleet.store.etcd_errors import FAILED_PRECONDITION, EtcdRefused
@@ -171,7 +172,7 @@ class Locks:
 
 def _who(holder: KeyValue) -> _Holder:
     try:
-        return msgspec.json.decode(holder.value, type=_Holder)
+        return decoded(holder.value, _Holder)
     except ValueError:
         return _Holder()
 

@@ -16,6 +16,7 @@ from msgspec import Struct
 
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import Route
+from pathfleet.decoding import decoded
 from pathfleet.errors import Refused
 from pathfleet.system.program import NotDone, ended
 
@@ -60,7 +61,7 @@ async def deliver(route: Route, message: Message | None, *, deadline_seconds: fl
             environment=_environment(),
             given=msgspec.json.encode(Letter(route.url, message)),
         )
-        result = msgspec.json.decode(done.out, type=Result)
+        result = decoded(done.out, Result)
     except NotDone:
         raise NotDelivered(f"the service did not respond within {deadline_seconds:g} s") from None
     except msgspec.DecodeError:  # the output of the child can contain the URL

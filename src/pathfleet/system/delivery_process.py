@@ -22,6 +22,7 @@ import msgspec
 
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import LOCAL_ROOT
+from pathfleet.decoding import decoded
 from pathfleet.system.deliver import Letter, Result
 
 if TYPE_CHECKING:
@@ -33,7 +34,7 @@ _REASON_LIMIT: Final = 300
 
 def main() -> None:
     """Deliver the letter on the standard input, and write the result to the standard output."""
-    letter = msgspec.json.decode(sys.stdin.buffer.read(), type=Letter)
+    letter = decoded(sys.stdin.buffer.read(), Letter)
     sys.stdout.buffer.write(msgspec.json.encode(Result(delivered(letter))))
 
 

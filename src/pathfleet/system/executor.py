@@ -14,6 +14,7 @@ from pathfleet.core import facts
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.messages import Reply
 from pathfleet.core.storage.tasks import Task
+from pathfleet.decoding import decoded
 from pathfleet.errors import Malformed, Unreachable
 from pathfleet.system.unix_socket import peer_user
 
@@ -41,10 +42,10 @@ class Executor:
         document = await self._document(task)
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             # directly, because the facts of many disks take megabytes as dictionaries
-            if (reply := msgspec.json.decode(document, type=_Unread)).error is None:
+            if (reply := decoded(document, _Unread)).error is None:
                 if task.result() is facts.NodeFacts:
                     return cast("R", facts.decode(reply.answer))
-                return msgspec.json.decode(reply.answer, type=task.result(), strict=False)
+                return decoded(reply.answer, task.result(), strict=False)
         return messages.answer_in(self._reply(document), task, None)
 
     async def ask(self, task: Task[Any]) -> Reply:
@@ -69,7 +70,7 @@ class Executor:
 
     def _reply(self, document: bytes) -> Reply:
         try:
-            return msgspec.json.decode(document, type=Reply)
+            return decoded(document, Reply)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise Malformed(f"invalid reply from the executor at {self._socket}: {error}") from error
 

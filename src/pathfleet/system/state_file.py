@@ -14,6 +14,7 @@ from typing import Final, Generic, TypeVar
 
 import msgspec
 
+from pathfleet.decoding import decoded
 from pathfleet.errors import SettingsError
 from pathfleet.system.disk import Directory, Disk, DiskTrouble
 from pathfleet.system.waiting import waited
@@ -75,7 +76,7 @@ class StateFile(Generic[T]):
     def _read(self, directory: Directory) -> T | None:
         try:
             text = directory.read(self._path.name)
-            return None if text is None else msgspec.json.decode(text, type=self._kind)
+            return None if text is None else decoded(text, self._kind)
         except DiskTrouble as error:
             raise SettingsError(str(error)) from error
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

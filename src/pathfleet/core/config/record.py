@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, proxmox
 from pathfleet.core.wire import Time
+from pathfleet.decoding import decoded
 from pathfleet.errors import Refused
 from pathfleet.stored import Form
 
@@ -124,7 +125,7 @@ def salvaged(content: bytes) -> Record:
     found: dict[int, Change] = {}
     for entry in _ENTRY.findall(content):
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            change = msgspec.json.decode(entry, type=Change)
+            change = decoded(entry, Change)
             found[change.id] = change
     return Record(tuple(found[number] for number in sorted(found)))
 

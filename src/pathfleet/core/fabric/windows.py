@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.outage_log import KEPT_SECONDS
 from pathfleet.core.wire import Time
+from pathfleet.decoding import decoded
 from pathfleet.errors import ValueTooBig
 from pathfleet.stored import Form
 
@@ -86,7 +87,7 @@ class _File(Struct, frozen=True):
 
 
 def _decoded(content: bytes) -> tuple[Window, ...]:
-    found = msgspec.json.decode(content, type=_File).windows
+    found = decoded(content, _File).windows
     return _unpacked(found) if isinstance(found, bytes) else found
 
 
@@ -102,7 +103,7 @@ def decode(content: bytes | None, *, to_change: bool = False) -> tuple[Window, .
 
 def _unpacked(packed: bytes) -> tuple[Window, ...]:
     text = lzma.LZMADecompressor(lzma.FORMAT_XZ, _JSON_LIMIT).decompress(packed, _JSON_LIMIT)
-    return msgspec.json.decode(text, type=tuple[Window, ...])
+    return decoded(text, tuple[Window, ...])
 
 
 def encode(windows: Iterable[Window], now: float) -> bytes:
