@@ -8,10 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.cluster import guests, lun_preview, storage
+from pathfleet.cluster import config_effects, guests, lun_preview, storage
 from pathfleet.cluster.nodes import InUse
 from pathfleet.cluster.retire import retire
 from pathfleet.cluster.volumes import Volumes
+from pathfleet.core.config.names import Kept
+from pathfleet.core.config.renames import Rename
 from pathfleet.core.guests import configs
 from pathfleet.core.guests.references import ADDRESS, NAME, marks, serving_images
 from pathfleet.core.storage import storagecfg
@@ -210,3 +212,50 @@ async def test_without_pmxcfs_there_is_no_answer_instead_of_no_guest(tmp_path: P
             (pve.mount / "local").unlink()
             with pytest.raises(StoreUnavailable, match="not mounted"):
                 await guests.read(store)
+
+
+@pytest.mark.parametrize(
+    ("line", "name", "said"),
+    [
+        ("scsi0: /dev/mapper/db,size=1G", "db", "VM 100 (erp) needs the old name for scsi0"),
+        ("scsi0: /dev/disk/by-id/dm-name-db-part1", "db", "VM 100 (erp) needs the old name for scsi0"),
+        (f"[old]\nide0: /dev/mapper/{WWID}", WWID, "VM 100 (erp) needs the old name for ide0 of snapshot old"),
+        (f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{WWID}", WWID, ""),
+        ("scsi0: /dev/mapper/db2", "db", ""),
+        ("?", "db", "unknown: /etc/pve/nodes/b/qemu-server/100.conf has an invalid line 2"),
+    ],
+)
+async def test_a_rename_names_the_guests_that_need_the_name(line: str, name: str, said: str, tmp_path: Path) -> None:
+    async with cluster(San(), tmp_path, line) as store:
+        found = await config_effects.with_guests(store, [Rename(node, WWID, name, "new") for node in "ab"])
+    assert ["; ".join(each.used_by) for each in found] == ["", said]
+
+
+async def test_users_that_were_not_looked_up_are_unknown() -> None:
+    found = await config_effects.with_users(San(), {"a": [Kept(f"36{n}", f"m{n}", f"n{n}") for n in range(33)]})
+    assert {each.used_by for each in found} == {("unknown: more than 32 renames",)}
+
+
+@pytest.mark.parametrize(
+    ("values", "is_lost"),
+    [
+        ({"nodes": "a"}, True),
+        ({"disable": "1"}, True),
+        ({"content": "rootdir"}, True),
+        ({"nodes": "b"}, False),
+        ({"content": "images"}, False),
+        ({"saferemove": "1"}, False),
+    ],
+)
+async def test_a_change_of_a_storage_names_its_victims(values: dict[str, str], is_lost: bool, tmp_path: Path) -> None:
+    async with cluster(San(), tmp_path, "scsi0: vms:vm-100-disk-0\nscsi1: other:a", LVM) as store:
+        found = await storage.losses(store, "vms", lambda text: storagecfg.change(text, "vms", values))
+    assert [*map(str, found)] == ["b: VM 100 (erp) loses access to scsi0 and can no longer start or migrate"] * is_lost
+
+
+async def test_the_removal_of_a_storage_names_its_guests_and_what_is_unknown(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "unused0: vms:vm-100-disk-0\n?", LVM) as store:
+        _, guest, unknown = map(str, await storage.removal(store, san, "vms"))
+    assert guest == "b: VM 100 (erp) loses access to unused0"
+    assert "cannot check whether more guests have a disk in vms" in unknown

@@ -177,7 +177,7 @@ async def change(call: Call, storage: str, body: StorageChange) -> None:
 async def remove(call: Call, storage: str, query: RemovalQuery) -> list[Step] | None:
     """Remove a storage from the configuration. Its data stays. Refuses the base of another storage.
 
-    Only a dry run returns steps. They name the active volumes.
+    Only a dry run returns steps. They name its guests and the active volumes.
     """
     store, nodes = call.service.store, Executors(call)
     if query.dry_run:

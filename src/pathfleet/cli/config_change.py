@@ -139,9 +139,8 @@ def print_changes(planned: Changed) -> None:
 
 def print_review(seen: Review) -> None:
     """Print the effects on each node, and the nodes whose effects are unknown."""
-    everywhere = len({node for effect in seen.effects for node in effect.nodes})
     for effect in seen.effects:
-        is_everywhere = len(effect.nodes) == everywhere > 1 and not seen.unknown
+        is_everywhere = effect.everywhere and len(effect.nodes) > 1 and not seen.unknown
         where = "all nodes" if is_everywhere else ", ".join(typed.in_order(effect.nodes))
         render.print_line(f"{where}: {effect.what}")
     if seen.renames:

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from shlex import quote
 
 import click
 from msgspec import Struct
 
 from pathfleet.cli import confirm, local, render
-from pathfleet.cli.config_change import warn, with_members
+from pathfleet.cli.config_change import heed, warn, with_members
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, grow, rescan, retire, without_option
 from pathfleet.cli.storage_volumes import activate, allocate, content, deactivate, free, path, resize, status
 from pathfleet.cluster import storage as cluster_storage
+from pathfleet.cluster.nodes import Step
 from pathfleet.cluster.storage import Current, Plan
 from pathfleet.core import typed
 from pathfleet.core.storage import storagecfg
@@ -158,18 +160,30 @@ def lvm(
 @click.argument("assignments", nargs=-1, metavar="PROPERTY=VALUE...")
 @click.option("--delete", help="Unset these properties, separated by commas.")
 @_digest
+@confirm.dry_run_option
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
 def set_(
-    ctx: click.Context, name: str, assignments: tuple[str, ...], *, delete: str | None, digest: str | None, output: str
-) -> None:
-    """Change properties of a storage. These are nodes, content, disable and saferemove."""
+    ctx: click.Context, name: str, assignments: tuple[str, ...], *, delete: str | None, digest: str | None,
+    output: str, dry_run: bool = False, yes: bool = False,
+) -> None:  # fmt: skip
+    """Change properties of a storage. These are nodes, content, disable and saferemove.
+
+    Names the guests of Proxmox VE that lose a disk, and then asks for confirmation on a terminal.
+    """
     if any("=" not in each for each in assignments) or not (assignments or delete):
         raise click.UsageError("give PROPERTY=VALUE, or --delete PROPERTY")
     values = with_members(ctx, dict(each.split("=", 1) for each in assignments))
     gone = [key for key in (delete or "").split(",") if key]
-    after = _change(ctx, lambda text: storagecfg.change(text, name, values, gone), digest)
-    _written(after, name, output, f"changed storage {name}")
+    edit = partial(storagecfg.change, name=name, values=values, delete=gone)
+    lost = _losses(ctx, name, edit, digest)
+    if dry_run:
+        planned = [Step(None, f"change storage {name}"), *lost]
+        render.show(planned, output, lambda: Follower(output).plan(planned))
+        return
+    heed(tuple(map(str, lost)), f"Change storage {name}?", yes=yes, output=output)
+    _written(_change(ctx, edit, digest), name, output, f"changed storage {name}")
 
 
 @storage.command("remove")
@@ -184,24 +198,30 @@ def remove(
 ) -> None:
     """Remove a multipath or lvm storage from the configuration. Its data stays.
 
-    Names its active volumes, and asks for confirmation on a terminal. Refuses the base of another storage.
+    Names its guests and active volumes, and asks on a terminal. Refuses the base of another storage.
     """
-    nodes, planned = Peers(local.settings(ctx)), []
+    nodes, edit = Peers(local.settings(ctx)), partial(storagecfg.remove, name=name)
     if dry_run or output == "table":
         planned = local.in_store(
             ctx, lambda store: cluster_storage.removal(store, nodes, name, digest=digest), writing=False
         )
+        harm = planned[1:]
+    else:
+        planned = harm = _losses(ctx, name, edit, digest)
     if dry_run or confirm.asks(yes=yes, output=output):
         render.show(planned, output, lambda: Follower(output).plan(planned))
     else:
-        for step in planned:
-            if step.node:
-                warn(str(step))
+        for step in harm:
+            warn(str(step))
     if dry_run:
         return
     confirm.ask(f"Remove storage {name}?", yes=yes, output=output)
-    after = _change(ctx, lambda text: storagecfg.remove(text, name), digest)
+    after = _change(ctx, edit, digest)
     _written(after, name, output, f"removed storage {name}; its data stays")
+
+
+def _losses(ctx: click.Context, name: str, edit: Callable[[str], str], digest: str | None) -> list[Step]:
+    return local.in_store(ctx, lambda store: cluster_storage.losses(store, name, edit, digest=digest), writing=False)
 
 
 def _change(ctx: click.Context, edit: Callable[[str], str], digest: str | None) -> Current:

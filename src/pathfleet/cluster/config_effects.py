@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import luns, proxmox
+from pathfleet.cluster import guests, luns, proxmox
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, ask
@@ -35,11 +35,12 @@ _WITHOUT_PROXMOX: Final = "Proxmox VE does not report there, and needs version 9
 
 
 class OnNodes(Struct, frozen=True, rename="kebab"):
-    """An effect on some nodes. `about` is names, queueing or luns."""
+    """An effect on some nodes. `about` is names, queueing or luns. `everywhere`: these are all that responded."""
 
     nodes: list[str]
     about: str
     what: str
+    everywhere: bool = False
 
 
 class OutrankedOn(Struct, frozen=True, rename="kebab"):
@@ -134,7 +135,7 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     renamed = {node: each.renames for node, each in found.items()}
     if plan.after.by_proxmox and errors:
         renamed |= await _renamed_by_reports(store, plan, errors)
-    new = await with_users(nodes, renamed)
+    new = await with_guests(store, await with_users(nodes, renamed))
     unknown = {node: _why(error) for node, error in errors.items()} | dict.fromkeys(older, _WITHOUT_PROXMOX)
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     alone = {wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1}
@@ -225,13 +226,23 @@ def _together(found: Mapping[str, Effects]) -> tuple[OnNodes, ...]:
     for node, each in found.items():
         for effect in each.effects:
             on.setdefault(effect, []).append(node)
-    return tuple(OnNodes(nodes, effect.about, effect.what) for effect, nodes in on.items())
+    return tuple(OnNodes(nodes, effect.about, effect.what, len(nodes) == len(found)) for effect, nodes in on.items())
 
 
 async def with_users(nodes: Nodes, renamed: Mapping[str, Collection[Kept]]) -> tuple[Rename, ...]:
     """Return the renames of some maps by node, with the users of each map."""
     new = tuple(Rename(node, each.wwid, each.name, each.wanted) for node, maps in renamed.items() for each in maps)
-    return new if len(new) > _USED_BY else tuple(await asyncio.gather(*(_with_users(nodes, each) for each in new)))
+    if len(new) > _USED_BY:
+        return tuple(replace(each, used_by=(f"unknown: more than {_USED_BY} renames",)) for each in new)
+    return tuple(await asyncio.gather(*(_with_users(nodes, each) for each in new)))
+
+
+async def with_guests(store: Store, found: Collection[Rename]) -> tuple[Rename, ...]:
+    """Return the renames with the guests that need the old names, running or not. Raises StoreError."""
+    if not found:
+        return ()
+    needing = await guests.of_map_names(store)
+    return tuple(replace(each, used_by=(*each.used_by, *needing(each.node, each.before))) for each in found)
 
 
 async def _with_users(nodes: Nodes, rename: Rename) -> Rename:

@@ -1,14 +1,14 @@
-"""Refuse a change of a LUN or a volume that a guest of Proxmox VE refers to, whether it runs or not."""
+"""Refuse or announce a change of what a guest of Proxmox VE refers to, whether it runs or not."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from shlex import quote
 from typing import Final
 
 from pathfleet.cluster import live
-from pathfleet.cluster.nodes import InUse
+from pathfleet.cluster.nodes import InUse, Step
 from pathfleet.core.fabric.graph import members
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests import configs
@@ -21,8 +21,10 @@ from pathfleet.core.guests.references import (
     Mark,
     Reference,
     Reported,
+    by_map_name,
     references,
     serving_images,
+    stranded,
 )
 from pathfleet.core.matrix.column import reported_luns
 from pathfleet.core.report.users import GROUP
@@ -64,6 +66,32 @@ async def resizing(store: Store, storages: Mapping[str, Storage], volume: str, s
     if guests.unread and not warnings:
         return (f"cannot check whether this is the disk of a guest: {_unread(guests)}",)
     return tuple(warnings)
+
+
+async def stranding(store: Store, before: Storage, after: Storage | None) -> list[Step]:
+    """Return the guests that lose disks if a storage changes like this, or is removed. Raises StoreError."""
+    guests = await read(store)
+    steps = []
+    for each in stranded(guests, before, after):
+        outcome = " and can no longer start or migrate" * any(disk.is_needed for disk in each.disks)
+        steps.append(Step(each.guest.node, f"{each.guest.title} loses access to {each.places}{outcome}"))
+    if guests.unread:
+        steps.append(Step(None, f"cannot check whether more guests have a disk in {before.id}: {_unread(guests)}"))
+    return steps
+
+
+async def of_map_names(store: Store) -> Callable[[str, str], tuple[str, ...]]:
+    """Return a function of a node and the name of a map, for the guests that need this name. Raises StoreError."""
+    guests = await read(store)
+    named = by_map_name(guests)
+
+    def users(node: str, name: str) -> tuple[str, ...]:
+        found = [f"{each.guest.title} needs the old name for {each.places}" for each in named.get((node, name), ())]
+        unread = {path: why for path, why in guests.unread.items() if f"{path}/".startswith(f"nodes/{node}/")}
+        unread |= {path: why for path, why in guests.unread.items() if path == "nodes"}
+        return (*found, f"unknown: {_unread(Guests(unread=unread))}") if unread else tuple(found)
+
+    return users
 
 
 def _unread(guests: Guests) -> str:

@@ -132,13 +132,24 @@ async def add(
     return await change(store, nodes, lambda text: storagecfg.add(text, kind, name, properties), digest=digest)
 
 
+async def losses(store: Store, name: str, edit: Callable[[str], str], *, digest: str | None = None) -> list[Step]:
+    """Return the guests that lose disks by a change of a storage. Raises what the change would."""
+    current = await _unchanged(store, digest)
+    after = storagecfg.parse(_edited(store, current, edit)).storages.get(name)
+    before = storagecfg.found(current.storages.storages, name)
+    if after and (after.nodes, after.disabled, after.content) == (before.nodes, before.disabled, before.content):
+        return []
+    return await guests.stranding(store, before, after)
+
+
 async def removal(store: Store, nodes: Nodes, name: str, *, digest: str | None = None) -> list[Step]:
-    """Return the effects of removing a storage, with its active volumes. Raises what the removal would."""
+    """Return the effects of removing a storage, with its guests and active volumes. Raises what the removal would."""
     current = await _unchanged(store, digest)
     storagecfg.remove(current.text, name)
     storage = current.storages.storages[name]
     what = f"remove storage {name}{' and its permissions' if await proxmox.configures(store) else ''}"
     steps = [Step(None, f"{what}; its data stays, but guests with a disk in it can no longer start or migrate")]
+    steps += await guests.stranding(store, storage, None)
     if storage.kind != "lvm":
         return steps
     members = (await store.members()).nodes

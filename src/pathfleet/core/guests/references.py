@@ -43,9 +43,14 @@ class Reference(Struct, frozen=True):
     guest: Guest
     disks: tuple[Disk, ...]
 
+    @property
+    def places(self) -> str:
+        """Where its configuration has these disks, such as `scsi0, unused1`."""
+        found = [*dict.fromkeys(disk.place for disk in self.disks)]
+        return f"{', '.join(found[:3])}{', …' * bool(found[3:])}"
+
     def __str__(self) -> str:
-        places = [*dict.fromkeys(disk.place for disk in self.disks)]
-        return f"{self.guest.title} on {self.guest.node} as {', '.join(places[:3])}{', …' * bool(places[3:])}"
+        return f"{self.guest.title} on {self.guest.node} as {self.places}"
 
 
 class Reported:
@@ -89,6 +94,37 @@ def references(
         if disks := tuple(disk for disk in guest.disks if any(each in here for each in marks(disk, storages))):
             found.append(Reference(guest, disks))
     return found
+
+
+def by_map_name(guests: Guests) -> dict[tuple[str, str], list[Reference]]:
+    """Return by node and name of a map the guests with a path that ends when the map gets another name."""
+    found = defaultdict[tuple[str, str], list[Reference]](list)
+    for guest in guests.guests:
+        disks = defaultdict[str, list[Disk]](list)
+        for disk in guest.disks:
+            for kind, path in _of_path(disk.source) if disk.source.startswith("/") else ():
+                if kind == DEVICE and (named := _BY_NAME.fullmatch(path)):
+                    disks[unmangled(named[1])].append(disk)
+        for name, each in disks.items():
+            found[guest.node, name].append(Reference(guest, tuple(each)))
+    return dict(found)
+
+
+def stranded(guests: Guests, before: Storage, after: Storage | None) -> list[Reference]:
+    """Return the guests that lose disks if a storage changes like this, or is removed."""
+    found = []
+    for guest in guests.guests:
+        if after is None or (_serves(before, guest) and not _serves(after, guest)):
+            named = ((disk, storagecfg.volume(disk.source)) for disk in guest.disks)
+            if disks := tuple(disk for disk, volume in named if volume and volume.storage == before.id):
+                found.append(Reference(guest, disks))
+    return found
+
+
+def _serves(storage: Storage, guest: Guest) -> bool:
+    is_there = not storage.disabled and (storage.nodes is None or guest.node in storage.nodes)
+    content = storage.content if "content" in storage.properties else {"images"}
+    return is_there and ("images" if guest.kind == "VM" else "rootdir") in content
 
 
 def marks(disk: Disk, storages: Mapping[str, Storage]) -> Iterator[Mark]:
