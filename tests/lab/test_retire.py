@@ -10,7 +10,7 @@ from pathfleet.cluster.config_import import node_files
 from pathfleet.core.config import blacklist, retired
 from pathfleet.core.config.syntax import parse
 from pathfleet.store import open_store
-from tests.truth.admin import rehearse
+from tests.truth.admin import NVME, rehearse, site
 from tests.truth.test_remedies import SAN
 
 
@@ -118,3 +118,43 @@ def test_no_remedy_removes_a_lun_in_use_or_one_whose_array_is_down():
         assert mapped(admin) == ["pve1", "pve2"]
 
     rehearse(SAN, work)
+
+
+def test_no_printed_step_takes_a_lun_from_a_node_that_keeps_it():
+    async def work(admin):
+        lun = admin.wwid("spare")
+        again = f"storage retire {lun} --node pve2"
+        assert "unmap it only from pve2, and keep it for pve1" in (await admin.types(f"{again} --yes")).out
+        assert f"run `pathfleet {again}` to delete its disks" in (await admin.types("storage rescan")).out
+        await admin.breaks("spare", "unmap", "pve2", wait=1)
+        done = (await admin.types(f"{again} --yes")).out
+        assert "deleted paths" in done
+        assert "unmap it" not in done
+        assert mapped(admin) == ["pve1"]
+
+    rehearse(SAN, work)
+
+
+def test_the_remedy_for_stale_disks_names_the_other_nodes():
+    async def work(admin):
+        await admin.types(f"storage retire {admin.wwid('spare')} --yes")
+        await admin.types("storage rescan")
+        await admin.breaks("spare", "unmap", wait=1)
+        remedy = (await admin.problem("stale-disks"))["remedy"]
+        assert remedy.endswith("Do the same for the other nodes.")
+
+    rehearse(SAN, work)
+
+
+def test_a_lost_namespace_with_users_is_retired_only_by_force():
+    async def work(admin):
+        retire = f"storage retire {admin.wwid('vm3')} --node pve2 --yes"
+        await asyncio.sleep(30)
+        await admin.breaks("vm3", "unmap", "pve2")
+        assert "node pve2: VM 102 (mail), volume group vm3" in (await admin.types(retire, code=69)).err
+        assert "still in use" in (await admin.types(f"{retire} --dry-run")).out
+        assert await admin.verdict() == "CRITICAL"
+        await admin.types(f"{retire} --force")
+        await is_ok(admin)
+
+    rehearse(site(NVME, hosts=2).replace("count = 2\n        size", "count = 3\n        size"), work)

@@ -120,7 +120,8 @@ def _found(done: Scanned) -> Iterator[str]:
             yield f"  not on {', '.join(lun.absent)}: check the mapping on the array, and the zoning"
         if lun.retired:
             yield f"  it was retired on {', '.join(lun.retired)}, and gets no map there"
-            yield "  after you unmap it on the array, retire it again to delete its disks"
+            again = f"pathfleet storage retire {quote(lun.wwid)} --node {quote(','.join(lun.retired))}"
+            yield f"  after you unmap it from these nodes on the array, run `{again}` to delete its disks"
         if lun.retired and lun.allowed:
             yield f"  to use it there, add these nodes with `pathfleet config lun set {quote(lun.wwid)} nodes=NAMES`"
         elif not lun.allowed:
@@ -179,7 +180,8 @@ def _grown(done: Grown) -> Iterator[str]:
 @click.option(
     "--force",
     is_flag=True,
-    help="Retire the LUN even with a volume group on it, if a storage offers it to guests, or if its array is down.",
+    help="Retire the LUN even with a volume group on it, if a storage offers it to guests, if its array is down, or if"
+    " it is a lost namespace with users.",
 )
 @click.option("--node", "node_lists", multiple=True, metavar="NODE,...", help="Retire the LUN only on these nodes.")
 @without_option
@@ -234,7 +236,12 @@ def retire(
 
 
 def _retired(done: Retired) -> Iterator[str]:
-    yield f"removed LUN {done.wwid} from {', '.join(done.nodes)}" + "; unmap it on the array now" * bool(done.served)
+    step = "; unmap it on the array now"
+    if done.keeping:
+        step = (
+            f"; on the array, unmap it only from {', '.join(done.served)}, and keep it for {', '.join(done.keeping)}"
+        )
+    yield f"removed LUN {done.wwid} from {', '.join(done.nodes)}" + step * bool(done.served)
     for remark in done.remarks:
         yield f"remark: {remark}"
 

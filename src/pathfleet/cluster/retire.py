@@ -18,10 +18,11 @@ from msgspec.structs import replace
 from pathfleet.cluster import config, guests, live, locks, luns, proxmox
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_record import noted, recorded
-from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, names, stop, users_by_node
+from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, by_node, names, stop, users_by_node
 from pathfleet.core import typed
 from pathfleet.core.config.configuration import set_wwid
-from pathfleet.core.matrix.column import reported_luns
+from pathfleet.core.matrix.column import reported_luns, reported_users
+from pathfleet.core.report.users import GUEST
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
 from pathfleet.core.storage.storagecfg import Unfit
@@ -36,7 +37,8 @@ _AGAIN: Final = "run `pathfleet storage retire {} --node {}`"
 class Retired(Struct, frozen=True, rename="kebab"):
     """A retired LUN with its deleted paths by node. `remarks`: remaining steps, besides unmapping it on the array.
 
-    `served`: the nodes that had a usable path, to which the array still maps the LUN.
+    `served`: the nodes that had a usable path, to which the array still maps the LUN. `keeping`: other nodes that
+    have or need it.
     """
 
     wwid: str
@@ -44,6 +46,7 @@ class Retired(Struct, frozen=True, rename="kebab"):
     paths: Mapping[str, tuple[str, ...]]
     remarks: tuple[str, ...] = ()
     served: tuple[str, ...] = ()
+    keeping: tuple[str, ...] = ()
 
 
 class Scope(Struct, frozen=True):
@@ -102,7 +105,8 @@ async def retire(
 ) -> Retired:
     """Retire a LUN on every node except those `without`, or `only` on some.
 
-    `force`: even with a volume group that no guest needs, or while the array does not respond.
+    `force`: even with a volume group that no guest needs, with the users of a namespace that is gone, or while the
+    array does not respond.
     Raises InUse, Refused or Unfit before any change, Stopped with the node that failed, NotFound, StoreError.
     """
     scope = await scope_of(store, wwid, without=without, only=only)
@@ -142,8 +146,10 @@ async def _remove(
     if not any(wwid in each.nvme.had for each in view.columns.values()):
         for_good = [node for node in where if node not in scope.on_demand]
         remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
-    served = tuple(node for node, use in uses.items() if use.usable or (use.paths and not use.device))
-    return replace(retired, remarks=(*retired.remarks, *remarks), served=served)
+    served = tuple(
+        node for node, use in uses.items() if use.usable or (not use.device and use.paths[len(use.stale) :])
+    )
+    return replace(retired, remarks=(*retired.remarks, *remarks), served=served, keeping=scope.keeping)
 
 
 async def refuse_storages(store: Store, wwid: str, scope: Scope = _EVERYWHERE) -> None:
@@ -195,6 +201,8 @@ async def refuse(
     if wwid in current.configuration.wwids and (current.by_proxmox or scope.keeping):
         await _planned(store, wwid, scope)
     await guests.refuse_lun(store, wwid, uses, force=force, only=scope.where if scope.keeping else ())
+    if not force:
+        _refuse_lost(await live.look(store), wwid, [node for node, use in uses.items() if not use.device])
     # LVM cannot read a LUN without a path, but Proxmox VE may have reported its group
     unread = (await config.users(store)).get(wwid, ()) if not any(use.usable for use in uses.values()) else ()
     storages = await _within(store, (*await storages_on(store, uses), *unread), scope)
@@ -205,6 +213,27 @@ async def refuse(
             raise InUse(_offered(wwid, storages, scope))
     else:
         refuse_used(wwid, uses, storages, force=force)
+
+
+def _refuse_lost(view: live.Live, wwid: str, nodes: Collection[str]) -> None:
+    """Raise InUse if a namespace is gone from these nodes but has users. Only the agent knows them."""
+    lost = (each for node, each in view.columns.items() if node in nodes and wwid in each.nvme.had)
+    users = {
+        node: ", ".join(used)
+        for node, known in reported_users(lost).items()
+        if (
+            used := [
+                each.name if each.kind == GUEST else f"{each.kind.replace('-', ' ')} {each.name}"
+                for each in known.users
+                if wwid in each.luns
+            ]
+        )
+    }
+    if users:
+        raise InUse(
+            f"LUN {wwid} is gone but still in use, nothing was changed: {by_node(users)}. Map it again on the array,"
+            " or stop what uses it and run the same again after 30 s. Use --force if these no longer need it"
+        )
 
 
 async def _planned(store: Store, wwid: str, scope: Scope) -> Plan:
@@ -232,7 +261,7 @@ def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...]
         raise InUse(
             f"LUN {wwid} is in use, nothing was changed: {users_by_node(users)}. Stop or unmount what uses it,"
             " deactivate its volumes there (`pathfleet storage deactivate VOLUME`), then run the same again"
-            + (hangs if any(uses[node].stale for node in users) else "")
+            + (hangs if any(uses[node].device and uses[node].stale for node in users) else "")
         )
     if force:
         return

@@ -10,6 +10,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.core.fabric import naming
 from pathfleet.core.paths.health import Facts, Verdict, judge
 from pathfleet.core.paths.maps import Map
@@ -86,7 +88,8 @@ class MapWork:
         """Return a LUN's map, or its paths without one, and what uses them."""
         found = await asyncio.to_thread(self._lun.find, wwid)
         if found is None:
-            return await asyncio.to_thread(self._use_of_paths, wwid)
+            use = await asyncio.to_thread(self._use_of_paths, wwid)
+            return replace(use, stale=await self._stale(wwid, use.paths))
         holders = await self.holders(found.device)
         for group in await self.groups(wwid):
             count = len(await (await self.lvm()).volumes(group))

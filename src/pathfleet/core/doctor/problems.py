@@ -372,8 +372,15 @@ def _runnable(problem: Problem, match: Match) -> Problem:
         re.sub(r"`pathfleet [^`]*`", lambda command: filled(command[0], first), text)
         for text in (problem.remedy, problem.action)
     )
-    is_partial = remedy.count("WWID") < problem.remedy.count("WWID")
-    return replace(problem, remedy=remedy + " Do the same for the other LUNs." * is_partial, action=action)
+    others = " and ".join(
+        word
+        for word, mark, values in (
+            ("LUNs", "WWID", {each.wwid for each in match.broken}),
+            ("nodes", "NODE", problem.nodes),
+        )
+        if len(values) > 1 and remedy.count(mark) < problem.remedy.count(mark)
+    )
+    return replace(problem, remedy=remedy + f" Do the same for the other {others}." * bool(others), action=action)
 
 
 def _judged(rule: Rule, match: Match, *, is_audit: bool) -> tuple[Severity, Plugin]:

@@ -45,7 +45,7 @@ class MapUse(Struct, frozen=True, rename="kebab"):
     """A LUN's map on a node, its number of `usable` paths, and what holds it.
 
     Without a map, `device` is None, `paths` are the LUN's disks, and `holders` hold those. `links`: udev's
-    names in /dev/disk for all these devices and their partitions. `stale`: of a map without a usable path, the disks
+    names in /dev/disk for all these devices and their partitions. `stale`: unless a map has a usable path, the disks
     whose target denies the LUN or serves other LUNs.
     """
 
