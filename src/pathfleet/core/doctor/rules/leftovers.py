@@ -17,8 +17,8 @@ from pathfleet.core.matrix.reason import shortened
     "The LUN comes on demand, and no guest, mount or volume group uses its map. A plug-in may have left it behind. It "
     "fails when the array unmaps the LUN.",
     "Unless a workload is starting or opens the map itself, run `pathfleet storage retire WWID --node NODE`.",
-    title="{luns} {have} an unused map on {nodes}",
-    action="remove the map",
+    title="{luns} {have} a map without a known user on {nodes}",
+    action="remove the map, unless a program has it open",
     is_advice=True,
     needs=("cluster",),
 )
