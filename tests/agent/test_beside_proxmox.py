@@ -76,6 +76,25 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
             yield Node(ours, theirs, installed)
 
 
+@pytest.mark.parametrize("is_upgraded", [False, True])
+async def test_the_report_of_a_stopped_agent_counts_only_as_long_as_a_restart_takes(
+    node: Node, is_upgraded: bool
+) -> None:
+    async def judged(seconds: int) -> tuple[bool, bool, str | None]:
+        found = column.judge("a", True, column.read(await node.values()), int(node.now) + seconds)
+        return found.has_stopped, found.by_proxmox, None if found.by_proxmox else found.doubt
+
+    if is_upgraded:
+        node.installed.touch()
+    await node.live(20)
+    assert b"stopped" not in (await node.values())["pathfleet"]
+    await node.publisher.leave()
+    assert await judged(15) == (False, False, None)
+    assert await judged(16) == (True, is_upgraded, None if is_upgraded else "the agent of the node was stopped")
+    await node.live(10)
+    assert await judged(16) == (False, False, None)
+
+
 async def test_before_the_upgrade_the_report_is_under_multipath_alone(node: Node) -> None:
     await node.live(80)
     assert set(await node.values()) == {KEY, "multipath-detail", "pathfleet"}

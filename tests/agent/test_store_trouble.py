@@ -23,6 +23,7 @@ from pathfleet.system.notify import Notifier
 from pathfleet.system.sysfs import Sysfs
 from tests import proxmox
 from tests.agent.test_loop import Node
+from tests.fakes import MemoryStore
 from tests.patience import until
 from tests.store.conftest import require_libqb
 from tests.store.pmxcfs_cluster import Pmxcfs
@@ -131,3 +132,15 @@ async def test_a_report_that_proxmox_ve_replaced_is_published_again(
 
 async def _published(store: Store, word: bytes, key: str = "multipath") -> None:
     await until(lambda: store.values("a"), lambda values: word in values.get(key, b""))
+
+
+@pytest.mark.parametrize("is_proxmox", [False, True])
+async def test_the_service_announces_its_stop_where_no_heartbeat_does(tmp_path: Path, is_proxmox: bool) -> None:
+    store = MemoryStore("a")
+    store.is_proxmox = is_proxmox
+    member = _member(tmp_path, store)
+    running = asyncio.create_task(member.agent.run())
+    await until(lambda: "a" in member.live.columns and member.live.columns["a"].published.info is not None)
+    await _ended(running)
+    async with MemoryStore(None, store.memory) as reader:
+        assert (b'"stopped":true' in (await reader.values("a"))["pathfleet"]) is is_proxmox

@@ -111,6 +111,20 @@ async def test_planned_losses_neither_alert_nor_count_as_flaps(site):
 
 
 @in_lab()
+async def test_the_last_report_of_a_stopped_agent_clears_no_fabric(site):
+    site.cluster.san.nodes["pve2"].agent_runs = False
+    async with MemoryStore("pve2", site.store.memory) as store:
+        info = replace(node.decode((await store.values("pve2"))[node.KEY]), stopped=True)
+        await store.put(node.KEY, wire.stamp(node.content(info), int(time.time())))
+        for _ in range(4):
+            await store.alive()  # on Proxmox VE, a node stays online without its agent
+            await site.passes(5)
+    assert site.live.columns["pve2"].doubt == "the agent of the node was stopped"
+    started = await site.start("fabric:B")
+    assert (started.window, started.impact.answer) == (None, "cannot-tell")
+
+
+@in_lab()
 async def test_two_admins_cannot_take_both_fabrics_at_the_same_moment(site):
     await fabric_notes.change(site.store, site.live.fabric)
     swap, both = site.store.swap, asyncio.Barrier(2)

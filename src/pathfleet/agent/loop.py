@@ -106,9 +106,11 @@ class Agent:
         self._looking = asyncio.Lock()
         self._looked = asyncio.Event()
         self._seen: str | None = None
+        self._is_service = False
 
     async def run(self) -> None:
         """Run until SIGTERM, SIGINT or cancellation."""
+        self._is_service = True
         await until_signalled(self.serve, self._notifier)
 
     async def serve(self) -> None:
@@ -123,7 +125,16 @@ class Agent:
             log.info("agent-stops node=%s", self._store.node)
 
     async def _session(self) -> None:
-        async with self._store, asyncio.TaskGroup() as tasks:
+        async with self._store:
+            try:
+                await self._work()
+            except asyncio.CancelledError:
+                if self._is_service:
+                    await self._publisher.leave()
+                raise
+
+    async def _work(self) -> None:
+        async with asyncio.TaskGroup() as tasks:
             self._notifier.watchdog()
             tasks.create_task(for_ever("uevents", self._listen))
             tasks.create_task(for_ever("connections", self._watch_connections))

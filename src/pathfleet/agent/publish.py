@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+
+from msgspec.structs import replace
 
 from pathfleet.agent.failed_io import Failures
 from pathfleet.cluster.node_values import NodeValues
@@ -23,6 +26,8 @@ from pathfleet.store import Store
 __all__ = ["Publisher", "contents"]
 
 log = logging.getLogger(__name__)
+
+_LEAVE_SECONDS = 2.0
 
 
 class Publisher:
@@ -50,15 +55,24 @@ class Publisher:
         self._values = NodeValues(store, clock=clock, wall_clock=wall_clock)
         self._key = report.KEY
         self._snapshot: Snapshot | None = None
+        self._info: NodeInfo | None = None
         self._details_of = Details(detail_of)
         self._contents: dict[str, Content | None] = {}
 
     async def publish(self, snapshot: Snapshot, info: NodeInfo) -> bool:
         """Write the values that are due. Return whether the store has all of them. Never raises."""
+        self._info = info
         is_published = await self._publish(snapshot, info)
         if self._values.is_troubled("reading", failed_io.KEY):
             self.failures.prolong(int(self._wall_clock()))
         return is_published
+
+    async def leave(self) -> None:
+        """Announce that no further reports follow. Only pmxcfs needs that: it has no heartbeats. Never raises."""
+        if self._info and self._store.is_proxmox:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_LEAVE_SECONDS):
+                    await self._values.write(node.KEY, node.content(replace(self._info, stopped=True)))
 
     async def _publish(self, snapshot: Snapshot, info: NodeInfo) -> bool:
         try:

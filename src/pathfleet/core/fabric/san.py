@@ -232,7 +232,8 @@ class Fabric:
         found, before = column.published.fabric, self._known.get(column.node)
         if found is None:
             return None
-        current = bool(column.online) and not column.is_unheard and abs(now - found.time) <= STALE
+        is_heard = bool(column.online) and not (column.is_unheard or column.has_stopped)
+        current = is_heard and abs(now - found.time) <= STALE
         if before and before.current == current and column is self._columns.get(column.node):
             return before
         if before and before.current == current and is_same(before.report, found):

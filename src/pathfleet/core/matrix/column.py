@@ -33,6 +33,9 @@ UNACCEPTED = "the store does not accept this node's reports; `pathfleet maps` on
 #: The start of the warning about a state file that cannot be read.
 UNREAD_STATE = "lost LUNs and paths may not be shown"
 
+#: The time that an agent has to restart before its last values stop counting.
+_RESTART_SECONDS = 15
+
 T = TypeVar("T")
 #: Vendor and product by WWID prefix.
 Arrays = Mapping[str, str]
@@ -75,7 +78,8 @@ class Column(Struct, frozen=True, dict=True):
     if they are known. It contains no changing numbers, because each change is an event. `by_proxmox`: the maps are
     those that Proxmox VE reports, because no agent does. `namespaces_doubt` is the doubt about NVMe namespaces.
     `clock` is that of the node that judges, if it is wrong. `maps_are_known`: `doubt` is only about namespaces.
-    `proxmox_is_current`: Proxmox VE's report of the node, if any, is up to date.
+    `proxmox_is_current`: Proxmox VE's report of the node, if any, is up to date. `has_stopped`: the agent announced
+    its stop, and has not returned.
     """
 
     node: str
@@ -88,6 +92,7 @@ class Column(Struct, frozen=True, dict=True):
     clock: WrongClock | None = None
     maps_are_known: bool = False
     proxmox_is_current: bool = True
+    has_stopped: bool = False
 
     @property
     def is_clock_wrong(self) -> bool:
@@ -256,6 +261,7 @@ def judge(name: str, online: bool | None, published: Published, now: int, clock:
         clock,
         maps_are_known=doubt != whole,
         proxmox_is_current=bool(online) and of_proxmox is None,
+        has_stopped=_stopped(published, now) is not None,
     )
 
 
@@ -310,7 +316,7 @@ def _speaks_for(published: Published, now: int) -> proxmox.Status | None:
     )
     if theirs is None or own is None or is_overwritten:
         return theirs
-    return theirs if _age(own, now) and not _age(theirs.report.time, now) else None
+    return theirs if (_stopped(published, now) or _age(own, now)) and not _age(theirs.report.time, now) else None
 
 
 def _daemon_by(theirs: proxmox.Status) -> str:
@@ -339,7 +345,13 @@ def _doubt(online: bool | None, published: Published, now: int) -> str | None:
     last = published.report or published.info
     # a node without maps has no report, so the time of its information counts
     too_old = _age(last.time, now) if last else None
-    return _unreachable(online) or published.trouble or _unreported(published, now) or too_old
+    unusable = _unreachable(online) or published.trouble or _stopped(published, now)
+    return unusable or _unreported(published, now) or too_old
+
+
+def _stopped(published: Published, now: int) -> str | None:
+    info = published.info
+    return _STOPPED if info and info.stopped and now - info.time > _RESTART_SECONDS else None
 
 
 def _nvme_doubt(published: Published, now: int) -> str | None:
@@ -348,9 +360,8 @@ def _nvme_doubt(published: Published, now: int) -> str | None:
     if not (info and info.nvme and nvme):
         return _UNREPORTED
     unaccepted = UNACCEPTED if published.trouble == UNACCEPTED else None
-    return (
-        unaccepted or nvme.trouble or _age(info.time, now) or info.nvme.error or _age((nvme.report or info).time, now)
-    )
+    unusable = unaccepted or nvme.trouble or _stopped(published, now) or _age(info.time, now)
+    return unusable or info.nvme.error or _age((nvme.report or info).time, now)
 
 
 def _uses_nvme(published: Published) -> bool:
@@ -392,4 +403,5 @@ _UNREPORTED = "the node does not report NVMe namespaces; upgrade pathfleet there
 _PARTIAL = "Proxmox VE reports only the LUNs that it manages; install pathfleet on the node to see all"
 _NO_NAMESPACES = "Proxmox VE could not read the NVMe namespaces of the node"
 _AHEAD = f"the node's clock is more than {STALE} s ahead of this node's"
+_STOPPED = "the agent of the node was stopped"
 _STALE = f"stale: the last report is more than {STALE} s old"

@@ -32,7 +32,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     `api_certificate` and expires at `api_certificate_end`. `api_token_hashes` has the SHA-256 of the secret that this
     node sends to each other node. `arrays` is as in `core.paths.arrays`. `unchecked_maps`: the number of maps in the
     kernel while multipathd does not run. `unread_state`: the errors of the files with the expected LUNs and paths.
-    `nvme` is None from an agent that does not read NVMe namespaces.
+    `nvme` is None from an agent that does not read NVMe namespaces. `stopped`: the agent wrote this as it stopped.
     """
 
     multipathd: str
@@ -47,6 +47,7 @@ class NodeInfo(Struct, frozen=True, rename="kebab"):
     api_certificate_end: Time | None = None
     unread_state: tuple[str, ...] = ()
     nvme: NvmeInfo | None = None
+    stopped: bool = False
 
     @property
     def examines(self) -> bool:
@@ -75,7 +76,7 @@ def content(info: NodeInfo) -> Content:
     body: Content = msgspec.to_builtins(info)
     if info.multipathd == Daemon.NOT_RESPONDING:
         body["multipathd"] = _STORED_NOT_RESPONDING
-    for key in ("unread-state", "nvme"):
+    for key in ("unread-state", "nvme", "stopped"):
         if not body[key]:
             del body[key]
     return body

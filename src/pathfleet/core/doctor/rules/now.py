@@ -521,6 +521,8 @@ def report_stale(examined: Examined) -> Iterator[Match]:
         is_judged = column.online and not (column.is_unheard or column.is_misjudged)
         if is_judged and column.spoke_at is not None and now - column.spoke_at > STALE:
             yield on_node(node, f"the last report is {now - column.spoke_at} s old")
+        elif is_judged and column.has_stopped and not column.by_proxmox:
+            yield on_node(node, "its agent was stopped")
 
 
 @rule(
