@@ -7,11 +7,13 @@ from contextlib import asynccontextmanager, closing
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
-from pathfleet.cluster import config_effects, guests, lun_preview, storage
+from pathfleet.cluster import config, config_effects, guests, lun_preview, storage
 from pathfleet.cluster.nodes import InUse
 from pathfleet.cluster.retire import retire
 from pathfleet.cluster.volumes import Volumes
+from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.names import Kept
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.guests import configs
@@ -95,6 +97,13 @@ async def test_other_disks_are_no_reason(line: str, tmp_path: Path) -> None:
 async def test_force_keeps_no_guest_from_its_volume(tmp_path: Path) -> None:
     san = San()
     async with cluster(san, tmp_path, "scsi0: vms:vm-100-disk-0", LVM) as store:
+        with pytest.raises(InUse, match="belongs to VM 100"):
+            await retire(store, san, WWID, Told(), force=True)
+
+
+async def test_the_disk_of_a_guest_counts_after_its_storage_was_removed(tmp_path: Path) -> None:
+    san = San()
+    async with cluster(san, tmp_path, "scsi0: vms:vm-100-disk-0") as store:
         with pytest.raises(InUse, match="belongs to VM 100"):
             await retire(store, san, WWID, Told(), force=True)
 
@@ -259,3 +268,16 @@ async def test_the_removal_of_a_storage_names_its_guests_and_what_is_unknown(tmp
         _, guest, unknown = map(str, await storage.removal(store, san, "vms"))
     assert guest == "b: VM 100 (erp) loses access to unused0"
     assert "cannot check whether more guests have a disk in vms" in unknown
+
+
+@pytest.mark.parametrize("is_owned", [False, True])
+async def test_a_lun_that_leaves_the_allowlist_names_its_guests(is_owned: bool, tmp_path: Path) -> None:
+    class Owning(San):
+        def answer(self, node: str, task: object) -> object:
+            found = super().answer(node, task)
+            return replace(found, owned=(WWID,)) if isinstance(found, Setup) and is_owned else found
+
+    san = Owning()
+    async with cluster(san, tmp_path, f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{WWID}") as store:
+        seen = await config_effects.review(store, san, await config.plan_removal(store, WWID))
+    assert ("VM 100 (erp) on b as scsi0 refers to a LUN that loses its map" in seen.warnings) is is_owned

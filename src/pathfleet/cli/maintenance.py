@@ -100,7 +100,8 @@ def start(
         covers = f"covers {listed(found.ports, _PORTS_NAMED)}" if found.ports else "covers no known port"
         render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
     of_ha = _of_ha(ctx, ha.before_work, found.impact.components)
-    _warn(*(() if no_guests else found.guests), *found.warnings, *of_ha)
+    opened = asyncio.run(in_use.unidentified(found.impact, Peers(current))) if no_guests and not found.guests else ()
+    _warn(*(() if no_guests else found.guests), *found.warnings, *opened, *of_ha)
 
     async def work(store: Store) -> Started:
         return await windows.start(store, Live(store), parts, seconds, reason, force=force, no_guests=no_guests)
@@ -108,7 +109,7 @@ def start(
     if not (found.refusal(force=force, no_guests=no_guests) or dry_run):
         confirm.ask("Start the maintenance?", yes=yes, output=output)
         found = local.in_store(ctx, work)
-    found = replace(found, warnings=(*found.warnings, *of_ha))
+    found = replace(found, warnings=(*found.warnings, *opened, *of_ha))
     refusal = found.refusal(force=force, no_guests=no_guests)
     if new := found.window:
         _warn(*(each for each in found.guests if each not in told.guests))

@@ -147,7 +147,7 @@ async def _refuse_used(store: Store, wwids: Collection[str]) -> None:
         if names := used.get(wwid):
             raise Busy(
                 f"storage {', '.join(names)} uses LUN {wwid}, which would lose its settings or its map;"
-                " remove the storage first, or use force"
+                " remove the storage first, or use --force"
             )
 
 

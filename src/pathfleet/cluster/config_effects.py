@@ -59,8 +59,9 @@ class Review(Struct, frozen=True, rename="kebab"):
     `unknown` has the nodes whose effects are unknown, with the reason. `outranked` has the changed settings that some
     maps do not use. `on-one-node` has the new LUNs of the allowlist that only one of several nodes has, with that
     node. `dangers` has by node the lines of local files that do harm when multipathd reads them again. `cautions`
-    names open maintenance windows and LUNs that lack paths. `implied` are those of the `renames` that Proxmox VE does
-    even if a script does not confirm them: they follow from `nodes`, or their node does not respond.
+    names open maintenance windows, LUNs that lack paths, and guests that lose a map. `implied` are those of the
+    `renames` that Proxmox VE does even if a script does not confirm them: they follow from `nodes`, or their node does
+    not respond.
     """
 
     effects: tuple[OnNodes, ...] = ()
@@ -141,9 +142,21 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     alone = {wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1}
     dangers = {node: each.dangers for node, each in found.items() if each.dangers}
     against = await cautions(store) if plan.changes or new else ()
+    against += await guests.without_maps(store, await asyncio.to_thread(_going, plan, answers))
     return Review(
         _together(found), new, unknown, _outranked(found), alone, dangers, against, _implied(plan, new, errors)
     )
+
+
+def _going(plan: Plan, answers: Mapping[str, Setup]) -> dict[str, dict[str, str]]:
+    """Return by node and WWID the names of the maps that only the allowlist keeps, and that leave it."""
+    if plan.before.content == plan.after.content:
+        return {}
+    found = {}
+    for node, setup in answers.items():
+        gone = plan.before.luns(node).wwids.keys() - plan.after.luns(node).wwids.keys()
+        found[node] = {wwid: name for wwid, name in setup.names.maps.items() if wwid in gone and wwid in setup.owned}
+    return found
 
 
 async def _renamed_by_reports(store: Store, plan: Plan, silent: Collection[str]) -> dict[str, tuple[Kept, ...]]:

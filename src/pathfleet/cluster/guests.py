@@ -94,6 +94,18 @@ async def of_map_names(store: Store) -> Callable[[str, str], tuple[str, ...]]:
     return users
 
 
+async def without_maps(store: Store, going: Mapping[str, Mapping[str, str]]) -> tuple[str, ...]:
+    """Return warnings about the guests on maps that go. `going`: their names by node and WWID. Raises StoreError."""
+    if not any(going.values()):
+        return ()
+    guests = await read(store)
+    wanted = {node: {(NAME, name) for name in (*maps, *maps.values())} for node, maps in going.items()}
+    found = [f"{each} refers to a LUN that loses its map" for each in references(guests, {}, lambda at: wanted.get(at, ()))]
+    if guests.unread:
+        found.append(f"cannot check whether more guests refer to a LUN that loses its map: {_unread(guests)}")
+    return tuple(found)
+
+
 def _unread(guests: Guests) -> str:
     return listed(f"/etc/pve/{path} {why}" for path, why in guests.unread.items())
 

@@ -32,6 +32,17 @@ async def with_use(found: Impact, names: Names, nodes: Nodes) -> Impact:
     return replace(found, in_use=tuple(lines))
 
 
+async def unidentified(found: Impact, nodes: Nodes) -> tuple[str, ...]:
+    """Return a warning for each LUN that is open by something unknown, which may be a guest."""
+    texts = []
+    with suppress(PathfleetError, TimeoutError):
+        async with asyncio.timeout(_SECONDS):
+            for node, wwid in ((node, wwid) for loss in found.leaving for node in loss.nodes for wwid in loss.luns):
+                if any(each.kind == "opened" for each in (await nodes.do(node, Holders(wwid))).users):
+                    texts.append(f"LUN {wwid} is still open on {node}; cannot tell whether that is a guest")
+    return tuple(texts)
+
+
 async def machines(found: Impact, nodes: Nodes) -> tuple[str, ...]:
     """Return in words on which nodes virtual machines use LUNs right now, which reports show only later.
 

@@ -75,6 +75,15 @@ def test_reports_are_enough_for_many_findings() -> None:
     assert codes(examined) == {"single-domain", "size-differs", "luns-failed", "friendly-names", "alias-differs"}
 
 
+@pytest.mark.parametrize("by_proxmox", [False, True])
+def test_different_names_are_explained_by_the_nodes_of_a_lun(by_proxmox: bool) -> None:
+    columns = {"a": column("a", details={WWID: MapDetail(name="vm1")}), "b": column("b")}
+    configured = Configuration(wwids={WWID: {"alias": "vm1", "nodes": "a"}})
+    examined = healthy(facts={}, columns=columns, configuration=configured, by_proxmox=by_proxmox)
+    (finding,) = (each for each in found(examined) if each.code == "alias-differs")
+    assert ("so add b to them" in repr(finding)) is by_proxmox
+
+
 def test_nodes_that_report_no_names_do_not_differ_in_them() -> None:
     named = column("a", details={WWID: MapDetail(name="vm1")})
     by_wwid = column("b")

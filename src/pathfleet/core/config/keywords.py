@@ -140,9 +140,11 @@ _ID = whole(0, values.UINT_MAX - 1)
 # fmt: off
 _ROWS = (
     Keyword("alias", "M", values.ALIAS, settable=_ALIAS,
-            help="The name of the LUN's map under /dev/mapper on every node."),
+            help="The name of the LUN's map under /dev/mapper. Proxmox VE 9.3 applies it only on the LUN's `nodes`,"
+                 " and accepts only 64 characters, without # + : = @."),
     Keyword("nodes", "", _NODES,
-            help="The nodes that must have the LUN. Without a map on one of them, it is missing there."),
+            help="The nodes that must have the LUN. Without a map on one of them, it is missing there."
+                 " On Proxmox VE 9.3, a change can rename maps."),
     Keyword("paths_expected", "", whole(1, unit="paths"),
             help="The number of paths that each node must have to the LUN."),
     Keyword("path_grouping_policy", "DHOM", _POLICY, default="failover", newer={"group_by_tpg": "0.9.6"},

@@ -139,6 +139,8 @@ def marks(disk: Disk, storages: Mapping[str, Storage]) -> Iterator[Mark]:
     else:  # the storage was removed, but a volume that is a LUN still tells which one
         for kind in ("iscsi", "nvmeof", "multipath"):
             yield from _of_volume(Storage(kind, volume.storage), volume.name)
+        # and an lvm storage usually has the name of its group
+        yield from _of_volume(Storage("lvm", volume.storage, vgname=volume.storage), volume.name)
 
 
 def _of_volume(storage: Storage, name: str) -> Iterator[Mark]:

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from pathfleet._released import names_of
 from pathfleet.core import typed
-from pathfleet.core.config.proxmox import is_strict
+from pathfleet.core.config.proxmox import is_strict, on_node
 from pathfleet.core.doctor.findings import Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts import Disk
@@ -330,7 +330,21 @@ def alias_conflict(examined: Examined) -> Iterator[Match]:
 def alias_differs(examined: Examined) -> Iterator[Match]:
     for wwid, maps in by_lun(map_ for map_ in examined.maps() if map_.name).items():
         if len({map_.name for map_ in maps}) > 1:
-            yield of_lun(wwid, maps, _names(maps))
+            yield of_lun(wwid, maps, _names(maps) + _outside_nodes(examined, wwid, maps))
+
+
+def _outside_nodes(examined: Examined, wwid: str, maps: list[NodeMap]) -> str:
+    """Return a clause about the nodes on which Proxmox VE does not apply the alias."""
+    configured = examined.configuration
+    if not (examined.by_proxmox and wwid in configured.aliases):
+        return ""
+    left = [each.node for each in maps if wwid not in on_node(configured, each.node).wwids]
+    if not left:
+        return ""
+    return (
+        f"; the alias applies only on the LUN's `nodes`, so add {listed(left)} to them with"
+        " `pathfleet config lun set`, or remove the LUN there with `pathfleet storage retire --node`"
+    )
 
 
 def _names(maps: list[NodeMap]) -> str:
