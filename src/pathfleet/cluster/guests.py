@@ -100,7 +100,9 @@ async def without_maps(store: Store, going: Mapping[str, Mapping[str, str]]) -> 
         return ()
     guests = await read(store)
     wanted = {node: {(NAME, name) for name in (*maps, *maps.values())} for node, maps in going.items()}
-    found = [f"{each} refers to a LUN that loses its map" for each in references(guests, {}, lambda at: wanted.get(at, ()))]
+    found = [
+        f"{each} refers to a LUN that loses its map" for each in references(guests, {}, lambda at: wanted.get(at, ()))
+    ]
     if guests.unread:
         found.append(f"cannot check whether more guests refer to a LUN that loses its map: {_unread(guests)}")
     return tuple(found)
