@@ -199,6 +199,7 @@ def test_a_map_that_is_not_allowed_is_found() -> None:
     boot = replace(on_a(maps=(map_(), extra), wwids=(WWID, OTHER)), configuration=CONFIGURED)
     assert found(boot, "map-not-allowed") == []
     assert [each.severity for each in found(boot, "lun-not-configured")] == ["info"]
+    assert found(boot, "lun-not-configured")[0].seen.startswith("has a map on ")
 
 
 def test_without_an_allowlist_every_map_is_allowed() -> None:

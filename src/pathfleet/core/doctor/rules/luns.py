@@ -237,7 +237,7 @@ def lun_not_configured(examined: Examined) -> Iterator[Match]:
     allowed = examined.configuration.wwids if is_strict(examined.configuration, examined.overrides) else {}
     # `storage-lun-not-configured` names the LUNs of storages
     known = {*allowed, *examined.provided, *(wwid for wwid, each in examined.expectations.items() if each.storages)}
-    return per_lun(examined.maps({*examined.luns} - known if allowed else ()), "maps")
+    return per_lun(examined.maps({*examined.luns} - known if allowed else ()), "has a map")
 
 
 @rule(
