@@ -16,7 +16,7 @@ from pathfleet.cluster import forgotten as forgetting
 from pathfleet.core import forgotten
 from pathfleet.core.report import report
 from pathfleet.core.wire import STALE
-from pathfleet.errors import Busy, Unreachable
+from pathfleet.errors import Busy, NotFound, Unreachable
 from pathfleet.lab import san_file
 from pathfleet.store.pmxcfs import PmxcfsStore
 from pathfleet.store.sqlite import SQLiteStore
@@ -109,6 +109,14 @@ async def test_no_shared_part_is_safe_while_a_forgotten_node_is_online(here: Nod
     here.pve.stop("pve3")
     found = (await live.look(here.store)).fabric.impact(["fabric:A"])
     assert (found.is_safe, f"{UNSEEN}." in found.limits) == (True, True)
+
+
+async def test_a_forgotten_node_is_no_typo(here: Nodes) -> None:
+    await forget(here)
+    san = (await live.look(here.store)).fabric
+    for name in ("pve3", "node:pve3"):
+        with pytest.raises(NotFound, match=UNSEEN):
+            san.impact([name])
 
 
 async def test_a_window_ends_without_a_forgotten_node_and_says_so(here: Nodes) -> None:

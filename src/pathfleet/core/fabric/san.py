@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from pathfleet.core import typed
 from pathfleet.core.fabric import components, document, maintenance, notes, outlook, watch, windows
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTrouble, StoreTrouble
@@ -33,7 +34,7 @@ from pathfleet.core.report import users
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
-from pathfleet.errors import Malformed
+from pathfleet.errors import Malformed, NotFound
 
 if TYPE_CHECKING:
     from pathfleet.core.guests.stopped import Stopped
@@ -303,7 +304,15 @@ class Fabric:
 
     def named(self, name: str) -> list[Part]:
         """Return the parts that an id or a name stands for. Raises NotFound."""
-        return find(self._graph, name, self._columns)
+        try:
+            return find(self._graph, name, self._columns)
+        except NotFound:
+            if (node := typed.node(name.strip().removeprefix("node:"), self.forgotten)) not in self.forgotten:
+                raise
+            raise NotFound(
+                f"{node} is forgotten, so its paths and guests are not seen; work on it needs no window, but check"
+                " its guests in Proxmox VE"
+            ) from None
 
     def connections(self, parts: Iterable[Part]) -> list[Connection]:
         """Return the connections through any of these parts."""

@@ -149,13 +149,13 @@ def cluster_warning(examined: Examined) -> Iterator[Match]:
     "node-without-agent",
     "info",
     "No agent of pathfleet reports the node, and Proxmox VE leaves out the LUNs that it does not manage.",
-    "Install pathfleet on NODE.",
+    "Install pathfleet on NODE. If it has pathfleet, run `systemctl start pathfleet-agent` there.",
     title="Only Proxmox VE reports {nodes}",
     action="install pathfleet there",
 )
 def node_without_agent(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        if column.gap and column.by_proxmox and column.doubt is None:
+        if column.gap and column.by_proxmox and column.doubt is None and node not in examined.forgotten:
             yield on_node(node, column.gap)
 
 
