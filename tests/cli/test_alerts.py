@@ -103,3 +103,10 @@ async def test_routes_that_cannot_be_read_are_not_missing(tmp_path: Path, conten
         for command, code in (("routes", 69), ("list", 1), ("test", 69)):  # the site has a warning
             ran = await run_beside("alerts", command, api_socket=str(here.settings.api_socket_file))
             assert (ran.code, routes.FILE in ran.out + ran.err) == (code, True), command
+
+
+async def test_a_test_that_is_accepted_tells_of_messages_that_still_wait(tmp_path: Path) -> None:
+    both = msgspec.to_builtins(Overview((), (FAILING,))) | {"message": "<1@x>"}
+    ran = await told(tmp_path, both, "test", "ops")
+    assert (ran.code, ran.out) == (0, "ops: accepted\n")
+    assert "earlier messages that still wait: 2" in ran.err

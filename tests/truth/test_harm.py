@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.core.alerts.follow import follow
+from pathfleet.core.alerts.length import shortened_to
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.report import failed_io
@@ -125,6 +126,8 @@ async def test_the_end_of_a_reported_outage_names_the_users_and_a_further_failur
     begin, end = reader.messages("pager")
     assert (begin.event, end.event) == ("begin", "end")
     assert "Check VM 101 (web) on pve1" in end.text
+    for text in end.text, f"Outdated.\n\nDetails:\n\n{'The evidence. ' * 10}\n\n{'More. ' * 50}\n\n{end.text}":
+        assert "Check VM 101 (web) on pve1" in shortened_to(text, lambda form: len(form) <= 400)
     await reader.loses("array1", 6, 2)
     await reader.passes(90)
     assert reader.titles()[2:] == [FAILED]

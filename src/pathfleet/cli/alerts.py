@@ -80,6 +80,7 @@ def test_(ctx: click.Context, name: str | None) -> None:
             path = (*_PATH, "routes", each, "test")
             asyncio.run(client.post(path, Sent, b"", deadline_seconds=DEADLINE_SECONDS + 5.0))
             click.echo(f"{each}: accepted")
+            _name_waiting(ctx, each)
         except PathfleetError as error:
             failed = True
             click.echo(f"{each}: {render.clean(str(error))}", err=True)
@@ -88,6 +89,17 @@ def test_(ctx: click.Context, name: str | None) -> None:
     if not names:
         click.echo("there are no routes; add one with `pathfleet alerts routes add NAME`", err=True)
     ctx.exit(69 if failed else 0)
+
+
+def _name_waiting(ctx: click.Context, name: str) -> None:
+    """Say that a route which accepted the test has not accepted its earlier messages yet."""
+    with suppress(PathfleetError):  # the test has succeeded
+        if waiting := next((each.waiting for each in _overview(ctx).routes if each.name == name), 0):
+            click.echo(
+                f"{name}: earlier messages that still wait: {waiting}. They are tried again now; to see whether they"
+                " arrive, run `pathfleet alerts list`",
+                err=True,
+            )
 
 
 def _name_matcher(ctx: click.Context, names: Sequence[str]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
@@ -9,6 +10,8 @@ _DETAILS: Final = "Details:"
 _SHORTENED: Final = "Shortened; see `pathfleet alerts list`."
 #: Lines are cut to these lengths before any is left out.
 _WIDTHS: Final = (400, 200, 140, 100)
+#: The users of failed I/O. They are harm, although the end of an outage has them in its last paragraph.
+_TO_CHECK: Final = re.compile(r"^I/O failed .*? UTC on .*?\. (Check .*)", re.MULTILINE)
 
 
 def cut(line: str, length: int) -> str:
@@ -27,13 +30,20 @@ def _forms(text: str) -> Iterator[str]:
     paragraphs = text.strip("\n").split("\n\n")
     link = [paragraphs.pop()] if paragraphs[1:] and paragraphs[-1].startswith(("http://", "https://")) else []
     end = "\n".join((_SHORTENED, *link))
+    checks = dict.fromkeys(_TO_CHECK.findall(text))
+
+    def with_users(parts: list[str]) -> list[str]:
+        lost = [f"I/O failed. {each}" for each in checks if not any(each in part for part in parts)]
+        return [*parts[:1], *lost, *parts[1:]]
+
     if _DETAILS in paragraphs:
         first = paragraphs.index(_DETAILS)
         for count in range(len(paragraphs) - 1, first + 1, -1):
-            yield "\n\n".join((*paragraphs[:count], end))
+            yield "\n\n".join((*with_users(paragraphs[:count]), end))
         lines = "\n".join(paragraphs[:first]).split("\n")
     else:
         lines = [each.partition("\n")[0] for each in paragraphs] if paragraphs[1:] else paragraphs[0].split("\n")
+    lines = with_users(lines)
     for width in (len(text), *_WIDTHS):
         yield "\n".join((*(cut(each, width) for each in lines), end))
     # the lines of causes are indented, and both kinds have the worst first
