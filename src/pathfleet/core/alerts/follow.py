@@ -238,10 +238,22 @@ def _items(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
 
 def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], list[Message]]:
     """Return the alerts that are not over, and the messages about those that are."""
+    alerts = _handed_over(alerts, now)
     over = {name: each.over + OVER_SECONDS for name, each in alerts.items() if each.over and each.message}
     due = _due(over, alerts, now.time)
     left = {name: each for name, each in alerts.items() if name not in due}
     return left, [*_ends({name: alerts[name].to for name in due}, alerts, now)]
+
+
+def _handed_over(alerts: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
+    """Return the alerts, in which none ends a replaced one about a part that came and went, and is down now."""
+    after = dict(alerts)
+    for name, item in [(name, item) for name, each in alerts.items() if each.over for item in each.items[1:]]:
+        part = item.id.removeprefix(UNSTEADY)
+        if part != item.id and (down := after.get(part)) and down.message and not down.over:
+            after[name] = replace(after[name], items=tuple(each for each in after[name].items if each != item))
+            after[part] = _with(part, down, item.id, replace(after[name], items=(item,)), now)
+    return after
 
 
 def _ends(wanted: Mapping[str, Collection[str]], alerts: Mapping[str, Alert], now: Now) -> Iterator[Message]:
