@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 
 import pytest
@@ -10,9 +11,11 @@ from hypothesis import strategies as st
 
 from pathfleet.errors import SettingsError
 from pathfleet.lab import timeline
+from pathfleet.lab.clock import Clock
 from pathfleet.lab.san import Applied
 from pathfleet.lab.timeline import Step
 from tests.lab.bench import Bench
+from tests.patience import until
 
 SCRIPT = """
 seed = {seed}
@@ -113,3 +116,19 @@ def test_an_error_names_its_step(text: str, reason: str) -> None:
 def test_an_unknown_component_is_rejected_before_the_first_step() -> None:
     with pytest.raises(SettingsError, match="nowhere"):
         timeline.load('[[steps]]\nat = 1\nbreak = "nowhere"').start(Bench().san)
+
+
+async def test_steps_keep_their_order_if_the_process_was_held_up() -> None:
+    clock, done = Clock(speed=1e9), []
+
+    def fault() -> None:
+        clock.catch_up()
+        done.append("fault")
+
+    clock.at(1, fault)
+    clock.at(6, lambda: done.append("repair"))
+    running = asyncio.create_task(clock.run())
+    await until(lambda: done, lambda found: len(found) == 2)
+    running.cancel()
+    await asyncio.wait([running])
+    assert done == ["fault", "repair"]

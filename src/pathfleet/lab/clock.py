@@ -23,6 +23,7 @@ class Clock:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._began = 0.0
         self._sooner = asyncio.Event()
+        self._is_advancing = False
 
     def at(self, when: float, action: Action) -> None:
         """Schedule `action` for `when`, or as soon as possible if that has passed."""
@@ -37,15 +38,20 @@ class Clock:
 
     def advance(self, to: float) -> None:
         """Move the clock to `to` and run all actions that are due."""
-        while self._due and self._due[0][0] <= to:
-            when, _, action = heapq.heappop(self._due)
-            self.now = max(self.now, when)
-            action()
+        self._is_advancing = True
+        try:
+            while self._due and self._due[0][0] <= to:
+                when, _, action = heapq.heappop(self._due)
+                self.now = max(self.now, when)
+                action()
+        finally:
+            self._is_advancing = False
         self.now = max(self.now, to)
 
     def catch_up(self) -> None:
         """Advance to the event loop's time if the clock runs. Call this before each access to the lab."""
-        if self._loop is not None:
+        # in an action, this would run later ones before it, such as a repair before its fault
+        if self._loop is not None and not self._is_advancing:
             self.advance((self._loop.time() - self._began) * self.speed)
 
     async def run(self) -> None:
