@@ -252,7 +252,7 @@ class Recorder:
         if not tables.record(db, now, seen, whole=whole):
             return False
         for cause, end in self._ended:
-            tables.record_causes(db, now, [replace(cause, since=min(self._since(cause), end))], lambda _: None)
+            tables.record_causes(db, end, [replace(cause, since=min(self._since(cause), end))], lambda _: None)
             tables.record_causes(db, now, [], {cause.id: end}.get)
         self._ended, self._later = [], self._unsettled(now)
         settled = [
