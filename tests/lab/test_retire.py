@@ -154,6 +154,8 @@ def test_a_lost_namespace_with_users_is_retired_only_by_force():
         assert "node pve2: VM 102 (mail), volume group vm3" in (await admin.types(retire, code=69)).err
         assert "still in use" in (await admin.types(f"{retire} --dry-run")).out
         assert await admin.verdict() == "CRITICAL"
+        problem = await admin.problem("lun-not-served")
+        assert "VM 102 (mail) on pve2" in (await admin.types(f"accept {problem['short-id']} --dry-run")).out
         await admin.types(f"{retire} --force")
         await is_ok(admin)
 

@@ -20,7 +20,8 @@ from pathfleet.core.fabric.effects import Cells
 from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.fabric.report import GONE
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.matrix.column import Column
+from pathfleet.core.fabric.users import by_name
+from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.typed import in_order
 
 How = Literal["baseline", "replaced", "mute"]
@@ -186,6 +187,12 @@ def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
     for (now, before, named), nodes in alike.items():
         which = f"{count(len(named), 'LUN')} on {listed(nodes, 6)}: {listed(named, 6)}"
         steps.append(f"Expect {count(now, 'path')} instead of {before} for {which}." if now else f"Forget {which}.")
+    known = reported_users(examined.columns[node] for node in in_order(luns))
+    forgotten = {node: of.difference(examined.columns[node].maps) for node, of in luns.items()}
+    if users := by_name(
+        (node, user) for node, of in known.items() for user in of.users if user.luns & forgotten[node]
+    ):
+        steps.append(f"No longer report that these users have lost a LUN: {listed(users, 6)}.")
     thinned = {node: left for node, of in luns.items() if (left := of.intersection(examined.columns[node].maps))}
     if thinned:
         steps.append(f"Accept for these LUNs {FOLLOWS}.")
