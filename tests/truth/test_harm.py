@@ -126,6 +126,7 @@ async def test_the_end_of_a_reported_outage_names_the_users_and_a_further_failur
     begin, end = reader.messages("pager")
     assert (begin.event, end.event) == ("begin", "end")
     assert "Check VM 101 (web) on pve1" in end.text
+    assert end.title.endswith(" is down; I/O failed, check its users")
     for text in end.text, f"Outdated.\n\nDetails:\n\n{'The evidence. ' * 10}\n\n{'More. ' * 50}\n\n{end.text}":
         assert "Check VM 101 (web) on pve1" in shortened_to(text, lambda form: len(form) <= 400)
     await reader.loses("array1", 6, 2)
@@ -177,3 +178,13 @@ async def test_an_error_ends_when_only_maintenance_is_left(site):
     await reader.passes(140, 20)
     assert (reader.messages("pager")[-1].event, reader.record.alerts) == ("end", {})
     assert all("Switch 1 of fabric A works again" not in each.text for each in reader.messages())
+
+
+@in_lab((FC, QUEUES))
+async def test_the_end_of_a_missing_lun_does_not_claim_that_it_is_back(site):
+    reader = Reader(site, lambda *_: Users())
+    await reader.passes(20)
+    for change in inflict, relieve:
+        change(site.cluster.san, "unmap", "vm1", "pve3")
+        await reader.passes(160, 20)
+    assert "is back, or is no longer expected" in reader.messages()[-1].text

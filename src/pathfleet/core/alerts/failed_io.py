@@ -8,7 +8,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition
-from pathfleet.core.alerts.record import Alert
+from pathfleet.core.alerts.record import Alert, Message
 from pathfleet.core.doctor.findings import PATHS
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
@@ -59,6 +59,11 @@ def notes(ended: Collection[Alert], conditions: Iterable[Condition]) -> Iterator
     for each in conditions:
         if each.kind == IO_FAILED and not each.muted and not nodes.isdisjoint(each.nodes):
             yield f"{each.short_id}  {each.title}.\n{each.effect}\n{each.remedy}"
+
+
+def titled(message: Message, paragraphs: Collection[str]) -> Message:
+    """Return a message whose subject tells of its `notes`. A pager may show only the subject."""
+    return replace(message, title=f"{message.title}; I/O failed, check its users") if paragraphs else message
 
 
 def _is_outage(alert: Alert) -> bool:

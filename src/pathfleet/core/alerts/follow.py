@@ -33,6 +33,8 @@ _LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
 _SPREAD_SECONDS: Final = 60
 #: Proxmox VE renews its report every 10 s. An alert that was left to it is sent if the report lacks it for this time.
 _UNSHOWN_SECONDS: Final = 25
+#: These also end without a repair: by `accept`, by `storage retire`, or with the last user of a LUN on demand.
+_MAY_LEAVE: Final = ("lun", "path", "luns-missing", "luns-failed", "luns-without-map", "luns-below-expected")
 _SHOWN: Final = 20
 _LUNS_SHOWN: Final = 50
 _EASED: Final = "No longer an error: "
@@ -143,8 +145,8 @@ def _eased(
         after[name] = replace(alerts[name], severity=each.severity, title=each.title, items=items, to=to)
     for told, to in _shared({name: after[name].to for name in due}, after, now):
         parts = _beginning([replace(present[name], since=each.since) for name, each in told.items()], now)
-        parts += failed_io.notes([alerts[name] for name in told], now.conditions)
-        messages.append(_message("begin", told, parts, to, now))
+        notes = [*failed_io.notes([alerts[name] for name in told], now.conditions)]
+        messages.append(failed_io.titled(_message("begin", told, [*parts, *notes], to, now), notes))
     # `spread` gives the message about a further error an id of its own
     return after | {name: replace(after[name], eased=None, spread=now.time) for name in due}, messages
 
@@ -259,7 +261,8 @@ def _handed_over(alerts: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
 def _ends(wanted: Mapping[str, Collection[str]], alerts: Mapping[str, Alert], now: Now) -> Iterator[Message]:
     for told, to in _shared(wanted, alerts, now):
         parts = [_end(each, now.zone) for each in told.values()][:_SHOWN]
-        message = _message("end", told, [*parts, *failed_io.notes(told.values(), now.conditions)], to, now)
+        notes = [*failed_io.notes(told.values(), now.conditions)]
+        message = failed_io.titled(_message("end", told, [*parts, *notes], to, now), notes)
         # a replaced alert ends too, unless it is open again
         replaced = (item for each in told.values() for item in each.items[1:] if item.id not in alerts)
         yield replace(message, alerts=(*message.alerts, *replaced))
@@ -415,6 +418,8 @@ def _end(alert: Alert, zone: tzinfo) -> str:
     end = alert.over or alert.since
     part = alert.title.removesuffix(" is down")
     text = f"{part} works again" if part != alert.title else f"This is over: {alert.title}"
+    if alert.kind in _MAY_LEAVE:
+        text = f"This is no longer a problem: {alert.title}.\nWhat was missing is back, or is no longer expected"
     return f"{text}.\nResolved at {_moment(end, zone)}, after {_duration(end - alert.since)}."
 
 
