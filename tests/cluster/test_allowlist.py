@@ -106,7 +106,7 @@ async def test_an_ambiguous_name_is_refused() -> None:
 
 
 async def test_an_alias_selects_its_lun() -> None:
-    with pytest.raises(BadValue, match="change this one instead"):
+    with pytest.raises(BadValue, match="change this one instead, with `pathfleet config lun set`"):
         await Cluster(a=SEES).add("db")
 
 
@@ -114,7 +114,7 @@ async def test_an_alias_selects_its_lun() -> None:
 async def test_an_unseen_lun_needs_force(name: str) -> None:
     cluster = Cluster(a=SEES, b=Unreachable("b hangs"))
     with pytest.raises(
-        Unseen, match=rf"no node sees a LUN '{name}'( \(did you mean \w+\?\))?; b did not respond"
+        Unseen, match=rf"no node sees a LUN '{name}'( \(did you mean \w+\?\))?; b did not respond.*storage rescan"
     ) as refused:
         await cluster.add(name)
     assert list(refused.value.errors) == ["wwid"]

@@ -65,8 +65,8 @@ def _unseen(seen: LunsSeen, name: str) -> str:
     silent = f"; {', '.join(seen.silent)} did not respond" if seen.silent else ""
     hint = typed.lun_hint(name, ((lun.wwid, lun.alias) for lun in seen.luns if not lun.allowed))
     return (
-        f"no node sees a LUN {name[:127]!r}{hint}{silent}. `pathfleet config lun list` lists the LUNs that nodes see;"
-        " to add this one anyway, use --force"
+        f"no node sees a LUN {name[:127]!r}{hint}{silent}. `pathfleet config lun list` lists the LUNs that nodes see,"
+        " and `pathfleet storage rescan` finds more; to add this one anyway, use --force"
     )
 
 

@@ -173,7 +173,8 @@ def add_wwid(text: str, wwid: str, properties: Mapping[str, str] | None = None) 
     check_wwid(wwid)
     found = _read(text)
     if found.find(_WWID, wwid) is not None:
-        raise BadValue("wwid", wwid, "a LUN that is not configured yet; change this one instead")
+        instead = "change this one instead, with `pathfleet config lun set`"
+        raise BadValue("wwid", wwid, f"a LUN that is not configured yet; {instead}")
     checked = _checked(properties or {}, (), wwid)
     _refuse_taken_alias(text, wwid, checked)
     return found.add(_WWID, wwid, checked).render()
