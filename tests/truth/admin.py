@@ -168,6 +168,16 @@ def _at_once(work, _):
     return future
 
 
+@contextmanager
+def without_threads():
+    """Let the executors of a lab run in simulated time."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(asyncio, "run_coroutine_threadsafe", _at_once)
+        # the executor of a lab locks the agent's directory, and the agent cannot wait for that inside the loop
+        patch.setattr(fcntl, "flock", lambda file, how: stat.S_ISDIR(os.fstat(file).st_mode) or flock(file, how))
+        yield
+
+
 def rehearse(san, work, prepared=Demo.prepared):
     """Run `work` with the Admin of a new cluster on this SAN."""
 
@@ -177,8 +187,5 @@ def rehearse(san, work, prepared=Demo.prepared):
             await asyncio.sleep(5)
             await work(Admin(demo, directory))
 
-    with tempfile.TemporaryDirectory() as directory, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(asyncio, "run_coroutine_threadsafe", _at_once)
-        # the executor of a lab locks the agent's directory, and the agent cannot wait for that inside the loop
-        patch.setattr(fcntl, "flock", lambda file, how: stat.S_ISDIR(os.fstat(file).st_mode) or flock(file, how))
+    with tempfile.TemporaryDirectory() as directory, without_threads():
         timelapse.run(running(Path(directory)))

@@ -1,5 +1,6 @@
 """Generated histories: a drawn SAN, and a drawn sequence of breaks, repairs, reboots, restarts and waits.
 
+Guests use the LUNs, and routes record the alerts. At the end a LUN leaves, and an admin follows the printed remedies.
 In a second chapter, two admins follow the procedures of the manual on a new cluster with the same SAN.
 
 `python -m tests.truth.histories 2000` runs the first 2,000, and `--seed N` shows one step by step.
@@ -8,6 +9,8 @@ In a second chapter, two admins follow the procedures of the manual on a new clu
 from __future__ import annotations
 
 import argparse
+import asyncio
+import gc
 import logging
 import sys
 import tempfile
@@ -22,7 +25,10 @@ import msgspec
 from pathfleet.lab import san_file
 from pathfleet.lab.faults import PARTS, inflict
 from tests.truth import hardware, procedures, timelapse
+from tests.truth.guests import Guests
 from tests.truth.invariants import Outcome, Watcher
+from tests.truth.messages import Reader
+from tests.truth.remedies import Desk
 from tests.truth.shapes import SHAPES, drawn, with_quirks
 from tests.truth.stepped import stepped
 
@@ -30,6 +36,10 @@ CHAPTERS = ("faults", "admins")
 _STEPS = 10
 #: Pauses between the readings after a step: at once, after the path checkers, and after all grace periods.
 _SETTLE = (1, 25, 35)
+#: After this further time, warnings and ends are due.
+_ALERT_SECONDS = 125
+#: The pauses between the readings of a short outage, and from the last one to its end.
+_SHORT = ((1, 1), (1, 1, 6), (1, 1, 10, 8), (1, 1, 10, 10, 10, 6))
 _WAITS = (120, 700, 3600, 86400, 4 * 86400)
 #: A part that came and went is forgotten after two quiet days.
 _QUIET_SECONDS = 2 * 86400 + 60
@@ -48,16 +58,25 @@ class History:
         # each kind is equally likely, and a few parts fail again and again
         self._parts = random.choices(parts, [1 / kinds[self._san.kind(name)] for name in parts], k=4)
 
-    async def run(self):
-        await self._settled("start")
+    def _steps(self):
         steps = {self._break: 6, self._outage: 3, self._flap: 1, self._other_fault: 3, self._take_out: 1}
-        steps |= {self._reboot: 2, self._unseen_break: 2, self._restart: 1, self._wait: 3}
+        return steps | {self._reboot: 2, self._unseen_break: 2, self._restart: 1, self._wait: 3}
+
+    async def run(self):
+        await self._faults()
+        await self._quiet_days()
+
+    async def _faults(self):
+        await self._settled("start")
+        steps = self._steps()
         for _ in range(_STEPS):
             (step,) = self._random.choices([*steps, self._repair], [*steps.values(), 5 * len(self._san.applied)])
             await step()
         for fault in self._san.applied[::-1]:
             self._end(fault.fault, fault.component, fault.value)
         await self._settled("repair everything", is_repair=True)
+
+    async def _quiet_days(self):
         await self._cluster.after(_QUIET_SECONDS)
         self.watcher.look("wait two days", is_repair=True, is_quiet=True)
 
@@ -155,8 +174,138 @@ class History:
         await self._settled(f"wait {seconds} s")
 
 
-def outcome(seed, *, has_quirks=True, chapters=CHAPTERS):
-    """Run the history with this number. Its quirks and its admins are drawn apart, so that it can run without them."""
+class WatchedHistory(History):
+    """A history with guests and with routes for alerts. At its end, an admin follows the remedies."""
+
+    def __init__(self, cluster, random, directory, *, has_quirks=True):
+        super().__init__(cluster, random, has_quirks=has_quirks)
+        self._guests = Guests(self._san)
+        self._reader = Reader(cluster, self._guests, self.watcher, random)
+        self._desk = Desk(cluster, directory, self._guests, self._reader, self.watcher)
+        cluster.users = self._guests.users
+
+    def _steps(self):
+        return super()._steps() | {self._short_outage: 3, self._flap_and_stay: 1}
+
+    async def run(self):
+        await self._reader.start()
+        await self._faults()
+        if self._random.random() < 0.3:
+            await self._desk.follow_remedies()
+        await self._quiet_days()
+        if self._random.random() < 0.15:
+            await self._plug_in()
+        if self._random.random() < 0.4:
+            await self._lun_leaves()
+        await self._desk.follow_remedies()
+        await self._cluster.after(30, 400, examines=False)
+        self._reader.look()
+
+    async def _settled(self, step, *, is_repair=False):
+        await super()._settled(step, is_repair=is_repair)
+        if self._random.random() < 0.7:  # otherwise the next step meets alerts that are not due yet
+            await self._cluster.after(_ALERT_SECONDS, examines=False)
+        self._reader.look()
+        if self._random.random() < 0.1:
+            self._reader.chat.fail(self._random.choice((40, 300, 1200)))
+
+    def _begin(self, fault, *names, value=""):
+        self._guests.look()
+        super()._begin(fault, *names, value=value)
+        self._guests.look()
+
+    def _end(self, fault, name, value=""):
+        self._guests.look()
+        super()._end(fault, name, value)
+
+    async def _short_outage(self):
+        """Take all paths for a time around that of `no_path_retry`. Agents read at the uevent and every 10 s."""
+        array, pauses = self._random.choice(self._san.topology.arrays).name, self._random.choice(_SHORT)
+        self._begin("break", array)
+        await self._cluster.after(*pauses[:-1], examines=False)
+        await asyncio.sleep(pauses[-1])
+        self._end("break", array)
+        await self._settled(f"break {array} for {sum(pauses)} s", is_repair=True)
+
+    async def _flap_and_stay(self):
+        part, pause = self._part(), self._random.choice((30, 30, 4000))
+        for _ in range(3):
+            self._begin("break", part)
+            await self._cluster.after(1, 19, examines=False)
+            self._end("break", part)
+            await self._cluster.after(25, pause, examines=False)
+        self._begin("break", part)
+        await self._settled(step := f"break {part} three times, {pause} s apart, then for good", is_repair=True)
+        await self._cluster.after(400, 100, 100, 100, examines=False)
+        await self._settled(f"{step}, and wait")
+
+    async def _plug_in(self):
+        """Declare that LUNs come on demand. A plug-in detaches one from a host, which may reboot, and attaches it."""
+        lun = self._random.choice([lun for lun in self._san.topology.luns if not lun.mount])
+        host, desk = self._random.choice(lun.hosts), self._desk
+        await desk.follow_remedies()
+        await desk.declare()
+        self._guests.switch(host, lun, on=False)
+        self._begin("detach", lun.name, value=host)
+        await desk.settled(f"detach {lun.name} from {host}", is_ok=True)
+        if self._random.random() < 0.4:
+            await desk.settled(await self._restart_host(host), is_ok=True)
+        self._end("detach", lun.name, host)
+        await self._cluster.after(5, examines=False)
+        self._guests.switch(host, lun, on=True)
+        await desk.settled(f"attach {lun.name} to {host}", is_ok=True)
+
+    async def _restart_host(self, host):
+        self._begin("break", host)
+        await self._cluster.after(2, examines=False)
+        self._end("break", host)
+        return f"reboot {host}"
+
+    async def _lun_leaves(self):
+        """Delete a LUN on the array, for all hosts or some. Other things happen before and after that."""
+        random, desk = self._random, self._desk
+        lun = random.choice([lun for lun in self._san.topology.luns if not lun.mount])
+        hosts = random.choice([lun.hosts, random.sample(lun.hosts, random.randint(1, len(lun.hosts)))])
+
+        def stop_guests():
+            self._guests.look()
+            for host in hosts:
+                self._guests.switch(host, lun, on=False)
+
+        async def delete():
+            for host in hosts:
+                self._begin("unmap", lun.name, value=host)
+                kernel = self._san.nodes[host].kernel  # an NVMe target announces it, and the kernel removes the disks
+                kernel.delete([path for path in kernel.by_wwid.get(lun.wwid, ()) if path.name.startswith("nvme")])
+            return f"delete {lun.name} for {' '.join(hosts)}"
+
+        reboot = partial(self._restart_host, random.choice(lun.hosts))
+        steps = [
+            delete,
+            *random.sample([reboot, partial(desk.types, "pathfleet storage rescan")], random.randint(0, 2)),
+        ]
+        random.shuffle(steps)
+        is_planned = random.random() < 0.7
+        if is_planned:
+            stop_guests()
+            await self._cluster.after(30, examines=False)
+        if is_planned and len(hosts) == len(lun.hosts) and random.random() < 0.6:
+            steps.insert(0, partial(desk.retire, lun))
+        for step in steps:
+            name = await step()
+            if desk.retired or desk.is_on_demand:  # the watcher expects each LUN of the topology
+                await desk.settled(name)
+            else:
+                await self._settled(name)
+        stop_guests()
+        await self._cluster.after(30, examines=False)
+
+
+def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS):
+    """Run the history with this number. Its quirks and its admins are drawn apart, so that it can run without them.
+
+    Unless it `is_watched`, it has no guests, alerts and remedies, and other steps.
+    """
     random, shape = Random(seed), [*SHAPES][seed % len(SHAPES)]
     content = drawn(shape, random)
     content = with_quirks(content, Random(f"quirks {seed}")) if has_quirks else content
@@ -164,11 +313,12 @@ def outcome(seed, *, has_quirks=True, chapters=CHAPTERS):
 
     async def run(chapter, directory):
         topology = san_file.expand(msgspec.convert(content, san_file.TopologyFile))
-        async with stepped(topology, directory) as cluster:
+        async with stepped(topology, directory, has_files=is_watched and chapter == "faults") as cluster:
             if chapter == "admins":
                 await procedures.follow(cluster, directory, f"admins {seed}", found)
             else:
-                history = History(cluster, random, has_quirks=has_quirks)
+                kind = partial(WatchedHistory, directory=directory) if is_watched else History
+                history = kind(cluster, random, has_quirks=has_quirks)
                 history.watcher.outcome = found
                 await history.run()
 
@@ -191,6 +341,8 @@ def main():
     parser.add_argument("--only", choices=CHAPTERS)
     options = parser.parse_args()
     logging.disable(logging.CRITICAL)
+    gc.freeze()  # so that collections skip the modules
+    gc.set_threshold(50_000)
     run = partial(outcome, chapters=[options.only] if options.only else CHAPTERS)
     if options.seed is not None:
         found = run(options.seed)
@@ -211,9 +363,12 @@ def main():
     if answers := total.answers:
         print(f"answers while all nodes reported: {dict(answers)}")
         print(f"cannot-tell: {answers['cannot-tell'] / answers.total():.1%}")
-    if total.procedures:
+    if total.procedures["ways out"]:
+        print(f"remedies led to OK {total.procedures['ways out']} times")
+    if total.procedures["tried"]:
         print("procedures:", ", ".join(f"{total.procedures[each]} {each}" for each in procedures.COUNTED))
-        print(f"excused: {dict(total.excuses)}")
+    for excuse, count in total.excuses.most_common():
+        print(f"excused {count} times: {excuse}")
     return bool(rules)
 
 

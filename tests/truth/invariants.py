@@ -6,6 +6,8 @@ import time
 from collections import Counter
 from dataclasses import dataclass, field
 
+from msgspec.structs import replace
+
 from pathfleet.cli.one_line import CRITICAL, OK, verdict
 from pathfleet.lab.fabric import Access
 from tests.truth import hardware
@@ -14,6 +16,8 @@ from tests.truth.captured import audit_of, captures_of
 
 #: As in docs/fabric.md: so many losses make a part come and go, for at least this time.
 _LOSSES, _UNSTEADY_SECONDS = 3, 500
+#: Neither the present state of the lab nor an audit shows these problems.
+_OF_THE_PAST = ("io-failed", "alert-route-failing")
 
 
 @dataclass
@@ -31,18 +35,22 @@ class Outcome:
 
 
 class Watcher:
-    """`losses`: the working connections before and after each fault. `allowed`: hardware that can go, by part."""
+    """`losses`: the working connections before and after each fault. `allowed`: hardware that can go, by part.
+
+    `is_remembered` confirms a problem that is about the past, not about the hardware.
+    """
 
     def __init__(self, cluster):
         self.outcome = Outcome()
         self.losses = []
         self.allowed = {}
+        self.is_remembered = lambda _: False
         self._cluster, self._san = cluster, cluster.san
         self._wired = {cell: len(paths) for cell, paths in hardware.paths(self._san).items()}
         self._flapped = {}
         self._weak = hardware.weak(self._san)
         self._on_one_disk = {cell for cell, disks in hardware.wiring(self._san).items() if cell[1].mount and disks[1:]}
-        self._step = ""
+        self.step = ""
         self._lost_in_error = set()
         self._ids = None
         self._earlier = []
@@ -56,36 +64,43 @@ class Watcher:
         """Check that the LUNs that were usable still are."""
         for (host, lun), left in hardware.serving(self._san).items():
             if before[host, lun] and not left:
-                self._violated("unsafe answer", f"{lun.name} on {host} has no path")
+                self.violated("unsafe answer", f"{lun.name} on {host} has no path")
 
     def look(self, step, *, is_repair, is_quiet=False):
-        live, self._step = self._cluster.live, step
+        live, self.step = self._cluster.live, step
         status, fabric = live.document(), live.fabric.document(with_answers=True)
         line = verdict(status)
         self.outcome.log += [f"{step}: {line.line.partition('|')[0]}"]
         self.outcome.log += [f"    {cause.severity} {cause.id} {cause.state}" for cause in status.causes]
+        present = replace(status, problems=tuple(each for each in status.problems if each.code not in _OF_THE_PAST))
         checks = (
-            self._cells(status, line.code),
+            self._past(status),
+            self._cells(status, verdict(present).code),
             self._dangers(status),
-            self._audit(status),
-            self._errors_stay(line.code, is_repair=is_repair),
+            self._audit(present),
+            self._errors_stay(verdict(present).code, is_repair=is_repair),
             self._answers(fabric),
             self._blame(status.causes, fabric),
             self._one_cause(status.causes),
-            self._recovery(status, fabric, line, is_quiet=is_quiet),
+            self._recovery(present, fabric, line, is_quiet=is_quiet),
             (("outputs disagree", text) for text in disagreements(live, status, fabric, line, self._san)),
         )
         for check in checks:
             for rule, text in check:
-                self._violated(rule, text)
+                self.violated(rule, text)
 
-    def _violated(self, rule, text):
-        self.outcome.violations.setdefault(rule, f"after '{self._step}': {text}")
+    def violated(self, rule, text):
+        self.outcome.violations.setdefault(rule, f"after '{self.step}': {text}")
         self.outcome.log.append(f"    VIOLATION {rule}: {text}")
 
     @property
     def _all_report(self):
         return all(map(hardware.reports, self._san.nodes.values()))
+
+    def _past(self, status):
+        for each in status.problems:
+            if each.code in _OF_THE_PAST and not self.is_remembered(each):
+                yield "false alarm", f"{each.id} for {each.cells}"
 
     def _cells(self, status, code):
         rows, serving = {row.wwid: row.nodes for row in status.luns}, hardware.serving(self._san)
@@ -239,13 +254,13 @@ class Watcher:
         if self._ids != set(fabric.answers):
             yield "ids changed", str(sorted(self._ids ^ set(fabric.answers)))
         is_unsteady = any(cause.state == "unsteady" for cause in status.causes) and not is_quiet
-        others = [each for each in status.problems if each.plugin != "OK" and not self._is_built_in(each)]
+        others = [each for each in status.problems if each.plugin != "OK" and not self.is_built_in(each)]
         if any(cause.state != "unsteady" for cause in status.causes) or (others and not is_unsteady):
             yield "not healthy again", line.line
         if (is_quiet or not self.losses) and "cannot-tell" in (fabric.answers[each.id] for each in fabric.fabrics):
             yield "no definite answer", str(fabric.answers)
 
-    def _is_built_in(self, problem):
+    def is_built_in(self, problem):
         """Return whether the SAN has this problem while all its parts work."""
         best = {"no-optimized-path": Access.NON_OPTIMIZED, "luns-standby-only": Access.STANDBY}.get(problem.code)
         if best is None:  # `_dangers` and `_disk_in_use` compare these with the hardware

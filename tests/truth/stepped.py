@@ -10,6 +10,7 @@ from functools import partial
 from pathfleet.agent import users
 from pathfleet.agent.examination import Examiner, context
 from pathfleet.agent.loop import Agent
+from pathfleet.agent.on_demand import OnDemand
 from pathfleet.cluster.live import Live
 from pathfleet.lab.demo import collector_of
 from pathfleet.lab.node import facts_of
@@ -23,6 +24,7 @@ class Stepped:
     """A SAN, the real agent of each running host, and `live`, which follows their store.
 
     `users` returns the users of a host's LUNs, as `lab.storage.Tools.users` does. Without it, none are published.
+    `on_reading` is awaited whenever `live` has the new reports.
     """
 
     def __init__(self, san, directory, store):
@@ -30,8 +32,22 @@ class Stepped:
         self.store = store
         self.live = Live(store)
         self.users = None
+        self.on_reading = None
         self._directory = directory
         self._agents = {}
+
+    @property
+    def agents(self):
+        """The running agents by host."""
+        return {name: agent for name, (agent, *_) in self._agents.items()}
+
+    async def accept(self, host, wwids):
+        """Let an agent accept the state of LUNs, and publish that."""
+        agent, _, store, _ = self._agents[host]
+        async with store:
+            accepted = await agent.accept(wwids)
+        await agent.once()
+        return accepted
 
     async def after(self, *pauses, examines=True):
         """After each pause (seconds), let all agents publish once. After the last, they examine their nodes."""
@@ -43,13 +59,14 @@ class Stepped:
                 await collector.connections_changed()
                 snapshot, _ = await agent.once()
                 if self.users:
-                    luns = {each.map.uuid: each.map.sysfs for each in snapshot.luns.verdicts if each.map.sysfs}
                     async with store:
-                        await users._publish(store, self.users(store.node, luns))
+                        await users._publish(store, self.users(store.node, snapshot.devices))
                 if examines and place == len(pauses):
                     async with store:
                         await examiner.once()
             await self.live.read()
+            if self.on_reading:
+                await self.on_reading()
 
     def _follow_power(self):
         for name, node in self.san.nodes.items():
@@ -63,7 +80,9 @@ class Stepped:
                 node.channel.listeners.append(collector)
                 store = MemoryStore(name, self.store.memory)
                 examiner = Examiner(store, partial(_facts, node), lambda: context(self.live.files, {}))
-                agent = Agent(store, collector, uevents=node.uevents, notifier=Notifier(None))
+                on_demand = OnDemand(store, self.users and partial(self.users, name))
+                agent = Agent(store, collector, uevents=node.uevents, notifier=Notifier(None), on_demand=on_demand)
+                node.channel.listeners.append(agent._publisher.failures)
                 self._agents[name] = agent, collector, store, examiner
 
 
@@ -72,8 +91,9 @@ async def _facts(node):
 
 
 @asynccontextmanager
-async def stepped(topology, directory):
-    """Run a cluster on this SAN. It needs the loop of `timelapse`."""
-    san = San(topology, sockets=lambda host: str(directory / f"{host}.socket"))
+async def stepped(topology, directory, *, has_files=False):
+    """Run a cluster on this SAN. It needs the loop of `timelapse`. Executors need hosts that have files."""
+    files = directory / "etc" if has_files else None
+    san = San(topology, sockets=lambda host: str(directory / f"{host}.socket"), files=files)
     async with san.running(), MemoryStore(None, Memory()) as store:
         yield Stepped(san, directory, store)

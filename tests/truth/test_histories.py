@@ -12,6 +12,7 @@ from tests.truth.shapes import SHAPES
 _OF_EACH_SHAPE = 6
 
 outcome = partial(histories.outcome, chapters=["faults"])
+unwatched = partial(outcome, is_watched=False)
 
 
 @pytest.mark.parametrize("shape", SHAPES)
@@ -28,13 +29,13 @@ def test_outputs_stay_true_through_breaks_repairs_reboots_and_waits(shape, caplo
 
 @pytest.mark.parametrize("seed", [177, 183], ids=["disk without a map", "all maps lost at a boot"])
 def test_an_error_stays_when_its_node_stops_reporting(seed):
-    found = outcome(seed, has_quirks=False)
+    found = unwatched(seed, has_quirks=False)
     assert any("The last report of" in line for line in found.log)
     assert not found.violations, "\n".join(found.log)
 
 
 def test_a_controller_that_flaps_is_one_cause_with_its_port_that_has_no_luns():
-    found = outcome(1983, has_quirks=False)
+    found = unwatched(1983, has_quirks=False)
     [line] = [line for line in found.log if line.startswith("flap box1-ct0:")]
     assert "Controller 1 of array EXAMPLE ARRAY comes and goes" in line
     assert "Several connections" not in line
@@ -47,14 +48,27 @@ def test_a_controller_that_flaps_is_one_cause_with_its_port_that_has_no_luns():
     ids=["it shows that its cable works", "it alone is watched without multipathd"],
 )
 def test_a_sas_disk_without_a_map_gets_no_working_part_blamed(seed, step):
-    found = outcome(seed)
+    found = unwatched(seed)
     assert any(line.startswith(step) for line in found.log)
     assert not found.violations, "\n".join(found.log)
 
 
 def test_a_peer_with_one_port_does_not_make_two_vlans_on_one_interface_a_weakness():
-    found = outcome(1995)
+    found = unwatched(1995)
     [line] = [line for line in found.log if line.startswith("start:")]
     assert "n1 has fewer paths to 1 LUN than other nodes" in line
     assert "only through interface" not in line
+    assert not found.violations, "\n".join(found.log)
+
+
+def test_a_replaced_alert_that_a_port_comes_and_goes_does_not_end_while_the_port_is_down():
+    found = outcome(177)
+    (end,) = (line for line in found.log if "mail: got" in line and "Resolved: Initiator port 10.101.2.1" in line)
+    assert "array-port" not in end
+    assert not found.violations, "\n".join(found.log)
+
+
+def test_the_printed_remedy_removes_a_deleted_namespace_under_a_map():
+    found = outcome(122)
+    assert any("$ pathfleet storage retire" in line and line.count("exit code 0") for line in found.log)
     assert not found.violations, "\n".join(found.log)

@@ -1,0 +1,343 @@
+"""Routes that record alerts, and a reader who knows only the messages that they accepted.
+
+The delays are those of docs/alerts.md. The problems are those of `status`, which `invariants` compares with the lab.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import time
+from dataclasses import dataclass, field
+
+from pathfleet.cluster import alert_routes
+from pathfleet.cluster.alerts import Alerts
+from pathfleet.core.alerts.routes import Route
+from pathfleet.system.deliver import NotDelivered
+from tests.fakes import MemoryStore
+from tests.truth import hardware
+
+_DELAYS = {"error": 60, "warning": 120}
+_OF_CODES = {
+    **dict.fromkeys(("part-slow", "single-point-of-failure"), 300),
+    **dict.fromkeys(("part-unsteady", "luns-marginal", "luns-below-peers", "no-optimized-path"), 600),
+    **dict.fromkeys(("luns-non-optimal", "luns-mixed-priorities"), 3600),
+}
+#: A cause settles within the first time. An end is sent after the second.
+_SETTLE_SECONDS, _OVER_SECONDS = 25, 60
+#: Failed I/O is a problem for the first time. If it happens again, its message can wait for the second.
+FAILED_SECONDS, _REPEATED_SECONDS = 900, 300
+#: A route that has refused a message for this time is a problem.
+_FAILING_SECONDS = 180
+#: A message is tried for this time.
+_KEPT_SECONDS = 86400
+_REFUSED = "the service refuses that very message"
+#: The first and the longest pause before a route that failed is tried again. Each is twice the one before.
+_RETRY_SECONDS = 30, 1800
+
+
+@dataclass
+class Service:
+    """The server of a route. It refuses messages that are longer than `limit`, and the one after `picky` others.
+
+    `told`: the messages that it accepted. `opened`: by key, the alerts that began in them and did not end. `last`: the
+    last one about each part. `never`: those that it will never take as they are.
+    `refused`: the alerts whose last message is one. `waiting`: the times of all refusals of each message.
+    """
+
+    name: str
+    only_errors: bool = False
+    limit: float = math.inf
+    picky: float = math.inf
+    opened: dict = field(default_factory=dict)
+    told: list = field(default_factory=list)
+    last: dict = field(default_factory=dict)
+    refused: dict = field(default_factory=dict)
+    never: list = field(default_factory=list)
+    waiting: dict = field(default_factory=dict)
+    offered: dict = field(default_factory=dict)
+    down_until: float = 0
+    retried_at: float = 0
+
+    def fail(self, seconds):
+        """Refuse everything for some time."""
+        now = time.time()
+        if now >= self.retried_at:
+            self.down_until = now + seconds
+            self.retried_at = self.down_until + min(seconds + _RETRY_SECONDS[0], _RETRY_SECONDS[1])
+
+    def repair(self):
+        self.limit, self.picky, self.down_until = math.inf, math.inf, 0
+
+    @property
+    def refusing(self):
+        """The longest time between two refusals of a message that it has not accepted since."""
+        return max((times[-1] - times[0] for times in self.waiting.values()), default=0)
+
+    def take(self, message):
+        """Return why a message is refused, or None."""
+        self.waiting.setdefault(message.id, []).append(time.time())
+        if time.time() < self.down_until:
+            return "503 Service Unavailable"
+        place = self.offered.setdefault(message.id, len(self.offered))
+        if len(message.text) > self.limit or place == self.picky:
+            self.refused |= {item.id: message for item in message.alerts}
+            self.never.append(message)
+            return "400 Bad Request"
+        del self.waiting[message.id]
+        self.refused = {name: each for name, each in self.refused.items() if each.id != message.id}
+        if message.event == "test":  # it ends the problem of lost messages
+            self.waiting = {
+                name: times for name, times in self.waiting.items() if times[-1] - times[0] < _KEPT_SECONDS
+            }
+        for item in message.alerts:
+            self.refused.pop(item.id, None)
+            self.last[_part(item.cause or item.id)] = message
+            if message.event == "begin":
+                self.opened[item.key] = item
+            elif message.event == "end":
+                self.opened.pop(item.key, None)
+        self.told.append(message)
+        return None
+
+    def names(self, user, since):
+        """Return whether a message about an error names a user: a later one, or one of an outage that still lasted."""
+        return any(
+            each.time >= int(since) or any(self._lasted(item, each, since) for item in each.alerts)
+            for each in self.told
+            if each.severity == "error" and _names(each, user)
+        )
+
+    def _lasted(self, item, begin, time_):
+        later = (each for each in self.told[self.told.index(begin) :] if each.time < time_)
+        changes = {(each.event, own.severity) for each in later for own in each.alerts if own.key == item.key}
+        return item.kind != "io-failed" and changes == {("begin", "error")}
+
+
+def _names(message, user):
+    return re.search(rf"{re.escape(user)}\b", message.text)
+
+
+def _listed(outages):
+    """Return the hosts and LUNs of recent outages. Each further one on a host keeps its earlier ones listed."""
+    ago = time.time() - FAILED_SECONDS - _OVER_SECONDS
+    hosts = {each.host for each in outages if (each.over or math.inf) > ago}
+    return {(each.host, each.wwid) for each in outages if each.host in hosts}
+
+
+def _part(cause):
+    return cause.removeprefix("unsteady:")
+
+
+class _Lasting:
+    """How long each of some things has been true without a break, after it has settled."""
+
+    def __init__(self):
+        self._since = {}
+
+    def take(self, things, now):
+        """Return the seconds of each thing. Only readings count, as for the agents."""
+        before, self._since = self._since, {}
+        for each in things:
+            first, settled = before.get(each, (now, math.inf))
+            self._since[each] = first, min(settled, now) if now - first >= _SETTLE_SECONDS else settled
+        return {each: now - settled for each, (_, settled) in self._since.items()}
+
+
+class Reader:
+    """Sends the alerts of a `Stepped` cluster at each reading, and judges what arrives."""
+
+    def __init__(self, cluster, guests, watcher, random):
+        self._cluster, self._san, self._guests, self._watcher = cluster, cluster.san, guests, watcher
+        kind = random.choice([{}, {"limit": random.choice((600, 900))}, {"picky": random.randrange(4)}])
+        self.chat = Service("chat", **kind)
+        self._services = [Service("mail"), Service("pager", only_errors=True), self.chat]
+        self._senders, self._connections = {}, {}
+        self._lasting = {each.name: _Lasting() for each in self._services}
+        self._wrong, self._named, self._excused = {}, set(), set()
+        self._began = time.time()
+        #: The causes at the last two readings.
+        self._causes = set(), set()
+
+    async def start(self):
+        async with MemoryStore("desk", self._cluster.store.memory) as store:
+            for each in self._services:
+                route = Route(f"recorded://{each.name}", int(time.time()), each.only_errors)
+                await alert_routes.add(store, each.name, route, self._deliver)
+        self._cluster.on_reading = self._read
+        self._watcher.is_remembered = self._is_remembered
+
+    def _is_remembered(self, problem):
+        """Return whether a problem is about something that has happened, which the hardware no longer shows."""
+        if problem.code == "alert-route-failing":
+            return problem.id.endswith(self.chat.name) and bool(self.chat.waiting)
+        named = {(node, wwid) for each in problem.cells for node in each.nodes for wwid in each.luns}
+        if named <= _listed(self._guests.failures):
+            return True
+        self._excuse(str(sorted(named)), "the last path returned between two readings, as the queueing ran out")
+        return named <= _listed([*self._guests.failures, *self._guests.narrow])
+
+    def _excuse(self, text, reason):
+        self._watcher.outcome.excuses[reason] += text not in self._excused
+        self._excused.add(text)
+
+    async def overview(self):
+        store, alerts = next(iter(self._senders.values()))
+        async with store:
+            return await alerts.current()
+
+    async def test(self, name):
+        """Do what an agent does for `alerts test`."""
+        async with MemoryStore("desk", self._cluster.store.memory) as store:
+            return await alert_routes.test(store, name, self._deliver, int(time.time()))
+
+    async def _deliver(self, route, message):
+        if message:
+            (service,) = (each for each in self._services if route.url.endswith(each.name))
+            error = service.take(message)
+            if error or service.name != "chat":
+                self._watcher.outcome.log.append(
+                    f"      {time.time() - self._began:.0f} s, {service.name}: {error or 'got'} {message.title}"
+                    f" {[f'{item.severity} {item.id}' for item in message.alerts]}"
+                )
+            if error:
+                raise NotDelivered(error)
+
+    async def _read(self):
+        self._guests.look()
+        agents = {agent: name for name, agent in sorted(self._cluster.agents.items())}
+        self._senders = {agent: self._senders.get(agent) or self._sender(name) for agent, name in agents.items()}
+        was_waiting = bool(self.chat.waiting)
+        for store, alerts in self._senders.values():
+            async with store:
+                await alerts.step()
+            if not alerts.record.messages:  # the others would find nothing to do
+                break
+        if was_waiting and not self.chat.waiting:  # the state of the route is a problem itself
+            await self._cluster.live.read()
+        now = time.time()
+        problems = [each for each in self._cluster.live.view.problems(now) if each.severity != "info"]
+        problems = [each for each in problems if not each.advice]
+        self._note_connections(problems)
+        self._causes = self._causes[1], {each.cause for each in problems if each.cause}
+        for service in self._services:
+            can_send = agents and now >= service.retried_at
+            found = {text: rest for text, *rest in self._differences(service, problems)} if can_send else {}
+            seconds = self._lasting[service.name].take(found, now)
+            self._wrong[service.name] = [
+                (rule, text, excuse) for text, (rule, delay, excuse) in found.items() if seconds[text] >= delay
+            ]
+
+    def _sender(self, node):
+        store = MemoryStore(node, self._cluster.store.memory)
+        return store, Alerts(store, self._cluster.live, self._deliver)
+
+    def look(self):
+        """Judge the routes after a step has settled."""
+        for name, found in self._wrong.items():
+            for rule, text, excuse in found:
+                if excuse:
+                    self._excuse(text, excuse)
+                else:
+                    self._watcher.violated(rule if name != "chat" else f"{rule} after a refusal", f"{name}: {text}")
+
+    def _note_connections(self, problems):
+        if new := {_part(each.cause) for each in problems if each.cause} - self._connections.keys():
+            fabric = self._cluster.live.fabric
+            known = fabric.document().connections
+            for name in new & fabric.parts.keys():
+                through = fabric.parts[name].through
+                self._connections[name] = {hardware.plain(each.id) for n, each in enumerate(known) if through >> n & 1}
+
+    def _differences(self, service, problems):
+        """Yield a text, its rule, the seconds for which it may be so, and a physical reason that excuses it."""
+        wanted = [each for each in problems if each.severity == "error" or not service.only_errors]
+        yield from self._unsent(service, wanted)
+        yield from self._unended(service, problems)
+        yield from self._unnamed(service)
+        if service.refusing > _FAILING_SECONDS and all(each.code != "alert-route-failing" for each in problems):
+            yield "no problem says that it refuses a message", "refusal hidden", 0, None
+
+    def _unsent(self, service, problems):
+        for problem in problems:
+            if problem.code == "io-failed":  # it is no state, and `_unnamed` asks for its message
+                continue
+            delay = _OF_CODES.get(problem.code, _DELAYS[problem.severity])
+            for wwid in [None] if problem.cause else problem.luns or [None]:
+                told = [item for item in service.opened.values() if _is_about(item, problem, wwid)]
+                is_refused = not service.refused.keys().isdisjoint((problem.id, f"{problem.code}:{wwid}"))
+                excuse = (is_refused and _REFUSED) or self._is_told_as_down(service, problem)
+                if problem.cause and not problem.settled and self._causes[0] != self._causes[1]:
+                    excuse = "another cause began or ended at this very reading, so all settle again"
+                text = f"{problem.severity} {problem.id} {wwid or ''}".strip()
+                if not any(problem.severity in (item.severity, "warning") for item in told):
+                    yield f"no alert is open for {text}", "alert missing", delay, excuse
+                elif problem.cause == _part(problem.id) and service.last[problem.cause].event == "end":
+                    yield f"the last message about {text} is an end", "resolved too early", 0, excuse
+
+    def _is_told_as_down(self, service, problem):
+        own = problem.code == "part-unsteady" and self._connections.get(_part(problem.id))
+        is_down = own and own.isdisjoint(hardware.connected(self._san))
+        is_told = is_down and any(own <= self._connections.get(item.id, set()) for item in service.opened.values())
+        return is_told and "a part that came and went now stays down, and the alert about that is open"
+
+    def _unended(self, service, problems):
+        for item in service.opened.values():
+            own = [each for each in problems if _is_about(item, each)]
+            if any(item.severity in (each.severity, "warning") for each in own):
+                continue
+            excuse = self._why_open(item, problems) or (item.id in service.refused and _REFUSED)
+            rule = "error outlasts its harm" if own else "alert never ends"
+            yield f"{item.severity} {item.id} is open{f' ({excuse})' if excuse else ''}", rule, _OVER_SECONDS, excuse
+
+    def _why_open(self, item, problems):
+        """Return why an alert may be open although its problem is not listed."""
+        nodes = {*item.nodes} or {*self._san.nodes}
+        if not all(hardware.reports(self._san.nodes[name]) for name in nodes):
+            return "a node of the alert does not report, so its end is unknown"
+        if item.severity == "error":
+            cells = hardware.serving(self._san).items()
+            is_so = any(not left and host in nodes and lun.wwid in item.luns for (host, lun), left in cells)
+        elif own := self._connections.get(_part(item.cause or "")):
+            is_so = own.isdisjoint(hardware.connected(self._san))
+        else:
+            cells, wired = hardware.serving(self._san).items(), hardware.wiring(self._san)
+            is_so = any(
+                len(left) < len(wired[host, lun])
+                for (host, lun), left in cells
+                if host in nodes and lun.wwid in item.luns
+            )
+        is_included = any(nodes & {*each.nodes} for each in problems if item.severity in (each.severity, "warning"))
+        return is_so and is_included and "the paths of the alert are still down, as part of another failure"
+
+    def _unnamed(self, service):
+        """While a LUN has no path, its error may count the users. After that, each must have been named."""
+        for each in self._guests.failures:
+            if (service.name, each) in self._named or not each.over:
+                continue
+            if service.names(each.user, each.since):
+                self._named.add((service.name, each))
+                continue
+            is_refused = any(
+                _names(message, each.user) for message in service.never if message.time >= int(each.since)
+            )
+            excuse = (not each.is_seen and "no agent could read the LUN while its I/O failed") or (
+                is_refused and _REFUSED
+            )
+            text = f"{each.user} on {each.host} lost I/O to {each.lun} at {each.failed - self._began:.0f} s"
+            yield (
+                text + (f" ({excuse})" if excuse else ""),
+                "harm not sent",
+                _REPEATED_SECONDS + _DELAYS["error"],
+                excuse,
+            )
+
+
+def _is_about(item, problem, wwid=None):
+    if item.id == problem.id:
+        return True
+    return (
+        not problem.cause
+        and item.kind == problem.code
+        and not {*item.luns}.isdisjoint([wwid] if wwid else problem.luns)
+    )

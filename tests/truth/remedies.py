@@ -1,0 +1,176 @@
+"""An admin who runs the printed remedies of a `Stepped` cluster, until it is OK or none is left.
+
+The commands, the executors and the agents are the real ones. Only the network between them is left out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import shlex
+import time
+from contextlib import asynccontextmanager
+from functools import cached_property
+
+import pytest
+
+from pathfleet.cli.client import Client
+from pathfleet.cli.peers import Peers
+from pathfleet.cluster import drift
+from pathfleet.lab import executor
+from pathfleet.lab.node import facts_of
+from pathfleet.settings import Settings
+from pathfleet.system.multipathd import Multipathd
+from tests.truth import hardware
+from tests.truth.admin import without_threads
+from tests.truth.messages import FAILED_SECONDS
+from tests.truth.shell import Shell
+
+#: Commands that change nothing, and the one that hides a problem.
+_NO_REMEDY = re.compile(r"pathfleet (node|top|impact|history|doctor|status|maps|causes|config (show|status))\b")
+_COMMANDS = 8
+#: The time in which the executors apply a new configuration.
+_APPLY_SECONDS = 5
+
+
+class Desk:
+    """`retired`: the LUNs that `storage retire` has removed from all nodes before the array did."""
+
+    def __init__(self, cluster, directory, guests, reader, watcher):
+        self.retired, self.is_on_demand = [], False
+        self._cluster, self._san, self._directory = cluster, cluster.san, directory
+        self._guests, self._reader, self._watcher = guests, reader, watcher
+        self._wired = {cell: len(paths) for cell, paths in hardware.paths(self._san).items()}
+
+    @cached_property
+    def _executors(self):
+        states = {node: self._directory / name for name, node in self._san.nodes.items()}
+        return {
+            node.name: executor.counter(node, state, state / "sys", self._guests.groups)._executor
+            for node, state in states.items()
+        }
+
+    async def _do(self, node, task):
+        answer = await self._executors[node].do(task)
+        await self._cluster.agents[node].once()  # a uevent wakes it
+        return answer
+
+    async def _facts(self, node):
+        return facts_of(self._san.nodes[node], int(time.time()))
+
+    async def _disks(self, node):
+        return (await self._facts(node)).disks
+
+    async def _effective(self, node):
+        return await drift.effective(Multipathd(self._san.nodes[node].multipathd_socket))
+
+    async def _post(self, path, *_, **__):
+        """Reply as the API of an agent does."""
+        if path[-1] == "alerts":
+            return await self._reader.overview()
+        *_, group, name, action = path
+        assert (group, action) == ("routes", "test"), path
+        return await self._reader.test(name)
+
+    def _follower(self, node):
+        settings = Settings(
+            node=node.name,
+            store=f"sqlite://{self._directory}/desk.db",
+            state_directory=str(self._directory / node.name),
+            multipathd_socket=node.multipathd_socket,
+        )
+        return executor.follower_of(settings, node.sysfs)
+
+    @asynccontextmanager
+    async def _shell(self):
+        calls = {"do": self._do, "accept_luns": self._cluster.accept, "facts": self._facts}
+        calls |= {"disks": self._disks, "effective": self._effective}
+        with pytest.MonkeyPatch.context() as patch, without_threads():
+            for name, call in calls.items():
+                patch.setattr(Peers, name, staticmethod(call))
+            patch.setattr(Client, "post", staticmethod(self._post))
+            async with Shell(self._cluster, self._directory).running() as shell, asyncio.TaskGroup() as tasks:
+                followers = [tasks.create_task(self._follower(node).serve()) for node in self._san.nodes.values()]
+                yield shell
+                for task in followers:
+                    task.cancel()
+
+    async def _run(self, line):
+        async with self._shell() as shell:
+            shell.changed()
+            code, output = await shell.types(*shlex.split(line)[1:])
+            await asyncio.sleep(_APPLY_SECONDS if code == 0 else 0)
+        self._watcher.outcome.log.append("\n      | ".join([f"    $ {line}: exit code {code}", *output.splitlines()]))
+        return code, output
+
+    async def types(self, line):
+        await self._run(line)
+        return line
+
+    async def retire(self, lun):
+        """Retire a LUN that nothing uses. Its volume group can stay on it."""
+        code, _ = await self._run(line := f"pathfleet storage retire {lun.wwid} --force")
+        self.retired += [lun] if code == 0 and not self.is_on_demand else []  # a plug-in may attach it again
+        return line
+
+    async def declare(self):
+        code, output = await self._run("pathfleet fabric on-demand cluster")
+        assert code == 0, output
+        self.is_on_demand = True
+
+    async def settled(self, step, *, is_ok=False):
+        """Judge a cluster in which LUNs may be absent. `is_ok`: nothing has happened that an admin must know."""
+        self._watcher.step = step
+        await self._cluster.after(1, 25, 35)
+        left = self._left()
+        self._watcher.outcome.log.append(f"{step}: {[each.id for each in left]}")
+        self._reader.look()
+        if is_ok and left:
+            self._watcher.violated("false alarm", str([each.id for each in left]))
+        errors = [cell for each in left if each.severity == "error" for cell in each.cells]
+        for each in self._guests.outages.values():
+            if not any(each.host in cell.nodes and each.wwid in cell.luns for cell in errors):
+                self._watcher.violated("no error", f"{each.lun} has no path under {each.user} on {each.host}")
+        for lun in self.retired:
+            if hosts := [name for name, node in self._san.nodes.items() if lun.wwid in node.kernel.maps]:
+                self._watcher.violated("retired LUN returns", f"{lun.name} has a map on {hosts}")
+
+    def _left(self):
+        """Return the problems that are not OK without a mute, except those of the cabling and the zoning."""
+        problems = self._cluster.live.document().problems
+        return [
+            each for each in problems if (each.plugin != "OK" or each.mute) and not self._watcher.is_built_in(each)
+        ]
+
+    async def follow_remedies(self):
+        """Run the commands of each problem in their order, and those that a refusal names, until it has ended."""
+        ran, named = [], []
+        self._reader.chat.repair()
+        if any(each.code == "io-failed" for each in self._left()):  # it ends by itself
+            await self._cluster.after(FAILED_SECONDS + 10, examines=False)
+        while left := self._left():
+            printed = [*named, *(line for each in left if not each.mute for line in _commands(each.remedy))]
+            line = next((each for each in printed if each not in ran), None)
+            if line is None or len(ran) == _COMMANDS:
+                what = [f"{each.id}{' (muted)' if each.mute else ''}: {each.remedy}" for each in left]
+                self._watcher.violated("dead end", f"{ran} leave {what}")
+                return
+            ran.append(line)
+            code, output = await self._run(line)
+            named = _commands(output) if code else []
+            await self.settled(line)
+        if ran:
+            self._watcher.outcome.procedures["ways out"] += 1
+            self._keeps_the_rest()
+
+    def _keeps_the_rest(self):
+        """No remedy may take a path from a guest."""
+        for (host, lun), paths in hardware.paths(self._san).items():
+            kernel = self._san.nodes[host].kernel
+            has_disk = lun.wwid in kernel.maps or lun.wwid in kernel.nvme.readable()
+            if self._guests.runs(host, lun) and not (has_disk and len(paths) == self._wired[host, lun]):
+                self._watcher.violated("harmful remedy", f"{lun.name} on {host} has {len(paths)} paths")
+
+
+def _commands(text):
+    return [each for each in re.findall(r"`(pathfleet [^`]*)`", text) if not _NO_REMEDY.match(each)]
