@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.agent import users
 from pathfleet.agent.collect import Snapshot
 from pathfleet.agent.publish import Publisher
 from pathfleet.cluster import live
@@ -17,6 +18,7 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.core.report.report import KEY, OWN_KEY
+from pathfleet.core.report.users import Users
 from pathfleet.errors import StoreUnavailable
 from pathfleet.store.pmxcfs import PmxcfsStore
 from tests.agent.test_publish import many
@@ -93,6 +95,12 @@ async def test_the_report_of_a_stopped_agent_counts_only_as_long_as_a_restart_ta
     assert await judged(16) == (True, is_upgraded, None if is_upgraded else "the agent of the node was stopped")
     await node.live(10)
     assert await judged(16) == (False, False, None)
+
+
+async def test_a_node_without_users_says_so_because_others_may_have_its_cleared_value(node: Node) -> None:
+    await node.live(10)
+    await users._publish(node.store, Users())
+    assert column.read(await node.values()).users == Users(INFO.start)
 
 
 async def test_before_the_upgrade_the_report_is_under_multipath_alone(node: Node) -> None:

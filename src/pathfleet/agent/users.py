@@ -50,7 +50,8 @@ async def _namespaces_change(snapshot: Callable[[], Snapshot | None], seconds: f
 
 async def _publish(store: Store, found: Users) -> None:
     stored = await store.values(store.node or "")
-    if node.KEY in stored and (found != Users() or users.KEY in stored):
+    # other nodes can still have a value that this one has cleared, and would wait for a new one
+    if node.KEY in stored and (found != Users() or users.KEY in stored or store.clears_return):
         value = users.encode(found.users, node.decode(stored[node.KEY]).start, found.unseen)
         if value != stored.get(users.KEY):
             await store.put(users.KEY, value)
