@@ -281,3 +281,11 @@ async def test_a_lun_that_leaves_the_allowlist_names_its_guests(is_owned: bool, 
     async with cluster(san, tmp_path, f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{WWID}") as store:
         seen = await config_effects.review(store, san, await config.plan_removal(store, WWID))
     assert ("VM 100 (erp) on b as scsi0 refers to a LUN that loses its map" in seen.warnings) is is_owned
+
+
+@pytest.mark.parametrize("line", ["[PENDING]\nscsi1: vms:disk", "[old]\nvmstate: vms:disk", "scsi1: /dev/vms/disk"])
+async def test_a_volume_that_proxmox_ve_cannot_grow_still_names_its_guest(line: str, tmp_path: Path) -> None:
+    san = San(volumes={"disk": GIB})
+    async with cluster(san, tmp_path, line, LVM) as store:
+        _, (warning,) = await Volumes(store, san, "a").resizing("vms:disk", 2 * GIB)
+    assert warning.startswith("this volume belongs to VM 100 (erp) on b as ")

@@ -476,4 +476,7 @@ async def test_an_image_cannot_be_changed_and_a_removal_names_active_volumes(pag
     await expect(row(page, "vm-101-disk-0.qcow2 (qcow2)").get_by_role("button", disabled=True)).to_have_count(2)
     await page.get_by_role("button", name="Remove…").click()
     await expect(page.get_by_role("dialog")).to_contain_text("pve1: vm-100-disk-0 is active")
+    await expect(page.get_by_role("dialog")).to_contain_text(
+        "This will remove storage vms; its data stays, but guests"
+    )
     await picture(page, "storage-remove")

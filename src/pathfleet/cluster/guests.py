@@ -63,6 +63,12 @@ async def resizing(store: Store, storages: Mapping[str, Storage], volume: str, s
         for disk in each.disks
         if _RESIZABLE.fullmatch(disk.place) and not disk.source.startswith("/")
     ]
+    if not warnings:
+        warnings = [
+            f"this volume belongs to {each}; Proxmox VE would not know its new size, and it cannot shrink again"
+            for each in of_volume(guests, storages, volume)
+            if not all(disk.place.startswith("unused") for disk in each.disks)
+        ]
     if guests.unread and not warnings:
         return (f"cannot check whether this is the disk of a guest: {_unread(guests)}",)
     return tuple(warnings)

@@ -14,7 +14,8 @@
   const name = $derived(storage["storage"] ?? "");
   const steps = $derived([t.leaves(name), storage["type"] === "lvm" ? t.group(storage["vgname"] ?? "") : t.luns, t.refused]);
   const preview = new Question(() => del("/storage/{storage}", { path: { storage: name }, query: { "dry-run": true }, seconds: SLOW_SECONDS }));
-  const uses = $derived(preview.found?.filter((step) => step.node) ?? []);
+  const uses = $derived(preview.found?.slice(1) ?? []);
+  const effect = $derived(preview.found?.[0]?.what);
   onMount(preview.ask);
 
   async function run() {
@@ -26,7 +27,8 @@
 <Act title={t.title(name)} {steps} verb={t.verb} {run} {onclose} ready={!preview.asking}>
   {#if preview.asking}<p class="dim">{texts.loading}</p>{/if}
   {#if preview.why}<p class="dim">{preview.why}</p>{/if}
+  {#if effect}<p>{t.effect(effect)}</p>{/if}
   {#if uses.length}
-    <Notice kind="warning" title={t.inUse}>{#each uses as { node, what } (node)}<div>{node}: {what}</div>{/each}</Notice>
+    <Notice kind="warning" title={t.inUse}>{#each uses as { node, what }, at (at)}<div>{node ? `${node}: ${what}` : what}</div>{/each}</Notice>
   {/if}
 </Act>
