@@ -9,6 +9,7 @@ from pathfleet.core.alerts.follow import follow
 from pathfleet.core.alerts.length import shortened_to
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.fabric import edits, notes
 from pathfleet.core.report import failed_io
 from pathfleet.core.report.users import GUEST, MOUNT, User, Users
 from pathfleet.lab.faults import inflict, relieve
@@ -188,3 +189,27 @@ async def test_the_end_of_a_missing_lun_does_not_claim_that_it_is_back(site):
         change(site.cluster.san, "unmap", "vm1", "pve3")
         await reader.passes(160, 20)
     assert "is back, or is no longer expected" in reader.messages()[-1].text
+
+
+@in_lab((FC, QUEUES))
+async def test_a_replaced_part_that_comes_and_goes_again_gets_its_whole_delay(site):
+    reader = Reader(site)
+
+    async def flaps():
+        for _ in range(3):
+            reader.breaks("switch-a")
+            await reader.passes(20)
+            reader.repairs("switch-a")
+            await reader.passes(40, 20)
+
+    await flaps()
+    await reader.passes(240, 60)
+    replaced = int(time.time())
+    graph = site.live.fabric.graph(site.live.fabric.stored_notes)
+    await site.store.swap(notes.FILE, notes.encode(edits.replaced(graph, "switch:A/1", replaced)), None)
+    await reader.passes(120, 20)
+    reader.began.clear()
+    await flaps()
+    await reader.passes(120, 60)
+    (alert,) = reader.record.alerts.values()
+    assert (alert.since > replaced, reader.titles()) == (True, [])

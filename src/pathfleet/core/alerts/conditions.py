@@ -49,6 +49,7 @@ class Condition(Struct, frozen=True):
     `by_proxmox`: notifications of Proxmox VE report each of its cells too. `evidence`: the effect without its users.
     `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O, or guest
     without a path. `guests`: a sentence with all these guests, because other texts only count them.
+    `first_loss`: the earliest loss that counts against a part that comes and goes.
     """
 
     id: str
@@ -71,6 +72,7 @@ class Condition(Struct, frozen=True):
     evidence: str = ""
     marks: tuple[str, ...] = ()
     guests: str = ""
+    first_loss: int = 0
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
@@ -145,6 +147,7 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             problem.action,
             cause.note if cause else problem.note,
             without_users(problem.detail, cause.users) if cause else _evidence(problem, without_users(problem.detail)),
+            first_loss=min(cause.losses, default=0) if cause else 0,
         )
         whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"

@@ -87,6 +87,8 @@ def _current(known: Mapping[str, Alert], present: Mapping[str, Condition], now: 
             eased = (before.eased or now.time) if is_eased else None
             found[name] = failed_io.waiting(each, replace(before, over=None, unshown=unshown, eased=eased), now.time)
         elif before or each.settled:
+            # a part that was replaced begins anew
+            before = None if before and before.over and before.over < each.first_loss else before
             began = before.since if before else min(now.time, each.since or now.time)
             found[name] = Alert(each.title, each.kind, each.severity, began, each.nodes)
     return found
