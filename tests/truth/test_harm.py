@@ -213,3 +213,20 @@ async def test_a_replaced_part_that_comes_and_goes_again_gets_its_whole_delay(si
     await reader.passes(120, 60)
     (alert,) = reader.record.alerts.values()
     assert (alert.since > replaced, reader.titles()) == (True, [])
+
+
+@in_lab((FC, FAILS))
+async def test_a_node_whose_agent_missed_the_end_of_an_outage_is_to_be_checked(site):
+    reader = Reader(site)
+    await reader.passes(20)
+    reader.breaks("array1")
+    await reader.passes(40)
+    inflict(site.cluster.san, "agent", "pve3")
+    await reader.passes(60, 20)
+    reader.repairs("array1")
+    await reader.passes(240, 20)
+    relieve(site.cluster.san, "agent", "pve3")
+    await reader.passes(160, 20)
+    last = reader.messages("pager")[-1]
+    assert "The last report of pve3" in last.text
+    assert "Check the guests and mounts on these LUNs" in last.text

@@ -422,6 +422,8 @@ def _end(alert: Alert, zone: tzinfo) -> str:
     text = f"{part} works again" if part != alert.title else f"This is over: {alert.title}"
     if alert.kind in _MAY_LEAVE:
         text = f"This is no longer a problem: {alert.title}.\nWhat was missing is back, or is no longer expected"
+    if alert.kind == "last-report-failed":
+        text += ".\nI/O that failed while no agent ran is not noted. Check the guests and mounts on these LUNs"
     return f"{text}.\nResolved at {_moment(end, zone)}, after {_duration(end - alert.since)}."
 
 
