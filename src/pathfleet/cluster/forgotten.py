@@ -28,7 +28,7 @@ async def remove(store: Store, name: str, now: int) -> None:
     """Remove a node from a store that manages its members, until its agent reports. Raises as `Store.forget`."""
 
     def change(content: bytes | None) -> bytes | None:
-        latest = sorted(forgotten.salvage(content).items(), key=lambda each: each[1])[-_REMOVED_KEPT:]
+        latest = sorted(forgotten.decode(content).items(), key=lambda each: each[1])[-_REMOVED_KEPT:]
         return forgotten.encode({**dict(latest), name: now})
 
     await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
