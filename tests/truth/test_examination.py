@@ -126,7 +126,8 @@ async def test_a_path_that_returns_with_another_lun_is_an_error(cluster):
     inflict(cluster.san, "reuse", "vm1")
     relieve(cluster.san, "break", "array1")
     status, word, alerts = await cluster.after()
-    assert (word, alerts, [*codes(status.problems)]) == ("CRITICAL", {"path-of-another-lun"}, ["path-of-another-lun"])
+    both = {"path-of-another-lun", "io-failed"}  # the maps did not queue during the outage
+    assert (word, alerts, {*codes(status.problems)}) == ("CRITICAL", both, both)
     cells = {lun.alias: lun.nodes["pve2"] for lun in status.luns}
     assert (cells["db"].state, cells["db"].flags, cells["log"].state) == ("degraded", ("other-lun",), "optimal")
 
