@@ -114,7 +114,7 @@ class Examiner:
         loop = asyncio.get_running_loop()
         seen: tuple[object, ...] = ()
         files: object = None
-        looked = checked = rests_until = -math.inf
+        looked = checked = changed = rests_until = -math.inf
         due = overdue = loop.time()
         while True:
             await asyncio.sleep(_STEP_SECONDS if self._last else _STEP_SECONDS / 10)
@@ -128,7 +128,7 @@ class Examiner:
                 (current.verdicts, current.nvme, current.daemon, cluster, files, peers(), self._uevents),
             )
             if before and before != seen:
-                overdue = min(overdue, now + _SETTLE_SECONDS)
+                changed, overdue = now, min(overdue, now + _SETTLE_SECONDS)
                 due = min(overdue, now + _STEP_SECONDS / 2)
             if self._fresh or now >= max(due, rests_until):
                 last, found = self._last, await self.once()
@@ -136,7 +136,9 @@ class Examiner:
                 is_unwell = any(not each.advice for each in found.matches) or is_new
                 checked = loop.time()
                 loop.call_later(_STEP_SECONDS / 2, memory.release)
-                due = overdue = checked + (_AGAIN_SECONDS if is_unwell else PERIOD_SECONDS)
+                # right after a repair, the disks can still be as before
+                again = _SETTLE_SECONDS if now - changed < _SETTLE_SECONDS else _AGAIN_SECONDS
+                due = overdue = checked + (again if is_unwell else PERIOD_SECONDS)
                 rests_until = checked + min(_REST * (checked - now), _AGAIN_SECONDS)
             elif now - checked >= _AGAIN_SECONDS:  # the store may have rejected or lost the value
                 checked = now
