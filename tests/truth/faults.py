@@ -52,6 +52,8 @@ def _by_kind() -> Iterator[list[Case]]:
             continue
         if name == "reuse":  # only an examination finds it, so `maps` differs from the matrix; the histories have it
             continue
+        if name == "detach":  # the LUN is then rightly absent if it is on demand; the histories have it
+            continue
         for kind in filter(_COMPONENTS.__contains__, fault.applies_to):  # the histories have the other kinds
             yield [
                 (Applied(name, component, value),)
