@@ -2,6 +2,8 @@
 rule_files:
   - pathfleet.rules.yml
 evaluation_interval: 30s
+# Without this, the order is random, and an alert can see a recorded value one interval later.
+group_eval_order: [pathfleet-cluster, pathfleet-alerts, pathfleet-services]
 
 tests:
   - name: a broken switch is one alert, although two agents export it
