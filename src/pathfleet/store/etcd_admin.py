@@ -32,8 +32,6 @@ _SILENT_SECONDS, _QUOTA_SECONDS = 15.0, 600.0
 #: The pauses in which a member must answer a heartbeat. By default, the leader sends ten in a second.
 _LISTEN_SECONDS: Final = (0.25, 2.0)
 _MOST_ENDPOINTS: Final = 32
-#: Longer than the pause between two looks, which then need no TLS handshakes.
-_IDLE_SECONDS: Final = 30.0
 _HTTPS: Final = re.compile(r"https://((?:[A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\]):[0-9]{1,5})/?")
 
 
@@ -67,7 +65,7 @@ class Admin:
     def __init__(self, address: Address) -> None:
         self.quota: int | None = None
         self._address = address
-        self._gateway = Gateway(address, deadline_seconds=_DEADLINE_SECONDS, idle_seconds=_IDLE_SECONDS)
+        self._gateway = Gateway(address, deadline_seconds=_DEADLINE_SECONDS)
         self._endpoints = address.endpoints
         #: The last metrics: when they were read, which members were silent, and the members that were connected.
         self._read_at = -math.inf

@@ -50,6 +50,8 @@ _SILENCE_SECONDS: Final = 2.0
 _TOO_MUCH: Final = (
     "find the keys that pathfleet did not write with `etcdctl get --prefix --keys-only`, and remove them"
 )
+#: An unused connection outlasts the pauses between regular requests, which then need no TLS handshake.
+_LIMITS: Final = httpx2.Limits(max_connections=None, keepalive_expiry=20)
 #: Pauses between rounds through the endpoints. Together they are longer than an election with etcd's defaults.
 _PAUSES_SECONDS: Final = (0.1, 0.2, 0.4, 0.8)
 
@@ -83,7 +85,7 @@ def _only_reads(path: str, body: Mapping[str, Any]) -> bool:
 class Gateway:
     """The gateway of the cluster at `address`. `deadline_seconds` is the default deadline of a request.
 
-    `waits` receives a text if a request takes long. An unused connection stays open for `idle_seconds`.
+    `waits` receives a text if a request takes long.
     """
 
     def __init__(
@@ -92,9 +94,7 @@ class Gateway:
         *,
         deadline_seconds: float,
         waits: Callable[[str], None] | None = None,
-        idle_seconds: float = 5.0,
     ) -> None:
-        self._limits = httpx2.Limits(max_connections=None, keepalive_expiry=idle_seconds)
         self._waits = waits
         self._address = address
         self._deadline_seconds = deadline_seconds
@@ -115,7 +115,7 @@ class Gateway:
         self._tls = Certificates(self._address) if self._address.tls else None
         # Ignore the environment: a proxy for the web does not lead to etcd.
         self._client = httpx2.AsyncClient(
-            verify=self._tls or False, timeout=None, trust_env=False, limits=self._limits
+            verify=self._tls or False, timeout=None, trust_env=False, limits=_LIMITS
         )
         # With this header and a client certificate, etcd logs a warning for each request.
         del self._client.headers["Accept"]

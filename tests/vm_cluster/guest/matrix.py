@@ -10,6 +10,8 @@ import asyncio
 import json
 import sys
 import time
+from collections.abc import AsyncIterator
+from contextlib import aclosing
 from typing import Any
 
 import msgspec
@@ -20,13 +22,15 @@ from pathfleet.settings import load
 from pathfleet.store import open_store
 
 
-async def look(store_url: str) -> dict[str, Any]:
-    try:
-        async with open_store(store_url) as store:
-            document: dict[str, Any] = msgspec.to_builtins((await live.look(store)).document())
-    except StoreError as error:
-        return {"luns": [], "nodes": [], "trouble": str(error)}
-    return document
+async def looks(store_url: str) -> AsyncIterator[dict[str, Any]]:
+    """Read the store again and again. It stays open, because a TLS handshake takes an emulated guest seconds."""
+    while True:
+        try:
+            async with open_store(store_url) as store:
+                while True:
+                    yield msgspec.to_builtins((await live.look(store)).document())
+        except StoreError as error:
+            yield {"luns": [], "nodes": [], "trouble": str(error)}
 
 
 def names(document: dict[str, Any]) -> dict[str, object]:
@@ -43,18 +47,17 @@ def names(document: dict[str, Any]) -> dict[str, object]:
 
 
 async def main(seconds: float, condition: str) -> None:
-    store_url = load().store_url
     deadline = time.monotonic() + seconds
-    while True:
-        document = await look(store_url)
-        try:
-            reached = bool(eval(condition, names(document)))
-        except KeyError:
-            reached = False
-        if reached or time.monotonic() > deadline:
-            print(json.dumps({"reached": reached, "document": document}))
-            return
-        await asyncio.sleep(0.2)
+    async with aclosing(looks(load().store_url)) as documents:
+        async for document in documents:
+            try:
+                reached = bool(eval(condition, names(document)))
+            except KeyError:
+                reached = False
+            if reached or time.monotonic() > deadline:
+                print(json.dumps({"reached": reached, "document": document}))
+                return
+            await asyncio.sleep(1)  # the guests share the processors with this loop
 
 
 if __name__ == "__main__":
