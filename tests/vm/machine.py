@@ -240,7 +240,8 @@ class Machine(Guest):
     def _start(
         self, memory_mib: int, code_mib: int, cpus: int, name: str, lans: Sequence[Lan]
     ) -> subprocess.Popen[bytes]:
-        boot = "root=/dev/nvme0n1 rw console=ttyS0 net.ifnames=0 mitigations=off quiet panic=-1"
+        # With random addresses, the emulator would translate the same libraries again for each process.
+        boot = "root=/dev/nvme0n1 rw console=ttyS0 net.ifnames=0 mitigations=off norandmaps quiet panic=-1"
         forward = f"user,id=lan,restrict=on,hostfwd=tcp:127.0.0.1:{self.port}-:22"
         # setpriv stops the guest when the tests are killed.
         command = [

@@ -38,8 +38,11 @@ CARD = (
     ' RUN+="/sbin/ip address add {address}/24 dev {name}", RUN+="/sbin/ip link set {name} up"\n'
 )
 
-# Emulated members respond late. With etcd's defaults, they would elect new leaders all the time.
-PATIENCE = "[Service]\nEnvironment=ETCD_HEARTBEAT_INTERVAL=500 ETCD_ELECTION_TIMEOUT=5000\n"
+# Emulated members respond late. With etcd's defaults, they would elect new leaders all the time, and log
+# nearly every request as slow.
+PATIENCE = """[Service]
+Environment=ETCD_HEARTBEAT_INTERVAL=1000 ETCD_ELECTION_TIMEOUT=5000 ETCD_LOGGER=zap ETCD_LOG_LEVEL=error
+"""
 
 
 @dataclass(frozen=True)
