@@ -49,7 +49,7 @@ async def readings(demo: Demo, cells: list[tuple[str, str]], *, asks_nodes: bool
     found += [await _metrics(here.with_name(f"{up[0]}.api")), await _alerts(here)]
     if not asks_nodes:
         return found
-    found += [await _doctor(here)]
+    found += [await _doctor(here), await _luns(here.with_name(f"{up[0]}.api"), cells)]
     found += [await _node(here, node, cells) for node in sorted({node for node, _ in cells})]
     return found
 
@@ -112,6 +112,22 @@ async def _matrix(socket: Path, node: str, cells: list[tuple[str, str]]) -> Read
     remarks += [each["title"] for each in status["problems"] if each["severity"] != "info"]
     healthy = set(counts) <= {"optimal"} and not remarks and not any("*" in word for word in shown.values())
     return Reading(reader, shown, healthy=healthy, text=json.dumps(counts), counts=counts)
+
+
+async def _luns(socket: Path, cells: list[tuple[str, str]]) -> Reading:
+    """Read the data of `pathfleet status LUN` for each LUN."""
+    on: dict[tuple[str, str], Any] = {}
+    for wwid in {wwid for _, wwid in cells}:
+        try:
+            lun: Any = await Client(socket).get(("cluster", "multipath", "lun"), dict, {"name": wwid})
+        except PathfleetError as error:
+            if str(error).startswith("no node reports a LUN"):
+                continue
+            return Reading("status LUN", None, healthy=False, text=str(error))
+        on |= {(each["node"], wwid): each for each in lun["nodes"]}
+    # a silent node that never had the LUN has no cell in the matrix
+    unseen = {where for where, each in on.items() if each["state"] == "unknown" and each["paths-total"] is None}
+    return Reading("status LUN", {where: _cell(on.get(where)) for where in cells if where not in unseen}, healthy=None)
 
 
 def _cell(cell: Mapping[str, Any] | None) -> str:

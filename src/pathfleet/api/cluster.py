@@ -20,6 +20,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
 from pathfleet.core import typed
 from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.lun_status import LunStatus
 from pathfleet.core.matrix.matrix import is_calm
 from pathfleet.core.view import Status
 from pathfleet.core.wire import STALE
@@ -74,6 +75,12 @@ class StatusQuery(Struct, frozen=True):
     node: str | None = None
 
 
+class LunQuery(Struct, frozen=True):
+    """The `name` of a LUN: its WWID or a piece of it, its alias, its given name, or its storage."""
+
+    name: str
+
+
 @operation("GET", "/version", needs=None, summary="Show the version of pathfleet", tag="cluster")
 async def version(call: Call) -> VersionDocument:  # noqa: ARG001 - every operation has its call
     """Return the version. This needs no token."""
@@ -120,6 +127,13 @@ async def status(call: Call, query: StatusQuery) -> Response | StatusDocument:
 
 # The whole matrix is encoded only once for all clients, so the function returns a Response.
 status = replace(status, returns=StatusDocument)
+
+
+@operation("GET", "/cluster/multipath/lun", needs=Role.AUDITOR, summary="Show one LUN on all nodes", tag="cluster")
+async def one_lun(call: Call, query: LunQuery) -> LunStatus:
+    """Return a LUN with its paths, ports, users and problems, as `pathfleet status LUN` prints it."""
+    ready(call.service.live)
+    return await call.service.live.lun_status(query.name)
 
 
 def ready(live: Live) -> None:
@@ -210,4 +224,4 @@ class _Matrix:
 
 _matrices: WeakKeyDictionary[Live, _Matrix] = WeakKeyDictionary()
 
-OPERATIONS = (version, members, status)
+OPERATIONS = (version, members, status, one_lun)

@@ -52,7 +52,7 @@ class JoinedArrays(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class OwnName(Struct, frozen=True, forbid_unknown_fields=True):
-    """A part, or `cluster`, and its new name. Null removes the name."""
+    """A part, a LUN (also as `lun:WWID`) or `cluster`, and its new name. Null removes the name."""
 
     component: str
     name: Annotated[str, Meta(min_length=1, max_length=NAME_LIMIT)] | None
@@ -141,11 +141,14 @@ async def replaced(call: Call, body: OneComponent) -> None:
     await _change(call, lambda graph: edits.replaced(graph, body.component, int(time.time())))
 
 
-@operation("POST", "/cluster/multipath/fabric/name", needs=Role.ADMIN, summary="Name a part", tag="cluster")
+@operation("POST", "/cluster/multipath/fabric/name", needs=Role.ADMIN, summary="Name a part or LUN", tag="cluster")
 async def name_part(call: Call, body: OwnName) -> None:
-    """Set the name that appears in all texts, and works wherever the id does."""
-    part, name = body.component, body.name
-    await _change(call, lambda graph: edits.unnamed(graph, part) if name is None else edits.named(graph, part, name))
+    """Set the name that appears in all texts, and works wherever the id does. The name of a LUN renames no device."""
+    ready(call.service.live)
+    part, name, luns = body.component, body.name, call.service.live.view.known_luns()
+    await _change(
+        call, lambda graph: edits.unnamed(graph, part, luns) if name is None else edits.named(graph, part, name, luns)
+    )
 
 
 @operation(

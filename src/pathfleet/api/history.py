@@ -29,7 +29,7 @@ from pathfleet.store import Store
 class HistoryQuery(Struct, frozen=True):
     """The changes to return. Without `since`, those of the last 24 hours.
 
-    `since` is in epoch seconds, or a time such as `90min` or `2026-12-24T09:12:00Z`. `lun` is a WWID or an alias,
+    `since` is in epoch seconds, or a time such as `90min` or `2026-12-24T09:12:00Z`. `lun` is a WWID or a name,
     `cause` the id of a cause or the name of a port. `each`: return repeated changes one by one. `limit`: the number of
     changes to read. `incidents`: return a cause or a maintenance window as one entry with its duration.
     """
@@ -89,6 +89,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
         unseen=unseen,
         unknown=meant.unknown,
         names={wwid: alias for wwid, alias in aliases.items() if alias},
+        given_names={wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns},
     )
 
 
@@ -150,11 +151,12 @@ class _Meant:
         if self._live.lun(text):
             return text
         known = {lun.wwid: lun.alias for lun in self._live.document().luns}
-        found = typed.lun(text, known.items(), parameter="lun")
+        names = [*known.items(), *self._live.notes.lun_names.items()]
+        found = typed.lun(text, names, parameter="lun")
         if found not in known:
             found = typed.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
         if found not in known and found not in self._recorded:
-            self._miss("lun", f"LUN {text[:127]!r}{typed.lun_hint(text, known.items())}")
+            self._miss("lun", f"LUN {text[:127]!r}{typed.lun_hint(text, names)}")
         return found
 
     def node(self, text: str) -> str:

@@ -68,12 +68,12 @@ async def maps(call: Call, node: str) -> list[MapRow]:
     tag="nodes",
 )
 async def one_map(call: Call, node: str, wwid: str) -> MapRow:
-    """Return the map with this WWID or alias."""
+    """Return the map with this WWID, alias or given name."""
     notes = call.service.live.notes
     if node != call.service.node:
         return named_map(await forwarded(call, node, ("disks", "multipath", wwid), MapRow), node, notes)
     found = _readable(call, call.service.maps().maps)
-    names = [(row.wwid, name) for row in found for name in (row.alias, row.device)]
+    names = [(row.wwid, name) for row in found for name in (row.alias, row.device, notes.lun_name(row.wwid))]
     meant = typed.lun(wwid, names)
     for row in found:
         if row.wwid == meant:

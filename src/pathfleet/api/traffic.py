@@ -87,7 +87,7 @@ async def _of_node(call: Call, node: str, *, luns: bool) -> NodeIo:
     interval = await _polling_interval(call)
     notes, own = service.live.notes, await asyncio.to_thread(service.traffic.luns, node, interval)
     named = (replace(lun, paths=tuple(named_path(path, node, notes) for path in lun.paths)) for lun in own)
-    return replace(found, luns=tuple(named))
+    return replace(found, luns=tuple(replace(lun, given_name=notes.lun_name(lun.wwid)) for lun in named))
 
 
 async def _polling_interval(call: Call) -> int | None:

@@ -115,14 +115,14 @@ class Printer:
                 if change.cell:
                     after, reason = change.cell.state.value, f"  {change.cell.reason}"
                 return [
-                    (f"{now}  {self._alias(change.wwid) or change.wwid}  {change.node}  ", ""),
+                    (f"{now}  {self._label(change.wwid)}  {change.node}  ", ""),
                     (before, STYLES.get(before, "")),
                     (" -> ", ""),
                     (after, STYLES.get(after, "")),
                     (reason, ""),
                 ]
             case LunChange():
-                about = self._alias(change.wwid) or change.wwid
+                about = self._label(change.wwid)
                 said = _of_lun(self._luns.get(change.wwid), change.lun)
             case NodeChange():
                 about, said = f"node {change.node}", _of_node(self._nodes.get(change.node), change.head)
@@ -134,6 +134,10 @@ class Printer:
                 about, said = "problem", _news(self._problems, _titles(change.problems), "")
         text = "; ".join(said)
         return [(f"{now}  {about}  {text}", "")] if text else None
+
+    def _label(self, wwid: str) -> str:
+        lun = self._luns.get(wwid)
+        return lun.label if lun else wwid
 
     def _alias(self, wwid: str) -> str | None:
         lun = self._luns.get(wwid)
@@ -147,6 +151,7 @@ def _of_lun(before: LunHead | None, after: LunHead | None) -> Iterator[str]:
         return
     for word, old, new in (
         ("alias", before.alias or "-", after.alias or "-"),
+        ("name", before.name or "-", after.name or "-"),
         ("size", render.size(before.size), render.size(after.size)),
         ("transport", before.transport or "?", after.transport or "?"),
         ("storages", ", ".join(before.storages) or "-", ", ".join(after.storages) or "-"),

@@ -14,6 +14,7 @@ from pathfleet.cluster import fabric_notes, live
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.naming import PORTS_NAMED, listed
 from pathfleet.core.fabric.notes import Notes, labeled
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.errors import Malformed
@@ -29,14 +30,23 @@ def fabric() -> None:
 @render.output_option()
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
-    """Show fabrics with their WWN or network, and arrays."""
+    """Show fabrics with their WWN or network, arrays, and the ports of their parts."""
     san = asyncio.run(causes.fabric(local.settings(ctx)))
     if san.trouble:
         raise Malformed(san.trouble)
     found = san.document()
-    listed = {"fabrics": found.fabrics, "arrays": found.arrays, "on-demand": found.on_demand}
-    render.show(listed, output, lambda: _print(found))
+    shown = {"fabrics": found.fabrics, "arrays": found.arrays, "on-demand": found.on_demand}
+    render.show(shown, output, lambda: _print_with_ports(found, san))
     warn_unknown(san)
+
+
+def _print_with_ports(found: FabricDocument, san: Fabric) -> None:
+    _print(found)
+    parts = (san.parts[each.id] for each in (*found.switches, *found.controllers))
+    rows = [(labeled(part.id, found.names.get(part.id)), listed(san.ports(part), PORTS_NAMED)) for part in parts]
+    if rows and render.terminal_width():  # scripts get one table, as from release 0.3
+        render.put("")
+        render.print_table(None, ("COMPONENT", "PORTS"), rows)
 
 
 @fabric.command("letter")

@@ -39,7 +39,7 @@ class Moment(click.ParamType[int]):
 
 @click.command()
 @click.option("--since", type=Moment(), default="1d", show_default=True, help="Start at a time, or 90min or 7d ago.")
-@click.option("--lun", shell_complete=complete_wwid, help="Show changes of this LUN (WWID or alias).")
+@click.option("--lun", shell_complete=complete_wwid, help="Show changes of this LUN (WWID or name).")
 @click.option("--node", help="Show changes on this node.")
 @click.option("--cause", help="Show this cause, or the causes that concern this port.")
 @click.option(
@@ -96,6 +96,7 @@ def lines(found: History, since: int) -> Iterator[Line]:
     """Yield the changes, the latest last, and where the list begins."""
     if found.since > since:
         yield [(f"changes before {_moment(found.since)} are not in this list", "dim")]
+    names = found.names | found.given_names
     for entry in reversed(found.entries):
         before, after = _words(entry)
         details = _details(entry)
@@ -103,7 +104,7 @@ def lines(found: History, since: int) -> Iterator[Line]:
         if entry.seconds is not None:
             details += f", for {duration(entry.seconds)}{' in total' if times else ''}"
         yield [
-            (f"{_moment(entry.time)}  {_subject(entry, found.names)}", ""),
+            (f"{_moment(entry.time)}  {_subject(entry, names)}", ""),
             *([(before, STYLES.get(before, "")), (" -> ", ""), (after, STYLES.get(after, ""))] if before else []),
             (f"{'  ' if before and details else ''}{details}{times}", ""),
         ]

@@ -57,7 +57,7 @@ def impact(
     """Check whether a port, switch or array can be taken out.
 
     COMPONENT is the id of a part, or the name of a port, a node or an array. Several parts are taken out together.
-    Without COMPONENT, list all parts.
+    Without COMPONENT, list all parts, with the ports of controllers and switches. For a LUN, see `pathfleet status`.
 
     Exit code: 0 every LUN that loses a path keeps two independent ones; 1 it keeps another one; 2 a LUN would lose its
     last reliable path, or has none; 3 not everything that may depend on the part is known. With two ports in each
@@ -116,8 +116,8 @@ def _worked_out(san: Fabric, components: Sequence[str], current: Settings, *, wa
 
 def print_parts(found: Fabric, output: str) -> None:
     """Print all parts. Scripts get only kind and id, as from release 0.2."""
-    heads = ("KIND", "COMPONENT", *(("STATE", "FABRIC", "KNOWN AS") if render.terminal_width() else ()))
-    rows = (row[: len(heads)] for row in found.listing())
+    shown = slice(1, None) if render.terminal_width() else slice(2)
+    heads, rows = ("KIND", "COMPONENT", "STATE", "FABRIC", "KNOWN AS")[shown], (row[shown] for row in found.listing())
     render.show(found.document(), output, lambda: render.print_table(None, heads, rows))
     warn_unknown(found)
 
@@ -132,17 +132,26 @@ def warn_unknown(found: Fabric) -> None:
 
 
 def lines(found: Impact, san: Fabric, *, has_warnings: bool = False) -> Iterator[Line]:
-    """Return an answer with all that it is based on. `has_warnings`: the caller warns of what a reboot loses."""
+    """Return an answer with all that it is based on. `has_warnings`: the caller tells ports and losses by a reboot."""
     from pathfleet.core.fabric.impact_text import worded
 
     return _lines(worded(found, san, time.time(), has_warnings=has_warnings))
 
 
 def _lines(found: Advised) -> Iterator[Line]:
-    yield [_ANSWERS[found.answer], (f": {found.reason}", "")]
+    yield from folded([_ANSWERS[found.answer], (f": {found.reason}", "")])
     for each in found.sentences:
-        texts = [each.text] if each.indent is None else render.wrapped(each.text, render.terminal_width(), each.indent)
-        yield from ([(" " * (each.indent or 0) + text, each.style)] for text in texts)
+        yield from folded([(" " * (each.indent or 0) + each.text, each.style)])
+
+
+def folded(line: Line) -> Iterator[Line]:
+    """Yield a line so that it fits the terminal and keeps its indent. Only its last text is long."""
+    *start, (_, style) = line
+    text = "".join(each for each, _ in line)
+    indent, used = len(text) - len(text.lstrip(" ")), sum(len(each) for each, _ in start)
+    first, *rest = render.wrapped(text[indent:], render.terminal_width(), indent + 2)
+    yield [*start, (" " * indent + first[used:], style)]
+    yield from ([(" " * (indent + 2) + each, style)] for each in rest)
 
 
 def with_use(found: Impact, san: Fabric, current: Settings) -> Impact:

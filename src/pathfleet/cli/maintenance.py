@@ -19,7 +19,7 @@ from pathfleet.cluster import maintenance as windows
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import Started, WindowProgress
 from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
-from pathfleet.core.fabric.naming import listed
+from pathfleet.core.fabric.naming import PORTS_NAMED, listed
 from pathfleet.errors import Busy, StoreError
 from pathfleet.store import Store
 
@@ -27,7 +27,6 @@ F = TypeVar("F", bound=Callable[..., None])
 
 #: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
 _NODES: Final = 16
-_PORTS_NAMED: Final = 24
 _PROGRESS: Final = ("cluster", "multipath", "maintenance", "progress")
 
 _for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
@@ -139,7 +138,7 @@ def start(
     found = replace(found, guests=found.guests or machines)
     if output == "table":
         render.print_lines(impact.lines(impact.with_use(found.impact, san, current), san, has_warnings=True))
-        covers = f"covers {listed(found.ports, _PORTS_NAMED)}" if found.ports else "covers no known port"
+        covers = f"covers {listed(found.ports, PORTS_NAMED)}" if found.ports else "covers no known port"
         render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
     of_ha = _of_ha(ctx, ha.before_work, found.impact.components)
     opened = asyncio.run(in_use.unidentified(found.impact, Peers(current))) if no_guests and not found.guests else ()
@@ -158,7 +157,7 @@ def start(
         text = f"started window {new.id} for {new.subject}, until {render.moment(new.until)}"
     else:
         text = f"not started: {refusal or 'this is a dry run'}"
-    render.show(found, output, lambda: render.print_line(text))
+    render.show(found, output, lambda: _say(text))
     answer = found.impact.answer
     if no_guests and found.guests and answer != "no":
         answer = "no" if machines or san.has_guests(found.impact.components) else "cannot-tell"
@@ -175,6 +174,10 @@ def _of_ha(
         return local.in_store(ctx, lambda store: steps(store, components), writing=False)
     except StoreError as error:
         return [f"cannot tell whether Proxmox VE's HA manager needs a step: {error}"]
+
+
+def _say(*texts: str) -> None:
+    render.print_lines(line for text in texts for line in impact.folded([(text, "")]))
 
 
 def _warn(*texts: str) -> None:
@@ -340,7 +343,7 @@ def _conclude(ctx: click.Context, found: MaintenanceWindow, why: str | None, out
     if found.ended is not None and not (why or found.abandoned):
         texts += _of_ha(ctx, ha.after_work, found.components)
     _warn(*found.warnings)
-    render.show(found, output, lambda: render.print_lines([(text, "")] for text in texts))
+    render.show(found, output, lambda: _say(*texts))
     is_unknown = found.missing and not any(each.initiator or each.paths for each in found.missing)
     ctx.exit(0 if why is None else impact.EXIT["cannot-tell" if is_unknown else "no"])
 

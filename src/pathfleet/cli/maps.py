@@ -45,6 +45,7 @@ _NVME_COLUMNS = {
     "TARGET": "target",
     "MEANING": "meaning",
 }
+_STORE_SECONDS = 3
 
 
 def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -72,11 +73,11 @@ def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
 def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     """Show the multipath maps and NVMe namespaces of this node. The worst come first.
 
-    With a WWID or an alias, show that map with its path groups and paths, what their states mean, and what to do.
+    With a WWID or a name, show that map with its path groups and paths, what their states mean, and what to do.
     Reads multipathd and the kernel now, and needs no root. Only an agent knows whether a path leads to another LUN.
 
     The flag below-expected compares with the paths that this node had. `paths-expected` in the cluster configuration
-    counts only in `pathfleet status` and `pathfleet node`. The latter also shows the names that you gave to ports.
+    counts only in `pathfleet status` and `pathfleet node`. The latter also shows given names.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
@@ -84,7 +85,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     if wwid is None or not found.maps:
         render.show(found, output, lambda: print_maps(found))
     else:
-        row = _named(found, wwid)
+        row = _named(found, wwid, local.settings(ctx))
         render.show(row, output, lambda: print_map(row))
     warn_unchecked(found)
     if found.answer != "maps" and (wwid is None or not found.maps):
@@ -107,14 +108,35 @@ def warn_unchecked(found: Answer) -> None:
         click.echo(f"pathfleet: {render.clean(text)}", err=True)
 
 
-def _named(found: Answer, name: str) -> MapRow:
+def _named(found: Answer, name: str, current: Settings) -> MapRow:
     names = [(row.wwid, each) for row in found.maps for each in (row.alias, row.device)]
+    if name not in (each for _, each in names) and typed.lun(name, names) not in dict(names):
+        given = _given_names(current)
+        names += [(row.wwid, given.get(row.wwid)) for row in found.maps]
     # a map can lack its WWID, so the name itself comes first
     for wanted in (name, typed.lun(name, names)):
         for row in found.maps:
             if wanted in (row.wwid, row.alias, row.device):
                 return row
     raise PathfleetError(f"no map {name!r} on this node{typed.lun_hint(name, names)}; `pathfleet maps` lists all maps")
+
+
+def _given_names(current: Settings) -> dict[str, str]:
+    """Return the names that admins gave to LUNs, none if the store cannot be read."""
+    import asyncio
+
+    from pathfleet.core.fabric import notes
+    from pathfleet.store import open_store
+
+    async def read() -> dict[str, str]:
+        async with asyncio.timeout(_STORE_SECONDS), open_store(current.store_url) as store:
+            file = await store.read(notes.FILE)
+            return notes.decode(file.content if file else None).lun_names
+
+    try:
+        return asyncio.run(read())
+    except (PathfleetError, TimeoutError):
+        return {}
 
 
 def exit_code(found: Answer) -> int:
@@ -154,7 +176,7 @@ def print_maps(found: Answer) -> None:
             (
                 row.health.value,
                 _paths(row),
-                row.alias or "-",
+                row.name or row.alias or "-",
                 row.wwid or "?",
                 render.size(row.size),
                 row.transport or "?",
@@ -167,8 +189,16 @@ def print_maps(found: Answer) -> None:
 
 def print_map(row: MapRow, node: str | None = None) -> None:
     """Print one map with its path groups, its paths, and what to do. `node`: another node that has it."""
-    render.print_line(f"{row.alias or row.wwid}: {row.health.value}, {_paths(row)} paths usable")
-    facts = (row.wwid, row.device, row.vendor, row.product, render.size(row.size), row.transport)
+    render.print_line(f"{row.name or row.alias or row.wwid}: {row.health.value}, {_paths(row)} paths usable")
+    facts = (
+        row.name and row.alias,
+        row.wwid,
+        row.device,
+        row.vendor,
+        row.product,
+        render.size(row.size),
+        row.transport,
+    )
     render.print_line("  " + "  ".join(fact for fact in facts if fact))
     columns = _NVME_COLUMNS if row.nvme else _PATH_COLUMNS
     title = row.nvme and f"namespace {row.nvme.nsid or '?'} of {row.nvme.nqn}, I/O policy {row.nvme.iopolicy or '?'}"

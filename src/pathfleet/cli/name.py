@@ -1,28 +1,33 @@
-"""`pathfleet name`: the names that a site uses for its cluster and the parts of its SAN."""
+"""`pathfleet name`: the names that a site uses for its cluster, its LUNs and the parts of its SAN."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import click
 
-from pathfleet.cli import fabric, local, render
+from pathfleet.cli import local, render
 from pathfleet.cli.impact import complete_component
-from pathfleet.cluster import live
+from pathfleet.cluster import fabric_notes, live
 from pathfleet.core.fabric import edits
+from pathfleet.core.fabric.graph import Graph
+from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.typed import in_order
+from pathfleet.core.typed import LunNames, in_order
 from pathfleet.errors import Malformed
+from pathfleet.store import Store
 
 
 @click.group()
 def name() -> None:
-    """Name the cluster, fabrics, switches, arrays and ports."""
+    """Name the cluster, LUNs, switches, arrays and ports."""
 
 
 @name.command("list")
 @render.output_option()
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
-    """Show all names with the ids of their parts."""
+    """Show all names with the ids of their parts and LUNs."""
     san = local.in_store(ctx, live.look, writing=False).fabric
     if san.trouble:
         raise Malformed(san.trouble)
@@ -34,19 +39,31 @@ def list_(ctx: click.Context, output: str) -> None:
 @click.argument("text", metavar="NAME")
 @click.pass_context
 def set_(ctx: click.Context, part: str, text: str) -> None:
-    """Give a part a name. It appears in all texts and works wherever its id does.
+    """Give a part or a LUN a name. It appears in all texts and works wherever its id does.
 
-    PART is `cluster`, or a fabric, switch, array, controller, adapter or port from `pathfleet impact`.
+    PART is `cluster`, a LUN or NVMe namespace, or a fabric, switch, array, controller, adapter or port from
+    `pathfleet impact`. If a part and a LUN have the same name, write `lun:` before that of the LUN.
+
+    The name of a LUN renames no device and changes no node. Commands that change a LUN need its WWID or alias.
     """
-    _print(fabric.change(ctx, lambda graph: edits.named(graph, part, text)))
+    _print(_change(ctx, lambda graph, luns: edits.named(graph, part, text, luns)))
 
 
 @name.command()
 @click.argument("part", shell_complete=complete_component)
 @click.pass_context
 def remove(ctx: click.Context, part: str) -> None:
-    """Remove the name of a part."""
-    _print(fabric.change(ctx, lambda graph: edits.unnamed(graph, part)))
+    """Remove the name of a part or a LUN."""
+    _print(_change(ctx, lambda graph, luns: edits.unnamed(graph, part, luns)))
+
+
+def _change(ctx: click.Context, edit: Callable[[Graph, LunNames], Notes]) -> Fabric:
+    async def work(store: Store) -> Fabric:
+        seen = await live.look(store)
+        await fabric_notes.change(store, seen.fabric, lambda graph: edit(graph, seen.view.known_luns()))
+        return (await live.look(store)).fabric
+
+    return local.in_store(ctx, work)
 
 
 def _print(san: Fabric) -> None:

@@ -198,7 +198,7 @@ def _print_reported(maps: list[ReportedMap], node: NodeRow | None) -> None:
         (
             row.state.value,
             "-" if row.paths_total is None else f"{row.paths_active}/{row.paths_total}",
-            row.alias or "-",
+            row.name or row.alias or "-",
             row.wwid,
             render.size(row.size),
             row.transport or "?",

@@ -14,8 +14,8 @@ ONLINE = {True: "online", False: "offline", None: "unknown"}
 
 
 def name_of(lun: Lun) -> str:
-    """Return the alias of a LUN, or its WWID."""
-    return lun.alias or lun.wwid
+    """Return the given name of a LUN, or its alias, or its WWID."""
+    return lun.label
 
 
 def counted(names: Iterable[str], what: str) -> str:

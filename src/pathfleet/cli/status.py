@@ -1,4 +1,4 @@
-"""`pathfleet status`: the matrix of the whole cluster.
+"""`pathfleet status`: the matrix of the whole cluster, or one LUN on all nodes.
 
 Monitoring runs `--one-line` every minute, so each way imports only what it needs.
 """
@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 import click
+from click.shell_completion import CompletionItem
 
 from pathfleet.api.own_agent import OwnAgent
 from pathfleet.cli import local, one_line, render
@@ -21,7 +22,20 @@ if TYPE_CHECKING:
     from pathfleet.core.view import Status
 
 
+def _complete_lun(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    from pathfleet.core.view import Status
+
+    try:
+        found = OwnAgent(local.settings(ctx)).get(("cluster", "multipath", "status"), Status)
+    except PathfleetError:
+        return []
+    luns = found.luns if found else ()
+    names = {name: lun.cluster_state.value for lun in luns for name in (lun.name, lun.alias, lun.wwid) if name}
+    return render.completions(names, incomplete)
+
+
 @click.command()
+@click.argument("lun", required=False, shell_complete=_complete_lun)
 @click.option("--all", "everything", is_flag=True, help="Show all LUNs and nodes.")
 @click.option("--problems", is_flag=True, help="Show only LUNs and nodes with problems.")
 @click.option("--details", is_flag=True, help="Show the meaning, evidence and remedy of each problem.")
@@ -42,13 +56,18 @@ def status(
     is_plugin: bool,
     skip_known: bool = False,
     details: bool = False,
+    lun: str | None = None,
 ) -> None:
     """Show the health of every LUN on every node. Starts with the harm, and one line for each problem.
 
+    With a LUN, show its paths, ports, users and problems on all nodes. LUN is a name, an alias, a storage, a WWID or
+    a piece of one.
+
     Asks the agent on this node, or else reads the store. With many LUNs or nodes, healthy ones are only counted.
 
-    Exit code: 0; 69 if the store cannot be read. With --one-line: 0 OK, 1 WARNING (degraded or flagged), 2 CRITICAL
-    (failed or missing), 3 UNKNOWN (unknown, a node does not report, or the store cannot be read).
+    Exit code: 0; 69 if the store cannot be read, or there is no such LUN. With --one-line: 0 OK, 1 WARNING (degraded
+    or flagged), 2 CRITICAL (failed or missing), 3 UNKNOWN (unknown, a node does not report, or the store cannot be
+    read).
     """
     if (everything and problems) or (is_plugin and (watching or everything or problems)):
         raise click.UsageError("--all, --problems and --one-line exclude each other, and --one-line excludes --watch")
@@ -60,6 +79,13 @@ def status(
         raise click.UsageError("--one-line excludes --details")
     if skip_known and not is_plugin:
         raise click.UsageError("--skip-known needs --one-line")
+    if lun is not None:
+        if problems or watching or is_plugin:
+            raise click.UsageError("--problems, --watch and --one-line show the whole cluster, and take no LUN")
+        from pathfleet.cli import lun_status
+
+        lun_status.show(local.settings(ctx), lun, output, everything=everything, details=details)
+        return
     if is_plugin:
         _answer_monitoring(ctx, skip_known=skip_known)
     from pathfleet.cli.overview import Choice, overview

@@ -188,7 +188,7 @@ def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Ma
 
 
 def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Mute | None]]:
-    findings = ((rule.finding(match, examined.aliases()), match.mute) for rule, match in found)
+    findings = ((rule.finding(match, examined.aliases(), examined.notes), match.mute) for rule, match in found)
     return sorted(findings, key=lambda each: _place(each[0]))
 
 

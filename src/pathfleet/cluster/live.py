@@ -18,6 +18,7 @@ from pathfleet.core.alerts import record
 from pathfleet.core.cluster_files import FILES, ClusterFiles
 from pathfleet.core.fabric.notes import CLUSTER, Notes
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.lun_status import LunStatus, lun_status
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Lun
@@ -131,6 +132,12 @@ class Live:
         """Return one current row, None if the matrix does not have it."""
         self._judge()
         return self.view.matrix.lun(wwid, self._now())
+
+    async def lun_status(self, name: str) -> LunStatus:
+        """Return all that is known of the LUN with a typed name. Raises NotFound, BadRequest."""
+        await self.read_guests()
+        self.review()
+        return lun_status(self.view, name, self._wall_clock())
 
     def heartbeat(self, error: StoreError | None) -> None:
         """Record whether the store accepted this node's heartbeat and report. If not, others fare no better."""

@@ -209,7 +209,12 @@ async def spelled(store: Store, wwid: str) -> str:
 async def hint(store: Store, name: str) -> str:
     """Return the nearest match for an unknown LUN, nothing for a known one. Raises StoreError."""
     known = await known_names(store)
-    return "" if name in dict(known) else typed.lun_hint(name, known)
+    if name in dict(known):
+        return ""
+    given = (await live.look(store)).notes.lun_names
+    if (wwid := typed.lun(name, given.items())) in given:
+        return f" (a given name does not work for changes; did you mean {wwid}?)"
+    return typed.lun_hint(name, known)
 
 
 async def known_names(store: Store) -> list[tuple[str, str | None]]:

@@ -22,6 +22,7 @@ class ReportedMap(Cell, frozen=True, kw_only=True, rename="kebab"):
     alias: str | None
     size: int | None
     transport: str | None
+    name: str | None = None
 
 
 class NodeKnown(Struct, frozen=True, rename="kebab"):
@@ -39,7 +40,7 @@ class NodeKnown(Struct, frozen=True, rename="kebab"):
 
     @property
     def notes(self) -> Notes:
-        """The notes that give ports their names."""
+        """The notes that give LUNs and ports their names."""
         return Notes(names=self.names, ports=self.ports)
 
     def marked(self, answer: Answer) -> Answer:
@@ -64,6 +65,7 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
             **{field: getattr(cell, field) for field in Cell.__struct_fields__},
             wwid=lun.wwid,
             alias=lun.alias,
+            name=lun.name,
             size=lun.size,
             transport=lun.transport,
         )

@@ -58,12 +58,12 @@ class Entry(Change, frozen=True, kw_only=True, rename="kebab"):
         return any(detail.startswith(("now ", "no longer ")) for detail in self.text.split("; "))
 
 
-class History(Struct, frozen=True, kw_only=True):
+class History(Struct, frozen=True, kw_only=True, rename="kebab"):
     """The latest changes, the newest first. The list is complete from `since` on (epoch seconds).
 
     `trouble`: why changes are missing, or are not recorded now. `names`: aliases of the LUNs by WWID.
     `unknown`: a sentence for each parameter whose name neither the cluster nor its history has.
-    `unseen`: which changes may be missing although the recording works.
+    `unseen`: which changes may be missing although the recording works. `given-names`: those that admins gave.
     """
 
     entries: tuple[Entry, ...] = ()
@@ -72,6 +72,7 @@ class History(Struct, frozen=True, kw_only=True):
     names: dict[str, str] = {}
     unknown: dict[str, str] = {}
     unseen: tuple[str, ...] = ()
+    given_names: dict[str, str] = {}
 
 
 class CopiedEntry(Struct, frozen=True):

@@ -1,4 +1,4 @@
-"""Add the names that admins gave to ports to lists of paths."""
+"""Add the names that admins gave to LUNs and ports to lists of paths."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ def named_path(path: P, node: str, notes: Notes) -> P:
 
 
 def named_map(row: MapRow, node: str, notes: Notes) -> MapRow:
-    """Return a map of a node with the names of its ports."""
+    """Return a map of a node with the names of its LUN and its ports."""
     if not notes.names:
         return row
     groups = [replace(each, paths=[named_path(path, node, notes) for path in each.paths]) for each in row.path_groups]
-    return replace(row, path_groups=groups)
+    return replace(row, path_groups=groups, name=notes.lun_name(row.wwid))

@@ -53,7 +53,7 @@ def _mention(problem: Problem, document: Document) -> Mention:
     if problem.kind == "cause":
         rest = "".join(f": {each.effect.rstrip('.')}" for each in document.causes if each.id == problem.cause)
     elif not problem.cause and len(luns := {*problem.luns}) > 1:
-        rest = f": {listed(lun.alias or lun.wwid for lun in document.luns if lun.wwid in luns)}"
+        rest = f": {listed(lun.label for lun in document.luns if lun.wwid in luns)}"
     found = Mention(_cut(problem.title), since, _cut(rest))
     return replace(found, excuse="accepted" if _is_accepted(problem) else "muted") if problem.mute else found
 

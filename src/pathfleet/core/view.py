@@ -154,6 +154,7 @@ class View:
         """Take all of `cluster_files.FILES` that exist."""
         digest, self._problems_for = self.files.digest, None
         self.fabric.note(files.get(notes.FILE))
+        self._changes += self.matrix.name(self.fabric.stored_notes.lun_names)
         self.fabric.plan(files.get(windows.FILE))
         self._changes += self.matrix.expect(self.files.take(files))
         if digest not in ("", self.files.digest):
@@ -278,6 +279,17 @@ class View:
         """Return all problems as of the last `update`, the worst first."""
         return self._problems_of(self.examined(now)).problems
 
+    def findings(self, now: float) -> ProblemsChange:
+        """Return the problems with their harm, the advice and what is not examined, as `status` has them."""
+        return self._problems_of(self.examined(now))
+
+    def known_luns(self) -> list[tuple[str, str | None]]:
+        """Return each LUN with the names of its maps, and with its alias unless a map has that name."""
+        maps = self.matrix.known()
+        wwids, taken = {wwid for wwid, _ in maps}, {name for _, name in maps}
+        aliases = self.files.configuration.aliases.items()
+        return [*maps, *((wwid, alias) for wwid, alias in aliases if wwid in wwids and alias not in taken)]
+
     def _problems_of(self, examined: Examined) -> ProblemsChange:
         period = examined.now // _EXAMINED_SECONDS
         key = (
@@ -340,7 +352,7 @@ def status_of(document: Document) -> Status:
     columns = {row.node: _shown(row, noticed.cells[row.node]) for row in document.nodes}
     digest = mode([row.apply.digest for row in document.nodes if row.apply] or [None])
     warnings = [f"{row.node}: {text}" for row in document.nodes for text in row.warnings]
-    warnings += [f"LUN {lun.alias or lun.wwid}: {text}" for lun in document.luns for text in lun.warnings]
+    warnings += [f"LUN {lun.label}: {text}" for lun in document.luns for text in lun.warnings]
     examined = Examined(
         0, columns, document.causes, digest=digest, noticed=noticed, warnings=(*warnings, *document.warnings)
     )

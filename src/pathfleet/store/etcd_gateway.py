@@ -114,9 +114,7 @@ class Gateway:
         """Read the certificates. Raises StoreUnavailable."""
         self._tls = Certificates(self._address) if self._address.tls else None
         # Ignore the environment: a proxy for the web does not lead to etcd.
-        self._client = httpx2.AsyncClient(
-            verify=self._tls or False, timeout=None, trust_env=False, limits=_LIMITS
-        )
+        self._client = httpx2.AsyncClient(verify=self._tls or False, timeout=None, trust_env=False, limits=_LIMITS)
         # With this header and a client certificate, etcd logs a warning for each request.
         del self._client.headers["Accept"]
 

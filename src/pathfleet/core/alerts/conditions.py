@@ -147,7 +147,7 @@ def _includes(condition: Condition, kind: str, wwid: str) -> bool:
 
 def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Condition, ...]:
     """Return the conditions of all errors and warnings that were found in `examined`."""
-    causes, aliases = {cause.id: cause for cause in examined.causes}, examined.aliases()
+    causes, aliases = {cause.id: cause for cause in examined.causes}, examined.labels
     found: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
     for problem in sorted(problems, key=lambda each: each.mute is not None):

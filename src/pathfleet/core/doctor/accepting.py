@@ -147,7 +147,7 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
     awaited = {each.node for window in examined.planned.windows for each in window.missing} | examined.planned.nodes
     if nodes := in_order(awaited.intersection(luns)):
         yield f"a maintenance window waits for paths of {listed(nodes)}"
-    names = examined.aliases()
+    names = examined.labels
     for node, wwids in luns.items():
         column = examined.columns.get(node)
         if column is None or column.doubt or column.by_proxmox:
@@ -174,13 +174,15 @@ def _kept(column: Column, wwid: str, examined: Examined) -> str | None:
 
 
 def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
-    names, alike = examined.aliases(), dict[tuple[int, int, tuple[str, ...]], list[str]]()
+    names, alike = examined.labels, dict[tuple[int, int, tuple[str, ...]], list[str]]()
     for node in in_order(luns):
         column, counted = examined.columns[node], dict[tuple[int, int], list[str]]()
         for wwid in sorted(luns[node]):
             map_ = column.maps.get(wwid)
             paths = (map_.paths_total, column.details[wwid].expected) if map_ else (0, 0)
-            counted.setdefault(paths, []).append(column.name_of(wwid) or names.get(wwid, wwid))
+            counted.setdefault(paths, []).append(
+                examined.notes.lun_name(wwid) or column.name_of(wwid) or names.get(wwid, wwid)
+            )
         for paths, of in counted.items():
             alike.setdefault((*paths, tuple(in_order(of))), []).append(node)
     steps = []

@@ -90,16 +90,17 @@ class Match(Struct, frozen=True):
 
 
 class _Advised(Struct, frozen=True, kw_only=True):
-    """A field by keyword, so that those of subclasses keep their positions."""
+    """Fields by keyword, so that those of subclasses keep their positions."""
 
     advice: bool = False
+    name: str | None = None
 
 
 class Finding(_Advised, frozen=True, rename="kebab"):
     """A problem with its evidence, meaning and remedy. `subject`: a node, WWID, storage, cause or `cluster`.
 
     `alias`: the name of the LUN, if all nodes use the same one. `advice`: it has not lost redundancy or endangered
-    data yet, so it sends no alert.
+    data yet, so it sends no alert. `name`: what an admin called the LUN.
     """
 
     code: str
@@ -360,6 +361,12 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         return self.noticed.aliases if self.noticed else self._aliases
 
     @cached_property
+    def labels(self) -> Mapping[str, str]:
+        """What texts call LUNs, by WWID: the name that an admin gave, or else the alias."""
+        given = self.notes.lun_names
+        return self.aliases() | given if given else self.aliases()
+
+    @cached_property
     def _aliases(self) -> dict[str, str]:
         names: dict[str, set[str]] = {}
         for map_ in self.maps():
@@ -452,7 +459,7 @@ class Rule(Struct, frozen=True):
 
     def findings(self, examined: Examined, aliases: Mapping[str, str]) -> Iterator[tuple[Finding, Mute | None]]:
         """Yield each finding with its mute. `aliases` are those of `examined`."""
-        return ((self.finding(match, aliases), match.mute) for match in self.matches(examined))
+        return ((self.finding(match, aliases, examined.notes), match.mute) for match in self.matches(examined))
 
     def matches(self, examined: Examined) -> Iterator[Match]:
         """Yield each match with its mute, including those that nodes published."""
@@ -517,7 +524,7 @@ class Rule(Struct, frozen=True):
             remedy = self.without_agent
         return replace(match, remedy=filled(remedy, match)) if remedy else match
 
-    def finding(self, match: Match, aliases: Mapping[str, str]) -> Finding:
+    def finding(self, match: Match, aliases: Mapping[str, str], notes: Notes = NO_NOTES) -> Finding:
         """Return the finding of a match."""
         alias = aliases.get(match.subject) if match.kind == "lun" else None
         return Finding(
@@ -531,6 +538,7 @@ class Rule(Struct, frozen=True):
             match.remedy or filled(self.remedy, match),
             alias and shortened(alias, 128),
             advice=self.is_advice or match.is_advice,
+            name=notes.lun_name(match.subject) if match.kind == "lun" else None,
         )
 
 

@@ -78,12 +78,15 @@ _Line = tuple[str, str]
 _Luns = frozenset[str]
 
 
-def harm(problems: Collection[Problem], examined: Examined) -> tuple[Harm, ...]:
-    """Return the harm of all problems, the worst first. A LUN on a node and a user count only under their worst."""
-    lines = _worst(_hits(problems, examined))
+def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = None) -> tuple[Harm, ...]:
+    """Return the harm of problems to all LUNs or to one, the worst first.
+
+    A LUN on a node and a user count only under their worst.
+    """
+    lines = _worst(_hits(problems, examined, wwid))
     known = reported_users(examined.columns.values()) if lines else {}
     named = set[tuple[str, str, str]]()
-    found = [*_of_disks(problems, examined)]
+    found = [*_of_disks(problems, examined, wwid)]
     for (kind, excuse), luns in lines.items():
         text = _sentence(kind, luns, examined) + ("" if kind == "unknown" else _users(luns, known, named))
         text += _stopped(luns, examined, named) if kind in ("no-path", "no-map") else ""
@@ -121,11 +124,11 @@ def _groups(
     yield from ((_OF[each.effect], "planned", each.nodes, each.luns) for each in examined.planned.cells)
 
 
-def _hits(problems: Iterable[Problem], examined: Examined) -> dict[str, list[tuple[_Line, _Luns]]]:
+def _hits(problems: Iterable[Problem], examined: Examined, only: str | None) -> dict[str, list[tuple[_Line, _Luns]]]:
     """Return the harmed LUNs of each node."""
     found = defaultdict[str, list[tuple[_Line, _Luns]]](list)
     for kind, excuse, nodes, wwids in _groups(problems, examined):
-        luns = frozenset(wwids)
+        luns = frozenset(wwids if only is None else {only}.intersection(wwids))
         for node in nodes if kind and luns else ():
             parts = _by_paths_left(luns, node, examined) if kind == "fewer" else [(kind or "", luns)]
             found[node] += [((left, excuse), of) for left, of in parts]
@@ -214,7 +217,7 @@ def _sentence(kind: str, luns: Mapping[str, _Luns], examined: Examined) -> str:
         which = f"{'up to ' * (len(sizes) > 1)}{count(max(sizes), 'LUN')} each"
     else:
         which = (
-            f"LUN {shortened(examined.aliases().get(first, first), 100)}" if sizes == {1} else count(max(sizes), "LUN")
+            f"LUN {shortened(examined.labels.get(first, first), 100)}" if sizes == {1} else count(max(sizes), "LUN")
         )
     return f"{_nodes(luns)} {words.format(which)}"
 
@@ -246,12 +249,13 @@ def _stopped(luns: Mapping[str, _Luns], examined: Examined, named: set[tuple[str
     return (names and f"; cannot start: {names}") + ("; not all stopped guests are known" if blocked.doubts else "")
 
 
-def _of_disks(problems: Iterable[Problem], examined: Examined) -> Iterator[Harm]:
+def _of_disks(problems: Iterable[Problem], examined: Examined, only: str | None) -> Iterator[Harm]:
     """Yield the harm to disks that are in use without a map, and whose connection is down."""
     down = {cause.id: cause.disks for cause in examined.causes if cause.state != "unsteady"}
     found = defaultdict[str, set[UsedDisk]](set)
     for problem in problems:
-        found[_excuse(problem)].update(disk for disk in down.get(problem.cause or "", ()) if disk.users)
+        used = (disk for disk in down.get(problem.cause or "", ()) if disk.users)
+        found[_excuse(problem)].update(disk for disk in used if only in (None, disk.wwid))
     for excuse, disks in ((excuse, found[excuse]) for excuse in _EXCUSES if found[excuse]):
         nodes, users = {disk.node for disk in disks}, sorted({user for disk in disks for user in disk.users})
         text = f"{_nodes(nodes)} {'have' if len(nodes) > 1 else 'has'} lost {count(len(disks), 'disk')} without a map"

@@ -302,10 +302,9 @@ def _problem(
     rule: Rule, match: Match, causes: dict[str, CauseEntry], examined: Examined, *, in_doctor: bool
 ) -> Problem:
     """Return the problem of a match. It takes its cause out of `causes`."""
-    aliases = examined.aliases()
-    finding = rule.finding(match, aliases)
+    finding = rule.finding(match, examined.aliases(), examined.notes)
     severity, plugin = _judged(rule, match, is_audit=examined.captures is not None)
-    names = [aliases.get(wwid, wwid) for wwid in {each.wwid for each in match.broken}.union(match.luns)]
+    names = [examined.labels.get(wwid, wwid) for wwid in {each.wwid for each in match.broken}.union(match.luns)]
     of_luns = (f":muted:{match.mute.subject or ''}" if match.mute else "") + ":advice" * (
         finding.advice > rule.is_advice
     )

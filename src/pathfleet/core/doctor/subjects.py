@@ -14,6 +14,7 @@ def meant(text: str, code: str, examined: Examined) -> tuple[str, str | None]:
     """
     luns = {(wwid, each.name_of(wwid)) for each in examined.columns.values() for wwid in (*each.maps, *each.had)}
     luns |= {(wwid, of.get("alias")) for wwid, of in examined.configuration.wwids.items()}
+    luns |= examined.notes.lun_names.items()
     storages = () if is_of_luns(code) else examined.storages.storages
     if text in storages:
         same = sorted(wwid for wwid, name in luns if name == text)

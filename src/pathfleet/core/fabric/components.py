@@ -11,7 +11,7 @@ from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.impact import Answer
 from pathfleet.core.fabric.membership import DIRECT
-from pathfleet.core.fabric.naming import Names, place_of
+from pathfleet.core.fabric.naming import PORTS_NAMED, Names, listed, place_of, ports_of
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.typed import in_order
 
@@ -97,7 +97,8 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
     """All parts of the SAN that the nodes see. `unknown`: nodes of which nothing is known now.
 
     `answers`: by id, whether a part can be taken out alone, if the query wants them. `names`: by id, those that admins
-    gave to parts and to the `cluster`. `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`.
+    gave to parts, to LUNs (`lun:WWID`) and to the `cluster`.
+    `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`.
     """
 
     fabrics: tuple[FabricEntry, ...]
@@ -148,7 +149,7 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
 
 
 def listing(graph: Graph, causes: Iterable[Cause], names: Names) -> Iterator[tuple[str, ...]]:
-    """Yield kind, id, state, fabrics and other names of each part that can be taken out."""
+    """Yield kind, id, state, fabrics, and other names or the ports of each part that can be taken out."""
     states, held = _States(graph, causes), {part.id for _, part in graph.held}
     fabrics = [part for part in graph.parts.values() if part.kind == "fabric"]
     for part in (graph.parts[name] for name in in_order(graph.parts)):
@@ -158,6 +159,8 @@ def listing(graph: Graph, causes: Iterable[Cause], names: Names) -> Iterator[tup
             told = known_as(part, graph) if part.kind == "fabric" else [place_of(part, graph)]
             model = names.arrays.get(part.name) if part.kind == "array" else None
             others = ", ".join(filter(None, (names.own.get(part.id), model, *told)))
+            if ports := ports_of(part, graph, names):
+                others = "; ".join(filter(None, (others, f"ports: {listed(ports, PORTS_NAMED)}")))
             yield part.kind, part.id, state, letters or "-", others or "-"
 
 
@@ -199,7 +202,8 @@ class _States:
         return "up" if not down else "down" if down == known else "partly"
 
 
-def _switch(letter: str, domain: int | None) -> str | None:
+def switch_id(letter: str, domain: int | None) -> str | None:
+    """Return the id of the switch with this domain in a fabric, None if there is none."""
     return None if domain is None or letter == DIRECT else f"switch:{letter}/{domain}"
 
 
@@ -215,7 +219,7 @@ def _host_port(part: Part, graph: Graph, states: _States) -> HostPort:
         port.transport,
         f"fabric:{letter}",
         adapter,
-        _switch(letter, port.switch),
+        switch_id(letter, port.switch),
         port.link,
         tuple(each.name for each in port.physical or ()),
         place_of(part, graph),
@@ -232,7 +236,7 @@ def _array_port(part: Part, graph: Graph, states: _States) -> ArrayPort:
         f"array:{graph.array_of[port.name]}",
         f"fabric:{letter}",
         controller if controller in graph.parts else None,
-        _switch(letter, port.switch),
+        switch_id(letter, port.switch),
     )
 
 

@@ -11,8 +11,8 @@ from pathfleet._released import names_of
 from pathfleet.core.fabric import texts, untried, users
 from pathfleet.core.fabric.causes import LOGIN, Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
-from pathfleet.core.fabric.graph import Graph, UsedDisk
-from pathfleet.core.fabric.naming import Names, count, place_of
+from pathfleet.core.fabric.graph import Graph, Part, UsedDisk
+from pathfleet.core.fabric.naming import Names, count, place_of, plugged_into
 from pathfleet.core.fabric.slow import Slowness, evidence
 from pathfleet.core.fabric.users import AffectedUser
 from pathfleet.core.fabric.watch import Seen, is_settled
@@ -188,13 +188,18 @@ def _urgency(found: Affected) -> tuple[int, bool, bool, int]:
     return severity, "standby" not in found.left, "last" not in found.left, -len(found.luns)
 
 
+def _whereabouts(part: Part, graph: Graph) -> str:
+    """Return sentences about both ends of the cable of an initiator port."""
+    place, far = place_of(part, graph), plugged_into(part, graph)
+    return (place and f" The port is {place}.") + (far and f" Its cable leads to {far}.")
+
+
 def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names, *, settled: bool) -> CauseEntry:
     since = seen.since.get(cause.id)
     hit = users.affected_users(users.hits_of(found, graph, is_unsteady=cause.state == "unsteady"), names.users)
     unknown = users.incomplete(found.nodes, names.users)
     blocked = names.blocking(found.left.get("none", {}).items()) if names.blocking else users.Blocked()
     whom = *users.sentences(hit), *users.caveats(unknown, names.users), *blocked.sentences("cannot")
-    place = place_of(cause.part, graph) if cause.part else ""
     return CauseEntry(
         cause.id,
         cause.kind,
@@ -203,7 +208,7 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         _severity(found),
         texts.title(cause, graph, names),
         " ".join((texts.effect(cause, found, names), *whom)),
-        texts.remedy(cause, seen.causes, graph, names) + (f" The port is {place}." if place else ""),
+        texts.remedy(cause, seen.causes, graph, names) + (_whereabouts(cause.part, graph) if cause.part else ""),
         int(since) if since is not None else None,
         texts.ports(cause.part, graph),
         found.nodes,

@@ -13,13 +13,13 @@ from pathfleet.core import typed
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.flapping import KEPT_SECONDS
 from pathfleet.core.fabric.graph import Graph, Part, controller_id
-from pathfleet.core.fabric.lookup import find
-from pathfleet.core.fabric.notes import CLUSTER, NAME_LIMIT, Notes
+from pathfleet.core.fabric.lookup import find, find_lun
+from pathfleet.core.fabric.notes import CLUSTER, LUN, NAME_LIMIT, Notes
 from pathfleet.core.fabric.parts import DIRECT_CABLES, KINDS
 from pathfleet.core.wire import STALE
 from pathfleet.errors import BadRequest, NotFound
 
-_NAMED: Final = ("fabric", "switch", "array", "controller", "adapter", "host-port", "array-port")
+_NAMED: Final = ("fabric", "switch", "array", "controller", "adapter", "host-port", "array-port", "lun")
 _LETTER: Final = re.compile(r"[A-Z]{1,2}")
 _LETTER_IN_ID: Final = re.compile(r"\A((?:fabric|switch|switch-link):)([A-Z]+)")
 
@@ -78,13 +78,15 @@ def _controllers(graph: Graph, ids: set[str]) -> tuple[set[str], tuple[tuple[str
     return ids.union(*near), tuple(group for group in groups if group not in near)
 
 
-def named(graph: Graph, component: str, text: str) -> Notes:
-    """Give the cluster or a part a name that stands for nothing else. Raises BadRequest, NotFound."""
-    name, part = typed.line(text, "name", NAME_LIMIT), _owner(graph, component)
+def named(graph: Graph, component: str, text: str, luns: typed.LunNames = ()) -> Notes:
+    """Give the cluster, a part or a LUN a name that stands for nothing else. Raises BadRequest, NotFound."""
+    luns = [*luns]
+    name, part = typed.line(text, "name", NAME_LIMIT), _named(graph, component, luns)
     kind = part.partition(":")[0]
     if kind not in (CLUSTER, *_NAMED) or part == DIRECT_CABLES:
         raise BadRequest({"component": f"{part} cannot have a name; these kinds can: {', '.join(_NAMED)}"})
-    if name.isdecimal() or name.lower() == CLUSTER or name.lower().startswith(("-", *(f"{each}:" for each in KINDS))):
+    starts = ("-", *(f"{each}:" for each in (*KINDS, kind) if each != CLUSTER))
+    if name.isdecimal() or name.lower() == CLUSTER or name.lower().startswith(starts):
         raise BadRequest({"name": f"{name!r} looks like an id or an option: choose another name"})
     if kind == "fabric" and _LETTER.fullmatch(name.upper()):
         raise BadRequest({"name": f"{name!r} is a letter: set it with `pathfleet fabric letter`"})
@@ -92,6 +94,9 @@ def named(graph: Graph, component: str, text: str) -> Notes:
     others = {CLUSTER}.intersection(former)
     with suppress(NotFound):
         others |= {each.id for each in find(graph, name)}
+    others |= {LUN + wwid for wwid, _ in luns}.intersection(former)
+    if kind == "lun" and (same := find_lun(name, luns, graph.notes)):
+        others.add(LUN + same)
     if others - {part}:
         raise BadRequest({"name": f"{name!r} stands for {min(others - {part})} already"})
     # a part that no node sees passes its name on to its replacement
@@ -99,10 +104,10 @@ def named(graph: Graph, component: str, text: str) -> Notes:
     return replace(graph.notes, names=kept | {part: name})
 
 
-def unnamed(graph: Graph, component: str) -> Notes:
-    """Remove the name of the cluster or a part, even of one that is gone. Raises BadRequest, NotFound."""
-    names = graph.notes.names
-    parts = [component] if component in names else graph.notes.owners(component) or [_owner(graph, component)]
+def unnamed(graph: Graph, component: str, luns: typed.LunNames = ()) -> Notes:
+    """Remove the name of the cluster, a part or a LUN, even of one that is gone. Raises BadRequest, NotFound."""
+    names, luns = graph.notes.names, [*luns, *dict.fromkeys(graph.notes.lun_names).items()]
+    parts = [component] if component in names else graph.notes.owners(component) or [_named(graph, component, luns)]
     return replace(graph.notes, names={each: own for each, own in names.items() if each not in parts})
 
 
@@ -119,6 +124,18 @@ def on_demand(graph: Graph, component: str, *, undo: bool = False) -> Notes:
         declared = ", ".join(others) or "none"
         raise BadRequest({"component": f"{part} was not declared to have LUNs on demand; declared: {declared}"})
     return replace(notes, on_demand=others if undo else tuple(sorted((*others, part))))
+
+
+def _named(graph: Graph, component: str, luns: Sequence[tuple[str, str | None]]) -> str:
+    """Return the key of a name. A part wins over a LUN with the same name."""
+    try:
+        return _owner(graph, component)
+    except NotFound as error:
+        if wwid := find_lun(component, luns, graph.notes, by_piece=True):
+            return LUN + wwid
+        if hint := typed.lun_hint(component.removeprefix(LUN), luns):
+            raise NotFound(f"the cluster has no part or LUN {component[:127]!r}{hint}") from None
+        raise NotFound(f"{error}, and `pathfleet status --all` all LUNs") from None
 
 
 def _owner(graph: Graph, component: str) -> str:

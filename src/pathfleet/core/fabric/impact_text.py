@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pathfleet.core.answers import Advised, Sentence
 from pathfleet.core.fabric.impact import Impact
-from pathfleet.core.fabric.naming import Names, count, disk_use, listed
+from pathfleet.core.fabric.naming import PORTS_NAMED, Names, count, disk_use, listed
 from pathfleet.core.fabric.san import Fabric
 
 
@@ -17,8 +17,13 @@ class WordedImpact(Advised, frozen=True, rename="kebab"):
 
 
 def worded(found: Impact, san: Fabric, now: float, *, has_warnings: bool = False) -> WordedImpact:
-    """Return an answer with all that it is based on. `has_warnings`: the caller warns of what a reboot loses."""
-    sentences = (*_effects(found, san.names), *_reboot(found, has_warnings=has_warnings), *_grounds(found, san, now))
+    """Return an answer with all that it is based on. `has_warnings`: the caller tells ports and losses by a reboot."""
+    sentences = (
+        *_effects(found, san.names),
+        *_reboot(found, has_warnings=has_warnings),
+        *(() if has_warnings else _ports(found, san)),
+        *_grounds(found, san, now),
+    )
     return WordedImpact(found.answer, found.reason, found.is_safe, sentences, found)
 
 
@@ -54,6 +59,14 @@ def _reboot(found: Impact, *, has_warnings: bool) -> Iterator[Sentence]:
         yield Sentence(text, "dim")
     if found.after_reboot == () and not found.after_reboot_unknown:
         yield Sentence("after a reboot, all paths return", "dim")
+
+
+def _ports(found: Impact, san: Fabric) -> Iterator[Sentence]:
+    """Yield the ports of controllers and switches, because their numbers may not be those on the hardware."""
+    for part in (san.parts[name] for name in found.components if name in san.parts):
+        if ports := san.ports(part):
+            text = f"{san.title(part)} has the port{'s' * (len(ports) > 1)} {listed(ports, PORTS_NAMED)}."
+            yield Sentence(text[:1].upper() + text[1:], indent=0)
 
 
 def _grounds(found: Impact, san: Fabric, now: float) -> Iterator[Sentence]:

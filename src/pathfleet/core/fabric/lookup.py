@@ -1,17 +1,23 @@
-"""Find the part that an admin means."""
+"""Find the part or the LUN that an admin means."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
 from typing import Final
 
 from pathfleet.core import typed
 from pathfleet.core.fabric.components import known_as
 from pathfleet.core.fabric.graph import Graph, Part, controller_id
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.fabric.notes import LUN, Notes, labeled
 from pathfleet.core.fabric.report import portal_of
-from pathfleet.errors import NotFound
+from pathfleet.errors import BadRequest, NotFound
 
 _NAMED: Final = ("host-port", "array-port", "node", "array")
+#: A piece of a WWID needs this number of characters.
+_PIECE: Final = 6
+_CANDIDATES: Final = 8
 
 
 def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
@@ -38,6 +44,30 @@ def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
         return [parts[each] for each in found]
     hint = typed.hint(name, (*names, *names.values(), *graph.notes.names.values()))
     raise NotFound(f"the SAN has no part {name!r}{hint}: `pathfleet impact` lists all parts")
+
+
+def find_lun(text: str, known: typed.LunNames, notes: Notes, *, by_piece: bool = False) -> str | None:
+    """Return the WWID of the LUN with this WWID, alias or given name, else None. Raises BadRequest for several.
+
+    `by_piece`: also try it as a piece of a WWID, in which `…` stands for what a table left out.
+    """
+    pairs, given = [*known], notes.lun_names
+    wwids = {wwid for wwid, _ in pairs}
+    pairs += [(wwid, name) for wwid, name in given.items() if wwid in wwids]
+    name = text.strip()
+    for spelling in (text, name.removeprefix(LUN), *(each.removeprefix(LUN) for each in notes.owners(name))):
+        if (found := typed.lun(spelling, pairs, parameter="LUN")) in wwids:
+            return found
+    start, *rest = re.split("…|~", name.removeprefix(LUN).lower(), maxsplit=1)
+    end = "".join(rest)
+    if not by_piece or len(start + end) < _PIECE:
+        return None
+    fitting = sorted(each for each in wwids if start in each.lower() and each.lower().endswith(end))
+    if fitting[1:]:
+        names = {wwid: name for wwid, name in pairs if name}
+        which = listed((labeled(wwid, names.get(wwid)) for wwid in fitting), _CANDIDATES)
+        raise BadRequest({"LUN": f"{name[:127]!r} is in the WWIDs of {len(fitting)} LUNs: {which}"})
+    return min(fitting, default=None)
 
 
 def _current_id(graph: Graph, former: str) -> str:

@@ -7,14 +7,17 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.graph import Graph, Part, UsedDisk
-from pathfleet.core.fabric.notes import labeled
+from pathfleet.core.fabric.graph import Graph, Part, UsedDisk, members
+from pathfleet.core.fabric.notes import LUN, labeled
 from pathfleet.core.fabric.parts import DIRECT_CABLES
-from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE
+from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE, portal_of
 from pathfleet.core.report.users import Users
+from pathfleet.core.typed import in_order, natural
 
 #: The reason of a gap: a node reports its connections, but not which LUNs use them.
 UNPLACED: Final = "unplaced"
+#: A list of ports in a text has up to this number.
+PORTS_NAMED: Final = 24
 _GAPS: Final = {
     NAMESPACES: "NVMe namespaces whose paths are not reported",
     UNNAMED: "paths whose ports have no name",
@@ -27,8 +30,8 @@ _GAPS: Final = {
 class Names(Struct, frozen=True):
     """The names of LUNs by WWID and of arrays by id. Others keep their WWID or id.
 
-    `own`: the names that admins gave to parts, by id. `users`: those of LUNs, by node. Without `has_agents`, a text
-    names no command of pathfleet.
+    `own`: the names that admins gave to parts and LUNs, by id. `users`: those of LUNs, by node. Without `has_agents`,
+    a text names no command of pathfleet.
     """
 
     name_of: Callable[[str], str | None]
@@ -65,11 +68,14 @@ class Names(Struct, frozen=True):
 
     def lun(self, wwid: str) -> str:
         """Return the name of a LUN."""
-        return self.name_of(wwid) or wwid
+        return self._lun(wwid) or wwid
+
+    def _lun(self, wwid: str) -> str | None:
+        return self.own.get(LUN + wwid) or self.name_of(wwid)
 
     def luns(self, wwids: Iterable[str]) -> str:
         """Return the names of LUNs as a list in a sentence, those with a name of their own first."""
-        named = {wwid: self.name_of(wwid) for wwid in wwids}
+        named = {wwid: self._lun(wwid) for wwid in wwids}
         return listed(
             [*sorted(name for name in named.values() if name), *sorted(w for w, name in named.items() if not name)]
         )
@@ -122,6 +128,36 @@ def place_of(part: Part, graph: Graph) -> str:
     return ", ".join(
         filter(None, (*devices, port.slot and f"slot {port.slot}", port.adapter and f"PCI {port.adapter}"))
     )
+
+
+def ports_of(part: Part, graph: Graph, names: Names) -> list[str]:
+    """Return the ports of a controller or at a switch with their names, those of arrays first. Others have none."""
+    if part.kind not in ("controller", "switch"):
+        return []
+    far, near = set[str](), set[tuple[str, str]]()
+    for each in (graph.connections[number] for number in members(part.through)):
+        if part.kind == "controller" or str(graph.targets[each.target].switch) == part.name:
+            far.add(each.target)
+        if part.kind == "switch" and str(graph.initiators[each.node, each.initiator].switch) == part.name:
+            near.add((each.node, each.initiator))
+    return [
+        *(labeled(portal_of(port), names.own.get(f"array-port:{port}")) for port in in_order(far)),
+        *(
+            f"{labeled(port, names.own.get(f'host-port:{node}/{port}'))} on {node}"
+            for node, port in sorted(near, key=lambda each: (natural(each[0]), each[1]))
+        ),
+    ]
+
+
+def plugged_into(part: Part, graph: Graph) -> str:
+    """Return the fabric of an initiator port with its WWN or network and its switch. Other parts have none."""
+    if part.kind != "host-port":
+        return ""
+    port, letter = graph.initiators[part.of or "", part.name], graph.fabric_of[f"{part.of}/{part.name}"]
+    if f"fabric:{letter}" == DIRECT_CABLES:
+        return ""
+    switch = "" if port.switch is None else f"switch {port.switch} of "
+    return f"{switch}fabric {letter}" + (f" ({port.fabric})" if port.fabric else "")
 
 
 def gap_name(reason: str) -> str:

@@ -17,6 +17,8 @@ FILE: Final = "fabric.json"
 VERSION: Final = 1
 #: The key of the cluster among the `names`.
 CLUSTER: Final = "cluster"
+#: The key of a LUN among the `names` is its WWID after this. Release 0.3 keeps such keys as those of absent parts.
+LUN: Final = "lun:"
 NAME_LIMIT: Final = 64
 
 
@@ -59,6 +61,15 @@ class Notes(Struct, frozen=True):
             for part, own in self.names.items()
             if wanted in (own.casefold(), f"{part.partition(':')[0]}:{own.casefold()}")
         ]
+
+    @property
+    def lun_names(self) -> dict[str, str]:
+        """The names that admins gave to LUNs, by WWID."""
+        return {key.removeprefix(LUN): name for key, name in self.names.items() if key.startswith(LUN)}
+
+    def lun_name(self, wwid: str) -> str | None:
+        """Return the name that an admin gave to a LUN."""
+        return self.names.get(LUN + wwid)
 
     def initiator_name(self, node: str, port: str | None) -> str | None:
         """Return the name that an admin gave to an initiator port."""

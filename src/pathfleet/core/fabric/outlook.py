@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import needing
 from pathfleet.core.fabric.maintenance import MaintenanceWindow
 from pathfleet.core.fabric.naming import Names, listed, part_name
+from pathfleet.core.fabric.notes import labeled
 from pathfleet.core.typed import in_order
 
 #: The kernel never connects such a controller again. After `dev_loss_tmo`, it finds a Fibre Channel port by itself.
@@ -18,10 +21,24 @@ _NAMED: Final = 3
 
 
 def ports(parts: Sequence[Part], graph: Graph, names: Names) -> tuple[str, ...]:
-    """Return in words the ports of nodes and arrays that have no connection without these parts."""
+    """Return in words the ports of nodes and arrays that have no connection without these parts.
+
+    A port with a given name keeps its WWPN or address, which the switch and the array show.
+    """
     taken = needing(graph, parts)
     kinds = ("host-port",) if all(part.node for part in parts) else ("host-port", "array-port")
     found = [each for each in graph.parts.values() if each.through and not each.through & ~taken]
+    names = replace(
+        names,
+        own={
+            **names.own,
+            **{
+                each.id: labeled(each.name, names.own[each.id])
+                for each in found
+                if each.kind in kinds and each.id in names.own
+            },
+        },
+    )
     return tuple(part_name(each, graph, names) for kind in kinds for each in found if each.kind == kind)
 
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from copy import copy
 from functools import partial
 from typing import TYPE_CHECKING
@@ -17,9 +19,10 @@ from pathfleet.core.fabric.downtime import Stopwatch
 from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, UsedDisk, build, members, union
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
-from pathfleet.core.fabric.lookup import find
+from pathfleet.core.fabric.lookup import find, find_lun
+from pathfleet.core.fabric.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
-from pathfleet.core.fabric.naming import UNPLACED, Names, disk_use, listed, part_name
+from pathfleet.core.fabric.naming import UNPLACED, Names, disk_use, listed, part_name, ports_of
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.reboot import Rebooting, Standing, with_reboots
 from pathfleet.core.fabric.redundancy import Weakness, weaknesses
@@ -37,7 +40,7 @@ from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
-from pathfleet.errors import Malformed, NotFound
+from pathfleet.errors import BadRequest, Malformed, NotFound
 
 if TYPE_CHECKING:
     from pathfleet.core.guests.stopped import Stopped
@@ -204,7 +207,7 @@ class Fabric:
 
     @property
     def own_names(self) -> Mapping[str, str]:
-        """The names that admins gave to parts and to the cluster, by id."""
+        """The names that admins gave to parts, to LUNs and to the cluster, by id."""
         return self._notes.names
 
     @property
@@ -343,6 +346,11 @@ class Fabric:
         try:
             return find(self._graph, name, self._columns)
         except NotFound:
+            if self._is_lun(name):
+                raise NotFound(
+                    f"{name.strip()} is a LUN, not a part of the SAN: `pathfleet status {shlex.quote(name.strip())}`"
+                    " shows what uses it, and the ports that it needs"
+                ) from None
             if (node := typed.node(name.strip().removeprefix("node:"), self.forgotten)) not in self.forgotten:
                 raise
             raise NotFound(
@@ -350,9 +358,31 @@ class Fabric:
                 " its guests in Proxmox VE"
             ) from None
 
+    def _is_lun(self, name: str) -> bool:
+        luns = {(wwid, each.name_of(wwid)) for each in self._columns.values() for wwid in (*each.maps, *each.had)}
+        with suppress(BadRequest):  # several
+            return find_lun(name, luns, self._notes) is not None
+        return True
+
+    def paths(self, wwid: str) -> dict[str, tuple[LunPath, ...]]:
+        """Return the paths of a LUN by node."""
+        return paths_of(wwid, self._graph, self._seen.causes if self._seen else ())
+
+    def host(self, node: str) -> Host:
+        """Return a node as it last reported."""
+        return self._hosts[node]
+
     def connections(self, parts: Iterable[Part]) -> list[Connection]:
         """Return the connections through any of these parts."""
         return [self._graph.connections[number] for number in members(union(part.through for part in parts))]
+
+    def ports(self, part: Part) -> list[str]:
+        """Return the ports of a controller or at a switch, with their names."""
+        return ports_of(part, self._graph, self.names)
+
+    def title(self, part: Part) -> str:
+        """Return a part for use within a sentence."""
+        return part_name(part, self._graph, self.names)
 
     def known_as(self, part: Part) -> tuple[str, ...]:
         """Return the WWNs or IP networks of a fabric, or of a switch's fabric."""

@@ -104,6 +104,7 @@ class Matrix:
         #: The LUNs of each alias that also have a node in common.
         self._twins: dict[str, set[str]] = {}
         self._expectations: Expectations = {}
+        self._names: Mapping[str, str] = {}
 
     @property
     def columns(self) -> Mapping[str, Column]:
@@ -121,7 +122,7 @@ class Matrix:
         other._columns, other._cells, other._expectations = dict(self._columns), dict(self._cells), self._expectations
         other._rows = {wwid: replace(row, cells=dict(row.cells)) for wwid, row in self._rows.items()}
         other._aliases = {alias: {*luns} for alias, luns in self._aliases.items()}
-        other._twins = dict(self._twins)
+        other._twins, other._names = dict(self._twins), self._names
         return other
 
     def place(self, *columns: Column) -> list[Change]:
@@ -149,6 +150,15 @@ class Matrix:
         for column in self._columns.values() if changed else ():
             self._fill(column.node, cells(column, expectations), touched)
         return self._settled(touched)
+
+    def name(self, names: Mapping[str, str]) -> list[Change]:
+        """Set the names that admins gave to LUNs, by WWID."""
+        old, self._names = self._names, names
+        return self._settled(_Touched({}, {wwid for wwid, _ in old.items() ^ names.items()} & self._rows.keys(), []))
+
+    def known(self) -> list[tuple[str, str | None]]:
+        """Return each LUN with each name that its maps have."""
+        return [(wwid, alias) for wwid, row in self._rows.items() for alias in row.aliases or [None]]
 
     def document(self, now: int) -> Document:
         """Return the whole matrix with ages at `now`."""
@@ -248,7 +258,8 @@ class Matrix:
             del self._rows[wwid]
             return LunChange(wwid, None) if row.head else None
         before = row.head
-        row.head = head(wwid, row.cells.values(), said, expected, nodes=self._columns, aliases=self._twins)
+        name = self._names.get(wwid)
+        row.head = head(wwid, row.cells.values(), said, expected, nodes=self._columns, aliases=self._twins, name=name)
         return LunChange(wwid, row.head) if row.head != before else None
 
 

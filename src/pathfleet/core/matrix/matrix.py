@@ -60,8 +60,17 @@ class AgedCell(Cell, frozen=True, gc=False, rename="kebab"):
     age: int | None = None
 
 
-class LunHead(Struct, frozen=True, rename="kebab"):
-    """A row without its cells. `size` is in bytes, `array` is vendor and product, `storages` use the LUN."""
+class _Named(Struct, frozen=True, kw_only=True):
+    """A field by keyword, so that those of subclasses keep their positions."""
+
+    name: str | None = None
+
+
+class LunHead(_Named, frozen=True, rename="kebab"):
+    """A row without its cells. `size` is in bytes, `array` is vendor and product, `storages` use the LUN.
+
+    `name`: what an admin called it. No device has that name.
+    """
 
     wwid: str
     alias: str | None
@@ -71,6 +80,11 @@ class LunHead(Struct, frozen=True, rename="kebab"):
     storages: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     array: str | None = None
+
+    @property
+    def label(self) -> str:
+        """What texts call the LUN."""
+        return self.name or self.alias or self.wwid
 
 
 class Lun(LunHead, frozen=True, rename="kebab"):
@@ -137,6 +151,7 @@ def head(
     *,
     nodes: Collection[str],
     aliases: Aliases,
+    name: str | None = None,
 ) -> LunHead:
     """Return the head of a row. A LUN that is expected only on nodes outside of the cluster is unknown."""
     alias, transport, array = taken(said.names), taken(said.transports), taken(said.arrays)
@@ -150,6 +165,7 @@ def head(
         expected.storages if expected else (),
         warnings(wwid, said, expected, nodes, aliases),
         array and reason.shortened(array, 40),
+        name=name,
     )
 
 
@@ -211,7 +227,7 @@ def document(rows: Iterable[tuple[LunHead, Mapping[str, Cell]]], columns: Mappin
     for head, row in rows:  # most have the same cells as the one before
         luns.append(Lun(**asdict(head), nodes=luns[-1].nodes.copy()) if row == last else lun(head, row, ages, made))
         last = row
-    luns.sort(key=lambda lun: (health.rank(lun.cluster_state), lun.alias or lun.wwid, lun.wwid))
+    luns.sort(key=lambda lun: (health.rank(lun.cluster_state), lun.label, lun.wwid))
     return Document(luns, [NodeRow(**asdict(node_head(columns[name])), age=ages[name]) for name in in_order(columns)])
 
 

@@ -34,7 +34,7 @@ def worse(
             later = known.get(lun.wwid, {}).get(name)
             is_judged = name not in away and (name, lun.wwid) not in planned and (later or name in reported)
             if is_judged and (why := _worse(cell, later)):
-                yield f"node {name}: {lun.alias or lun.wwid} {why}"
+                yield f"node {name}: {lun.label} {why}"
 
 
 def _worse(before: Cell, now: Cell | None) -> str | None:

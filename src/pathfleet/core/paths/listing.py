@@ -70,6 +70,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
 
     `paths_expected` is null unless the map has fewer paths than expected. `nvme` is null unless it is an NVMe
     namespace whose paths the kernel handles itself. `other_lun`: the node found that a path leads to another LUN.
+    `name`: what an admin called the LUN.
     """
 
     wwid: str
@@ -89,6 +90,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     paths_expected: int | None = None
     nvme: NvmeRow | None = None
     other_lun: bool = False
+    name: str | None = None
 
 
 class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):

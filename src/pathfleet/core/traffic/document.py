@@ -38,14 +38,15 @@ class PathIo(Struct, frozen=True, rename="kebab"):
     target_name: str | None = None
 
 
-class LunIo(Struct, frozen=True):
-    """A LUN on a node, with the I/O of its paths and how long it stalls without them."""
+class LunIo(Struct, frozen=True, rename="kebab"):
+    """A LUN on a node, with the I/O of its paths and how long it stalls without them. An admin set `given-name`."""
 
     node: str
     wwid: str
     name: str
     paths: tuple[PathIo, ...]
     stall: Stall
+    given_name: str | None = None
 
 
 class ConnectionIo(Struct, frozen=True):

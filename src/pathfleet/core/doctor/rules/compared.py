@@ -78,7 +78,7 @@ def _by_node(
 
 
 def _evidence(found: Iterable[Weakness], luns: Iterable[str], examined: Examined) -> str:
-    names = examined.aliases()
+    names = examined.labels
     counts = dict.fromkeys(_counts(each) for each in found)
     return f"{listed(counts)}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
 
@@ -146,7 +146,7 @@ def settings_differ(examined: Examined) -> Iterator[Match]:
     alike = defaultdict[tuple[tuple[str, tuple[str, ...]], ...], list[str]](list)
     for wwid, values in sorted(examined.answers(examination.SETTINGS, differing=True).items()):
         alike[tuple(values.items())].append(wwid)
-    names = examined.aliases()
+    names = examined.labels
     for answers, luns in alike.items():
         told = defaultdict[str, dict[str, list[str]]](dict)
         for settings, nodes in answers:

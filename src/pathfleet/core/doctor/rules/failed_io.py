@@ -56,7 +56,7 @@ def io_failed(examined: Examined) -> Iterator[Match]:
         return
     luns = tuple(sorted({wwid for each in found.values() for user in each.users for wwid in user.luns}))
     start, end = min(each.start for each in found.values()), max(each.end for each in found.values())
-    times, names = max(each.times for each in found.values()), examined.aliases()
+    times, names = max(each.times for each in found.values()), examined.labels
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     seen = (
         f"I/O failed{how_often} between {_moment(start)} and {_moment(end)} UTC on "

@@ -1,0 +1,146 @@
+"""The page of `pathfleet status LUN`: its problems, its nodes with their users, and its paths with their ports."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from typing import Final
+
+from pathfleet.api.own_agent import OwnAgent
+from pathfleet.cli import render
+from pathfleet.cli.problem_lines import labeled, problem_lines, unexamined_lines
+from pathfleet.cli.remarks import number
+from pathfleet.cli.render import STYLES, Line
+from pathfleet.core.fabric import notes
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.fabric.report import portal_of
+from pathfleet.core.lun_status import LunOnNode, LunStatus
+from pathfleet.core.matrix.matrix import State
+from pathfleet.core.paths.health import rank
+from pathfleet.settings import Settings
+
+#: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
+_NODES, _NODES_WITH_PATHS, _USERS = 16, 4, 8
+_PREFIXES: Final = {"volume-group": "volume group ", "zfs-pool": "ZFS pool ", "stopped-guest": "stopped "}
+
+
+def show(current: Settings, name: str, output: str, *, everything: bool, details: bool) -> None:
+    """Print a LUN as the agent or else the store has it. Raises StoreError, NotFound, BadRequest."""
+    agent = OwnAgent(current)
+    found = agent.get(("cluster", "multipath", "lun"), LunStatus, {"name": name}) or _look(current, name, agent)
+    render.show(found, output, lambda: _print(found, everything=everything, details=details))
+
+
+def _look(current: Settings, name: str, agent: OwnAgent) -> LunStatus:
+    import asyncio  # noqa: PLC0415 - the answer of an agent needs none of these
+
+    from pathfleet import library  # noqa: PLC0415
+    from pathfleet.store import open_store  # noqa: PLC0415
+
+    async def look() -> LunStatus:
+        async with open_store(current.store_url) as store:
+            return await (await library.look(store, current, tried=agent)).lun_status(name)
+
+    return asyncio.run(look())
+
+
+def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
+    width, rest = render.terminal_width(), f"pathfleet status --all {shlex.quote(found.label)}"
+    problems = (*found.problems, *found.advice)
+    lines = [*_head(found, width)]
+    lines += problem_lines(problems, found.harm, width, details=details, rest=None if everything else rest)
+    if found.other_problems:
+        lines += _text(f"{number(found.other_problems, 'problem')} elsewhere: `pathfleet status`", width, "dim")
+    lines += unexamined_lines(found.unexamined, width, details=details)
+    lines += (line for text in found.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
+    render.print_lines(lines)
+    for nodes, most, table, what in (
+        (found.nodes, _NODES, partial(_print_nodes, everything=everything), "{}"),
+        (
+            [each for each in found.nodes if each.paths],
+            _NODES_WITH_PATHS,
+            partial(_print_paths, names=found.names),
+            "the paths of {}",
+        ),
+    ):
+        if shown := _chosen(nodes, None if everything else most):
+            render.put("")
+            table(shown)
+        if more := len(nodes) - len(shown):
+            render.print_lines(_text(f"to show {what.format(number(more, 'more node'))}: `{rest}`", width, "dim"))
+
+
+def _text(text: str, width: int | None, style: str = "", indent: int = 0) -> Iterator[Line]:
+    return ([(" " * indent + line, style)] for line in render.wrapped(text, width, indent))
+
+
+def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
+    counts = Counter(each.state for each in found.nodes) or Counter([found.cluster_state])
+    worst_first = sorted(counts, key=rank)
+    told = ", ".join(f"{state.value} on {number(counts[state], 'node')}" for state in worst_first)
+    style = STYLES[worst_first[0].value].removeprefix("bold ")
+    yield from _text(f"{found.label}: {told if found.nodes else 'unknown, on no node'}", width, f"bold {style}")
+    facts = (
+        found.label != found.wwid and found.wwid,
+        found.name and found.alias and f"alias {found.alias}",
+        found.size and render.size(found.size),
+        found.transport,
+        found.array,
+        found.storages and f"storage {listed(found.storages)}",
+    )
+    yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)
+
+
+def _chosen(nodes: Sequence[LunOnNode], most: int | None) -> list[LunOnNode]:
+    """Return the worst nodes and those with guests, in their order."""
+
+    def urgency(each: LunOnNode) -> tuple[int, bool, bool]:
+        is_calm = not each.flags and all(path.state in ("usable", "standby") for path in each.paths)
+        return rank(each.state), is_calm, all(user.kind == "volume-group" for user in each.users)
+
+    chosen = {each.node for each in sorted(nodes, key=urgency)[:most]}
+    return [each for each in nodes if each.node in chosen]
+
+
+def _print_nodes(nodes: Sequence[LunOnNode], *, everything: bool) -> None:
+    rows, reasons = [], defaultdict[str, list[str]](list)
+    for each in nodes:
+        counted = "-" if each.paths_total is None else f"{each.paths_active}/{each.paths_total}"
+        paths, age = "?" if each.state is State.UNKNOWN else counted, "-" if each.age is None else f"{each.age} s"
+        rows.append((each.node, each.state.value, paths, age, _users(each, len(each.users) if everything else _USERS)))
+        if each.state is not State.OPTIMAL or each.flags:
+            reasons[each.reason].append(each.node)
+    render.print_table(None, ("NODE", "STATE", "PATHS", "AGE", "USED BY"), rows)
+    for reason, of in reasons.items():
+        render.print_lines(_text(f"{listed(of)}: {reason}", render.terminal_width(), "dim"))
+
+
+def _users(node: LunOnNode, most: int) -> str:
+    names = listed((_PREFIXES.get(each.kind, "") + each.name for each in node.users), most)
+    if node.users_known:
+        return names or "-"
+    return f"{names}; maybe others" if names else "?"
+
+
+def _print_paths(nodes: Sequence[LunOnNode], names: Mapping[str, str]) -> None:
+    def short(part: str | None) -> str:
+        return names.get(part or "") or (part or "").partition(":")[2].rpartition("/")[2]
+
+    rows = [
+        {
+            "NODE": node.node,
+            "STATE": each.state,
+            "HOST PORT": notes.labeled(each.initiator, each.initiator_name),
+            "ARRAY PORT": notes.labeled(portal_of(each.target), each.target_name),
+            "FABRIC": short(each.fabric),
+            "SWITCH": ">".join(map(short, each.switches)),
+            "CONTROLLER": short(each.controller),
+            "WINDOW": str(each.maintenance or ""),
+        }
+        for node in nodes
+        for each in node.paths
+    ]
+    heads = [head for head in rows[0] if any(row[head] for row in rows)]
+    render.print_table(None, heads, ([row[head] or "-" for head in heads] for row in rows))

@@ -1,0 +1,191 @@
+"""One LUN on all nodes: its row of the matrix, with its paths, users and problems."""
+
+from __future__ import annotations
+
+import shlex
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+
+from msgspec import Struct
+from msgspec.structs import asdict, replace
+
+from pathfleet.core import typed
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.harm import Harm, harm
+from pathfleet.core.doctor.problems import Problem, Unchecked
+from pathfleet.core.fabric import users
+from pathfleet.core.fabric.lookup import find_lun
+from pathfleet.core.fabric.lun_paths import LunPath
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State, age
+from pathfleet.core.report.users import Users
+from pathfleet.core.view import View
+from pathfleet.errors import BadRequest, NotFound
+
+
+class LunUser(Struct, frozen=True):
+    """A `guest`, `mount`, `zfs-pool` or `volume-group`, a `stopped-guest` that needs the LUN to start, or a `disk`.
+
+    A `disk` is a single path that something uses without the map.
+    """
+
+    kind: str
+    name: str
+
+
+class LunOnNode(AgedCell, frozen=True, kw_only=True, rename="kebab"):
+    """The cell of a node with the name of its `map`, its paths and its users.
+
+    Without `users-known`, the users are those of the last report, or there may be more.
+    """
+
+    node: str
+    map: str | None
+    paths: tuple[LunPath, ...]
+    users: tuple[LunUser, ...]
+    users_known: bool
+
+
+class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
+    """A LUN on the `nodes` that have it, should have it, or may have it because they do not report.
+
+    `problems` and `advice` are those of the status that name the LUN, or concern all LUNs of one of these nodes.
+    `other-problems` counts the rest. `harm` is only that to this LUN. `unknown`: sentences about what is left out.
+    `names`: those that admins gave to the parts in its paths, by id.
+    """
+
+    nodes: tuple[LunOnNode, ...]
+    problems: tuple[Problem, ...]
+    advice: tuple[Problem, ...]
+    harm: tuple[Harm, ...]
+    other_problems: int
+    unexamined: tuple[Unchecked, ...]
+    unknown: tuple[str, ...]
+    names: Mapping[str, str]
+
+
+def lun_status(view: View, name: str, now: float) -> LunStatus:
+    """Return the LUN with a typed name. Raises NotFound, and BadRequest if the name fits several."""
+    lun = view.matrix.lun(name, int(now)) or view.matrix.lun(_wwid(view, name), int(now))
+    if lun is None:
+        raise NotFound(_not_found(view, name))
+    found, examined = view.findings(now), replace(view.examined(now), noticed=view.noticed)
+    cells = _cells(lun, examined)
+    blocked = examined.blocking((node, [lun.wwid]) for node in cells) if examined.blocking else users.Blocked()
+    known, paths = reported_users(examined.columns[node] for node in cells), view.fabric.paths(lun.wwid)
+    nodes = tuple(
+        LunOnNode(
+            **asdict(cell),
+            node=node,
+            map=examined.columns[node].name_of(lun.wwid),
+            paths=tuple(
+                replace(each, state="unknown") if cell.state is State.UNKNOWN else each for each in paths.get(node, ())
+            ),
+            users=tuple(_users(view, node, lun.wwid, known.get(node), blocked)),
+            users_known=view.fabric.host(node).users is not None
+            and not (examined.columns[node].doubt or users.incomplete([node], known)),
+        )
+        for node, cell in cells.items()
+    )
+    problems, advice = (
+        tuple(each for each in of if _concerns(each, lun, cells, examined)) for of in (found.problems, found.advice)
+    )
+    ids = {part for node in nodes for each in node.paths for part in (each.fabric, each.controller, *each.switches)}
+    return LunStatus(
+        **asdict(lun) | {"nodes": nodes},
+        problems=problems,
+        advice=advice,
+        harm=harm(problems, examined, lun.wwid),
+        other_problems=len(found.problems) - len(problems),
+        unexamined=tuple(
+            replace(each, nodes=of) for each in found.unexamined if (of := tuple(filter(cells.get, each.nodes)))
+        ),
+        unknown=(*_unknown(nodes, known, examined), *blocked.doubts),
+        names={part: own for part, own in view.fabric.own_names.items() if part in ids},
+    )
+
+
+def _wwid(view: View, name: str) -> str:
+    """Return the WWID of the LUN that a name stands for, or else the name."""
+    known, notes = view.known_luns(), view.fabric.stored_notes
+    if wwid := find_lun(name, known, notes):
+        return wwid
+    expected = view.matrix.expectations
+    if below := sorted(wwid for wwid in dict(known) if wwid in expected and name.strip() in expected[wwid].storages):
+        if below[1:]:
+            raise BadRequest(
+                {"LUN": f"storage {name} has several LUNs: {listed(map(view.fabric.names.lun, below), 8)}"}
+            )
+        return below[0]
+    return find_lun(name, known, notes, by_piece=True) or name
+
+
+def _not_found(view: View, name: str) -> str:
+    text, columns = name.strip()[:127], view.matrix.columns
+    if not columns:
+        return "no node has reported yet; start `pathfleet agent` on each node"
+    if (node := typed.node(text, columns)) in columns:
+        return f"{text} is a node, not a LUN: `pathfleet node {shlex.quote(node)}` shows it"
+    with suppress(NotFound):
+        view.fabric.named(text)
+        return f"{text} is a part of the SAN, not a LUN: `pathfleet impact {shlex.quote(text)}` shows what needs it"
+    known, given = view.known_luns(), view.fabric.stored_notes.lun_names
+    hint = typed.lun_hint(text, [*known, *((wwid, given[wwid]) for wwid, _ in known if wwid in given)])
+    silent = listed(typed.in_order(node for node, each in columns.items() if each.doubt or each.gap))
+    doubts = silent and f"the LUNs of {silent} are not all known", view.fabric.trouble
+    parts = f"no node reports a LUN {text!r}{hint}", *doubts, "`pathfleet status --all` lists all LUNs"
+    return "; ".join(filter(None, parts))
+
+
+def _cells(lun: Lun, examined: Examined) -> dict[str, AgedCell]:
+    """Return the cells of a LUN, with one for each node that may have it without saying so."""
+
+    def unknown(column: Column) -> AgedCell | None:
+        doubt = column.doubt or column.gap
+        return AgedCell(State.UNKNOWN, None, None, doubt, age=age(column, examined.now)) if doubt else None
+
+    found = ((node, lun.nodes.get(node) or unknown(examined.columns[node])) for node in examined.nodes)
+    return {node: cell for node, cell in found if cell}
+
+
+def _users(view: View, node: str, wwid: str, current: Users | None, blocked: users.Blocked) -> Iterator[LunUser]:
+    host = view.fabric.host(node)
+    told = current or host.users or Users()
+    yield from (LunUser(each.kind, each.name) for each in told.users if wwid in each.luns)
+    for disk in (each for each in host.bare if each.wwid == wwid):
+        yield LunUser("disk", f"{listed(disk.users) or 'a program'} (on {disk.device}, without a map)")
+    yield from (LunUser("stopped-guest", each.name) for each in blocked.guests if each.node == node)
+
+
+def _concerns(problem: Problem, lun: Lun, nodes: Collection[str], examined: Examined) -> bool:
+    """Return whether a problem names a LUN, or names none and is about the cluster or one of its nodes."""
+    if problem.subject == lun.wwid or any(lun.wwid in each.luns for each in problem.cells):
+        return True
+    if problem.kind == "cause":
+        causes = (each for each in examined.causes if each.id == problem.cause)
+        return any(lun.wwid in (*each.luns, *(disk.wwid for disk in each.disks)) for each in causes)
+    if problem.kind == "storage":
+        return problem.subject in lun.storages or not lun.storages
+    if problem.kind == "lun" or (problem.cells and not problem.cause):
+        return False
+    return not problem.nodes or any(node in nodes for node in problem.nodes)
+
+
+def _unknown(nodes: Sequence[LunOnNode], known: Mapping[str, Users], examined: Examined) -> Iterator[str]:
+    """Yield a sentence for each kind of thing that is not known, with its nodes."""
+    partial, alike = users.incomplete((each.node for each in nodes), known), defaultdict[str, list[str]](list)
+    for each in nodes:
+        if each.state is State.UNKNOWN and examined.columns[each.node].doubt:
+            last = "Its paths and users on {} are those of the last report."
+            alike[last if each.paths or each.users else "It may have paths and users on {}."].append(each.node)
+            continue
+        if len(each.paths) < (each.paths_total or 0):
+            alike["The ports of some of its paths on {} are unknown."].append(each.node)
+        if not (each.users_known or each.node in partial):
+            alike["Its users on {} are unknown."].append(each.node)
+    yield from (text.format(listed(of)) for text, of in alike.items())
+    yield from users.caveats(partial, known)
+    if examined.forgotten:
+        yield f"Its paths and users on {listed(examined.forgotten)} are unknown, because no agent runs there."
