@@ -22,7 +22,7 @@ from pathfleet.core.lun_status import lun_status
 from pathfleet.core.report import node, report, users
 from pathfleet.errors import BadRequest, NotFound
 from pathfleet.lab.demo import Demo
-from pathfleet.lab.faults import inflict
+from pathfleet.lab.faults import inflict, relieve
 from tests.cli.commands import run
 from tests.truth import timelapse
 from tests.truth.test_maintenance import FC, ISCSI, NVME, in_lab, topology
@@ -212,19 +212,23 @@ async def _commands(demo):
         for line in "status", "node pve2", "impact pve2":
             assert "fast" in await output(line), line
         assert "port" in await output("history --lun fast")
-        assert wwid in await output("maps fast")
+        assert (await output("maps fast")).startswith(f"fast: optimal, 4/4 paths usable\n  {wwid}")
         assert "pathfleet status fast" in " ".join((await output("impact fast", 69)).split())
         assert "pathfleet node pve2" in " ".join((await output("status pve2", 69)).split())
         assert "did you mean fast" in " ".join((await output("status fats", 69)).split())
-        assert "take no LUN" in " ".join((await output("status fast --one-line", 3)).split())
+        assert "take no LUN" in " ".join((await output("status fast --one-line", 64)).split())
+        assert "fast" not in await output("name remove fast")
 
         paths = told["nodes"][0]["paths"]
+        if not paths[0]["controller"]:  # hosts do not see those of an NVMe array
+            return
         controller = paths[0]["controller"]
-        own = {each["target"].rpartition("@")[2]: each["controller"] == controller for each in paths}
+        own = {each["target"]: each["controller"] == controller for each in paths}
+        relieve(demo.san, "break", "pve2-hba0")
         await output(f"name set {paths[0]['array-port']} top")
-        await asyncio.sleep(2)
-        await output("impact")
-        await output("fabric list")
+        await asyncio.sleep(40)
+        for line in "impact", "fabric list":
+            assert f"top ({paths[0]['target']})" in " ".join((await output(line)).split())
         for line, code in (
             (f"impact {controller}", 1),
             (f"maintenance start {controller} --for 1h --reason x --dry-run", 0),
@@ -232,4 +236,3 @@ async def _commands(demo):
             text = await output(line, code)
             assert {port: port in text.replace("\n", "") for port in own} == own
             assert max(map(len, text.splitlines())) <= 80
-        assert "fast" not in await output("name remove fast")

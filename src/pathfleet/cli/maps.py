@@ -11,6 +11,7 @@ from collections.abc import Iterable
 
 import click
 from click.shell_completion import CompletionItem
+from msgspec.structs import replace
 
 from pathfleet.api.own_agent import OwnAgent, sources_mark
 from pathfleet.cli import local, render
@@ -110,6 +111,7 @@ def warn_unchecked(found: Answer) -> None:
 
 def _named(found: Answer, name: str, current: Settings) -> MapRow:
     names = [(row.wwid, each) for row in found.maps for each in (row.alias, row.device)]
+    given: dict[str, str] = {}
     if name not in (each for _, each in names) and typed.lun(name, names) not in dict(names):
         given = _given_names(current)
         names += [(row.wwid, given.get(row.wwid)) for row in found.maps]
@@ -117,7 +119,7 @@ def _named(found: Answer, name: str, current: Settings) -> MapRow:
     for wanted in (name, typed.lun(name, names)):
         for row in found.maps:
             if wanted in (row.wwid, row.alias, row.device):
-                return row
+                return replace(row, name=given.get(row.wwid))
     raise PathfleetError(f"no map {name!r} on this node{typed.lun_hint(name, names)}; `pathfleet maps` lists all maps")
 
 
