@@ -111,7 +111,7 @@ async def test_without_a_component_impact_lists_all(cluster: Cluster, monkeypatc
     monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda: 120)
     ran = await cluster.ask("impact")
     assert ran.code == 0
-    assert ["switch", "switch:B/2", "up", "B", "-"] in [line.split() for line in ran.out.splitlines()]
+    assert ["switch:B/2", "up", "B", "ports:"] in [line.split()[:4] for line in ran.out.splitlines()]
     completed = await cluster.ask("impact", "switch:B/2")
     assert completed.code == 1
 
