@@ -64,6 +64,13 @@ async def test_sysfs_is_not_read_again_when_a_path_fails(tmp_path: Path) -> None
     assert (await looked_at.look(failed))[0] == before
 
 
+async def test_the_devices_follow_the_maps(tmp_path: Path) -> None:
+    looked_at = kernel(tmp_path)
+    assert (await looked_at.look(TWO))[0].devices == {"dm-0", "sda", "sdb"}
+    other = maps.decode(reply(map_(WWID, group(path("sda"), path("sdc")))))
+    assert (await looked_at.look(other))[0].devices == {"dm-0", "sda", "sdc"}
+
+
 async def test_sysfs_is_read_again_soon_while_a_port_is_incomplete(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -7,7 +7,6 @@ import logging
 import math
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from functools import partial
-from operator import attrgetter
 from typing import Protocol
 
 import msgspec
@@ -44,8 +43,6 @@ log = logging.getLogger(__name__)
 
 # The version is read again after this time, and after multipathd stopped.
 _KEEP_SECONDS = 60.0
-#: What transports and arrays follow from. A failed path changes none of it.
-_LASTING = attrgetter("map.uuid", "map.vend", "map.prod", "transport")
 
 
 class Daemonlike(Protocol):
@@ -89,10 +86,11 @@ class Collector:
         self._troubles: dict[str, str] = {}
         self._unread_baseline: str | None = None
         self._stalls = Stalls()
-        #: The last result, its part from multipathd, its LUNs, and the last known verdicts of any source.
+        #: The last result, its part from multipathd, its LUNs, and the last known verdicts of any source
+        #: with their `Facts.devices`.
         self._whole: Snapshot | None = None
         self._of_maps = self._luns = Snapshot(Daemon.NOT_RESPONDING)
-        self._verdicts: tuple[Verdict, ...] | None = None
+        self._judged: tuple[tuple[Verdict, ...] | None, frozenset[str] | None] = None, None
         #: The last reading in which multipathd responded.
         self._last: Snapshot | None = None
         self._counted: tuple[Verdict, ...] = ()
@@ -122,12 +120,12 @@ class Collector:
             found = msgspec.structs.replace(maps, nvme=nvme, unread_state=unread)
             self._of_maps, self._luns = maps, found.luns
             if self._luns.daemon is Daemon.RUNNING:
-                self._verdicts = self._luns.verdicts
+                self._judged = self._luns.verdicts, self._luns.facts.devices
         if self._connections:
             # failed paths without the failed connection under them would be a failure of the LUNs
             if found is not before or not self._connections.has_looked:
                 async with self._looking:
-                    await asyncio.to_thread(self._connections.look, self._verdicts)
+                    await asyncio.to_thread(self._connections.look, *self._judged)
             luns = self._luns
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
             measured = self.traffic.measured if self.traffic else UNMEASURED
@@ -163,7 +161,7 @@ class Collector:
             return await asyncio.to_thread(self._look, asyncio.get_running_loop().time())
 
     def _look(self, now: float) -> bool:
-        return self._nvme.look(now) | bool(self._connections and self._connections.look(self._verdicts))
+        return self._nvme.look(now) | bool(self._connections and self._connections.look(*self._judged))
 
     async def _collect(self, on_demand: OnDemand | None) -> Snapshot:
         self._known.begin_reading()
@@ -195,7 +193,9 @@ class Collector:
             known = last.verdicts if last and last.facts == facts else ()
             verdicts = judge_all((*maps, *forgotten), facts, known)
             told = last.arrays if last else {}
-            if (lasting := [*map(_LASTING, verdicts)]) != self._lasting:
+            # transports and arrays follow from this, and a failed path changes none of it
+            lasting = [(v.map.uuid, v.map.vend, v.map.prod, v.transport) for v in verdicts]
+            if lasting != self._lasting:
                 self._transports = {v.map.uuid: v.transport for v in verdicts if v.transport}
                 told, self._lasting = arrays.arrays(verdict.map for verdict in verdicts), lasting
             last, self._maps = Snapshot(Daemon.RUNNING, None, verdicts, facts, version, arrays=told), maps

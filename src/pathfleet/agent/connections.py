@@ -20,6 +20,7 @@ from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation
 from pathfleet.core.fabric.outage_log import Log
 from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
 from pathfleet.core.paths.health import Facts, Verdict, usable
+from pathfleet.core.paths.maps import device_names
 from pathfleet.core.paths.ports import Port
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.reuse import Reused
@@ -65,6 +66,12 @@ class DeviceReader(Protocol):
         """Return the SAN disks in use, other than these path devices. `before`: the last reading."""
 
 
+@runtime_checkable
+class _BulkReader(Protocol):
+    def access_states(self, devices: Sequence[str]) -> dict[str, str]:
+        """Return `access_state` of the devices that have one, faster than one by one."""
+
+
 class _Devices(Struct, frozen=True):
     """A reading of a `DeviceReader`. `attachments`: those of the unmapped disks, which show that one was removed."""
 
@@ -82,6 +89,7 @@ class Connections:
     ) -> None:
         self._reader = reader
         self._device_reader = reader if isinstance(reader, DeviceReader) else None
+        self._bulk_reader = reader if isinstance(reader, _BulkReader) else None
         self._file = StateFile(directory, "connections.json", Memory) if directory else None
         self._clock = clock
         self._sessions: tuple[Session, ...] | None = None
@@ -97,7 +105,6 @@ class Connections:
         self._devices = _Devices()
         #: The maps of the last look, their path devices, and the failed ones.
         self._paths: tuple[object, frozenset[str], list[str]] = ((), frozenset(), [])
-        self._mapped: list[str] = []
         self._access_at = -math.inf
         self._log = Log(int(clock()))
         self._made_of: tuple[object, ...] = ()
@@ -120,14 +127,14 @@ class Connections:
         """Yield the target ports at which this node has or had a LUN."""
         return (far for _, far in self._known.luns.get(wwid, ()))
 
-    def look(self, verdicts: Iterable[Verdict] | None = None) -> bool:
+    def look(self, verdicts: Iterable[Verdict] | None = None, mapped: frozenset[str] | None = None) -> bool:
         """Read links and sessions. Return whether they changed. Blocks, so call it in a thread.
 
-        `verdicts` are the last known maps, None before the first reading.
+        `verdicts` are the last known maps, None before the first reading. `mapped` has their `device_names`, if known.
         """
         maps = tuple(verdicts or ())
         sessions = self._portals().merged(self._reader.read())
-        devices = self._read_devices(sessions, maps)
+        devices = self._read_devices(sessions, maps, mapped)
         states, now = self._states, self._clock()
         if sessions != self._sessions:
             states = {session.pair: DOWN if session.initiator.link == DOWN else session.state for session in sessions}
@@ -149,29 +156,32 @@ class Connections:
     def _portals(self) -> Portals:
         return Portals((*(session.target.name for session in self._sessions or ()), *self._known.targets))
 
-    def _read_devices(self, sessions: Iterable[Session], verdicts: tuple[Verdict, ...]) -> _Devices:
+    def _read_devices(
+        self, sessions: Iterable[Session], verdicts: tuple[Verdict, ...], mapped: frozenset[str] | None
+    ) -> _Devices:
         reader = self._device_reader
         if reader is None:
             return self._devices
         is_new = verdicts is not self._paths[0]
         if is_new:
-            devices = [path.dev for each in verdicts for group in each.map.path_groups for path in group.paths]
             failed = [
                 path.dev
                 for each in verdicts
                 if each.active < each.total
                 for group in each.map.path_groups
                 for path in group.paths
-                if (path.chk_st != "ready" or path.dm_st != "active") and path.dev_st == "running" and not usable(path)
+                if (path.dm_st != "active" or (path.chk_st != "ready" and not usable(path)))
+                and path.dev_st == "running"
             ]
-            devices += [each.map.sysfs for each in verdicts]
-            self._paths = verdicts, self._paths[1] if devices == self._mapped else frozenset(devices), failed
-            self._mapped = devices
+            self._paths = verdicts, mapped or device_names([each.map for each in verdicts]), failed
         _, mapped, failed = self._paths
         access, now = self._devices.access, self._clock()
         pause = min(len(failed) // _FAILED_A_SECOND, _ACCESS_SECONDS)
         if is_new or sessions != self._sessions or abs(now - self._access_at) >= pause:
-            access = {device: state for device in failed if (state := reader.access_state(device))}
+            if self._bulk_reader:
+                access = self._bulk_reader.access_states(failed)
+            else:
+                access = {device: state for device in failed if (state := reader.access_state(device))}
             self._access_at = now
         busy = {session.initiator.name for session in sessions}
         unmapped = reader.unmapped(mapped, self._devices.unmapped)

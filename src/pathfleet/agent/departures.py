@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 from typing import Final
 
 from pathfleet.core.paths.health import Verdict, usable
-from pathfleet.core.paths.maps import Map
+from pathfleet.core.paths.maps import Map, device_names
 from pathfleet.system.uevents import LOST, Uevent
 
 #: Twice the uevents of 2,000 lost maps with 16 paths each. With more, the order counts as unknown.
@@ -39,9 +39,7 @@ class Departures:
         before, self._events = self._events[: self._before], self._events[self._before :]
         self._before = 0
         if any(event.action == "remove" for event in before):
-            listed = {path.dev for map_ in maps for group in map_.path_groups for path in group.paths}
-            listed |= {map_.sysfs for map_ in maps}
-            self._events[:0] = _removals(before, listed)
+            self._events[:0] = _removals(before, device_names(maps))
 
     def had_path(self, gone: Iterable[Verdict]) -> dict[str, bool]:
         """Return by WWID whether a map still had a usable path when it was removed.

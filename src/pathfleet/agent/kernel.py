@@ -13,8 +13,8 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 import msgspec
 
 from pathfleet.core.paths.dmstatus import KernelPath, unmangled
-from pathfleet.core.paths.health import Facts, KernelMap, of_one_number
-from pathfleet.core.paths.maps import Map
+from pathfleet.core.paths.health import Facts, KernelMap, of_one_number, on_one_port
+from pathfleet.core.paths.maps import Map, device_names
 from pathfleet.errors import CannotTell
 from pathfleet.system import devicemapper
 from pathfleet.system.ports import is_complete
@@ -89,8 +89,13 @@ class Kernel:
         maps = (*maps, *self._forgotten)
         sizes = {map_.sysfs: self._sysfs.size_bytes(map_.sysfs) for map_ in maps}
         ports = self._sysfs.ports(path.dev for map_ in maps for group in map_.path_groups for path in group.paths)
-        known_sizes = {dm: size for dm, size in sizes.items() if size is not None}
-        return Facts(sizes=known_sizes, ports=ports, one_number=of_one_number(maps, ports))
+        return Facts(
+            sizes={dm: size for dm, size in sizes.items() if size is not None},
+            ports=ports,
+            one_number=of_one_number(maps, ports),
+            on_one_port=on_one_port(maps, ports),
+            devices=device_names(maps),
+        )
 
     def _forgotten_of(self, maps: Sequence[Map], known: Collection[str], now: float) -> tuple[Map, ...]:
         """Return the kernel's maps that multipathd does not list, as maps without paths.

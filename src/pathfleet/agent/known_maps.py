@@ -88,6 +88,7 @@ class KnownMaps:
         self._writing = asyncio.Lock()
         self._written: tuple[Collection[str], Reports, Reports, float] | None = None
         self._read()
+        self._present = frozenset(self._former)
 
     @property
     def boot(self) -> tuple[str, bool]:
@@ -109,7 +110,7 @@ class KnownMaps:
     @property
     def present(self) -> frozenset[str]:
         """The WWIDs of the maps that the node had when they were last read."""
-        return frozenset(self._former) | {verdict.map.uuid for verdict in self._verdicts}
+        return self._present
 
     @property
     def has_seen_maps(self) -> bool:
@@ -137,13 +138,13 @@ class KnownMaps:
         purpose if its LUN is among them, unless the node was restarted.
         """
         if self._former or verdicts is not self._verdicts:
-            there = {verdict.map.uuid for verdict in verdicts}
+            there = frozenset([verdict.map.uuid for verdict in verdicts])
             lost = {wwid: map_ for wwid, map_ in self.lost.items() if wwid not in there}
             if gone := self.present - there:
                 lost |= self._lost_of(gone, running_luns)
             if lost != self.lost:
                 self.lost = lost
-            self._verdicts, self._former = verdicts, {}
+            self._verdicts, self._former, self._present = verdicts, {}, there
         self._departures.end_reading([verdict.map for verdict in verdicts])
         self._seen = int(self._clock())
 

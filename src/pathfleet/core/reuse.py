@@ -35,6 +35,7 @@ class Reused(Generic[T, R]):
 
 def by_object(function: Callable[[T], R], values: Mapping[str, T]) -> dict[str, R]:
     """Return the results of a pure function by key, with one call for each object. Equal results are one object."""
-    objects, share = {id(value): value for value in values.values()}, dict[R, R]().setdefault
+    idents, share = [*map(id, values.values())], dict[R, R]().setdefault
+    objects = dict(zip(idents, values.values(), strict=True))
     results = {ident: share(new := function(value), new) for ident, value in objects.items()}
-    return {key: results[id(value)] for key, value in values.items()}
+    return dict(zip(values, map(results.__getitem__, idents), strict=True))

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -21,7 +21,7 @@ from pathfleet.system import addresses
 from pathfleet.system.addresses import Interface
 from pathfleet.system.cables import Cables, Flow, are_down
 from pathfleet.system.ports import nvme_fields, pci_function, port_group
-from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.sysfs import Sysfs, cleaned
 from pathfleet.system.unmapped import UnmappedDisks
 
 _KEEP_SECONDS: Final = 60.0
@@ -110,8 +110,16 @@ class Connections:
 
     def access_state(self, device: str) -> str | None:
         """Return the ALUA state that the kernel last read for a device whose connection works."""
-        is_running = self._sysfs.text(f"block/{device}/device/state") == "running"
-        return self._sysfs.text(f"block/{device}/device/access_state") if is_running else None
+        return self.access_states([device]).get(device)
+
+    def access_states(self, devices: Sequence[str]) -> dict[str, str]:
+        """Do the same for many devices. Those without a state are left out."""
+        running = [device for device, state in self._of_disks(devices, "state").items() if state == "running"]
+        return self._of_disks(running, "access_state")
+
+    def _of_disks(self, devices: Sequence[str], name: str) -> dict[str, str]:
+        found = self._sysfs.contents("block", [f"{device}/device/{name}" for device in devices]) if devices else []
+        return {device: text for device, raw in zip(devices, found, strict=True) if raw and (text := cleaned(raw))}
 
     def unmapped(self, mapped: frozenset[str], before: Iterable[Unmapped] = ()) -> tuple[Unmapped, ...]:
         """Return the SAN disks in use, other than these path devices. `before`: the last reading."""

@@ -20,6 +20,7 @@ from pathfleet.core.paths.health import (
     initiator_of,
     judge,
     judge_all,
+    on_one_port,
     target_of,
     usable,
 )
@@ -186,6 +187,18 @@ B2 = Path("sdd", "active", "running", "ready", host_wwpn="0xB", target_wwpn="0x2
 )
 def test_a_shared_port_of_all_usable_paths_is_a_single_domain(paths: tuple[Path, ...], flagged: bool) -> None:
     assert (Flag.SINGLE_DOMAIN in judged(lun(*paths))[1]) is flagged
+
+
+NAMES = st.sampled_from(("0xA", "0xB", "0xC", ""))
+CABLED = st.builds(Path, st.just(""), st.sampled_from(("active", "failed")), host_wwpn=NAMES, target_wwpn=NAMES)
+
+
+@given(st.lists(st.tuples(CABLED, st.none() | st.builds(Port, st.none(), NAMES, NAMES)), max_size=5))
+def test_what_is_known_of_the_ports_before_a_failure_changes_no_flag(cabled: list[tuple[Path, Port | None]]) -> None:
+    paths = [msgspec.structs.replace(path, dev=f"sd{n}", chk_st="ready") for n, (path, _) in enumerate(cabled)]
+    ports = {path.dev: port for path, (_, port) in zip(paths, cabled, strict=True) if port}
+    before = on_one_port([lun(*(Path(path.dev) for path in paths))], ports)
+    assert judged(lun(*paths), Facts(ports=ports, on_one_port=before)) == judged(lun(*paths), Facts(ports=ports))
 
 
 def iscsi(dev: str, initiator: str) -> Path:

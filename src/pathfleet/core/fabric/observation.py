@@ -192,7 +192,7 @@ class Observation(Struct, frozen=True):
     ) -> Content:
         initiators, targets = ([*dict.fromkeys(pair[end] for pair in pairs)] for end in (0, 1))
         luns = by_object(lambda letters: _profile(letters, pairs, returned), self.luns)
-        back = {wwid: letters for wwid, letters in self.luns.items() if wwid in returned}
+        back = {wwid: letters for wwid, letters in self.luns.items() if wwid in returned} if returned else {}
         luns |= by_object(lambda letters: _profile(letters, pairs, letters), back)
         return report.content(
             [self.known.initiators[name] for name in initiators],
@@ -319,8 +319,11 @@ def ways(verdict: Verdict, ports: Mapping[str, Port], access: Mapping[str, str |
     for group in verdict.map.path_groups:
         for path in group.paths:
             # the usual case of `ends_of` and `_letter`, because two calls for each path would double the time
-            port, is_ready = ports.get(path.dev), path.chk_st == "ready" and path.dm_st == "active"
-            letter = "u" if is_ready and path.marginal_st != "marginal" else _letter(path, access)
+            if path.chk_st == "ready" and path.dm_st == "active" and path.marginal_st != "marginal":
+                letter: str | None = "u"
+            else:
+                letter = _letter(path, access)
+            port = ports.get(path.dev)
             if port is not None and port.initiator and port.target:
                 found.append((port.initiator, port.target, letter))
             else:

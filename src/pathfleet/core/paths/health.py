@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
 from itertools import chain, compress, repeat
@@ -50,7 +51,7 @@ class Flag(StrEnum):
 
 
 #: Faster than the enumerations.
-_FLAGS, _OPTIMAL = tuple(Flag), Health.OPTIMAL
+_FLAGS, _OPTIMAL, _DEGRADED = tuple(Flag), Health.OPTIMAL, Health.DEGRADED
 #: A map with one of these flags is not optimal. Those of a stall count only if it lasts.
 _DEGRADING = frozenset((Flag.BELOW_EXPECTED, Flag.DUPLICATE_WWID))
 STALLING = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY))
@@ -59,6 +60,7 @@ STALLING = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY))
 #: The checker states of a usable path (`ghost`: usable after a failover). With any other state, it is not usable.
 USABLE_CHECKS = frozenset(("ready", "ghost", "i/o pending"))
 _USABLE = USABLE_CHECKS | nvme.SERVING
+_NO_PORT = Port()
 
 
 class KernelMap(Struct, frozen=True, gc=False):
@@ -75,7 +77,9 @@ class Facts(Struct, frozen=True):
     paths. `transports` has the last known transport, for a map without paths. `brief` is as in `stalls`.
     `given_up` has the NVMe controllers that are gone, each with the namespaces that lack its paths.
     `mixed` has the maps with mixed priorities in a path group, where the paths themselves show none.
-    `one_number` has the `dm-N` of maps for which `of_one_number` is known to hold.
+
+    `one_number`, `on_one_port` and `devices` only save work, and hold while the devices stay. They are the results of
+    `of_one_number`, `on_one_port` and `device_names`, if these are known.
     """
 
     sizes: Mapping[str, int] = {}
@@ -87,6 +91,8 @@ class Facts(Struct, frozen=True):
     given_up: Mapping[nvme.Association, frozenset[str]] = {}
     mixed: frozenset[str] = frozenset()
     one_number: frozenset[str] = frozenset()
+    on_one_port: Mapping[str, int] = {}
+    devices: frozenset[str] | None = None
 
 
 class Verdict(Struct, frozen=True, gc=False):
@@ -153,7 +159,7 @@ def judge(map_: Map, facts: Facts) -> Verdict:
                     standby += path.chk_st == "ghost"
     size, transport = facts.sizes.get(map_.sysfs), _transport(map_, facts)
     if active:
-        health = _OPTIMAL if active == total else Health.DEGRADED
+        health = _OPTIMAL if active == total else _DEGRADED
         return Verdict(map_, health, active, total, standby, None, size, transport)
     kernel = None if total else facts.kernel.get(map_.uuid)
     if kernel and kernel.count:
@@ -231,7 +237,8 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
     for group in map_.path_groups:
         priority = 0
         for path in group.paths:
-            is_marginal = is_marginal or path.marginal_st == "marginal"
+            if path.marginal_st == "marginal":
+                is_marginal = True
             if path.dm_st != "active" or (path.chk_st != "ready" and path.chk_st not in _USABLE):
                 continue
             if path.pri != priority and path.pri > 0:
@@ -245,7 +252,7 @@ def flags(verdict: Verdict, facts: Facts) -> tuple[Flag, ...]:
         map_.dm_st == "suspend",
         is_marginal,
         verdict.total < facts.baseline.get(map_.uuid, 0),
-        _is_single_domain(map_, ports),
+        verdict.active <= facts.on_one_port.get(map_.sysfs, verdict.active) and _is_single_domain(map_, ports),
         in_use is not None and best is not None and best > in_use,
         verdict.unmanaged,
         map_.sysfs not in facts.one_number
@@ -304,6 +311,17 @@ def _has_one_number(map_: Map, ports: Mapping[str, Port]) -> bool:
             elif not port.hctl.endswith(end):
                 return False
     return True
+
+
+def on_one_port(maps: Iterable[Map], ports: Mapping[str, Port]) -> dict[str, int]:
+    """Return by `dm-N` the most paths that can share a port. With more usable paths, a map has no single domain."""
+    most = Counter[str]()
+    for map_ in maps:
+        found = [ports.get(path.dev, _NO_PORT) for group in map_.path_groups for path in group.paths]
+        ends = [port.initiator for port in found], [port.target for port in found]
+        # multipathd can name a port that sysfs does not, and that name can change
+        most[map_.sysfs] += max(max(map(each.count, each), default=0) if all(each) else len(each) for each in ends)
+    return dict(most)
 
 
 def _is_single_domain(map_: Map, ports: Mapping[str, Port]) -> bool:

@@ -7,7 +7,8 @@ default that does not change the health. Unused fields are skipped, because each
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+import sys
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from enum import StrEnum
 from operator import attrgetter
@@ -106,6 +107,12 @@ class Map(_Revised, _Worded, frozen=True, gc=False):
         return _word(self.rev)
 
 
+def device_names(maps: Collection[Map]) -> frozenset[str]:
+    """Return the block devices of these maps and of their paths."""
+    paths = [path.dev for map_ in maps for group in map_.path_groups for path in group.paths]
+    return frozenset([*paths, *(map_.sysfs for map_ in maps)])
+
+
 def _word(padded: str) -> str | None:
     # multipathd prints `##` for a map without paths
     return None if padded.strip() in ("", "##") else padded.strip()
@@ -178,7 +185,7 @@ class Replies:
                 return cast("_ManyMaps", decoded(reply, self._of_words)).maps
         maps, self._of_words = decode(reply), None
         if len(maps) >= _MANY_MAPS and len(self._words) <= _WORDS_LIMIT:
-            self._words |= _words_of(maps)
+            self._words |= {*map(sys.intern, _words_of(maps))}  # the same objects as in the code compare faster
             if len(self._words) <= _WORDS_LIMIT:
                 self._of_words = cast("Any", _ManyMaps)[cast("Any", Literal)[*sorted(self._words)]]
         return maps

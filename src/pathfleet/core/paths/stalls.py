@@ -41,6 +41,6 @@ class Stalls:
 def _serves(map_: Map) -> bool:
     for group in map_.path_groups:
         for path in group.paths:
-            if usable(path) and path.chk_st != "ghost":
+            if path.dm_st == "active" and (path.chk_st == "ready" or (usable(path) and path.chk_st != "ghost")):
                 return True
     return False

@@ -13,12 +13,13 @@ from msgspec.structs import replace
 
 from pathfleet.core import wire
 from pathfleet.core.paths.health import STALLING, Facts, Flag, Verdict, flags, rank
-from pathfleet.core.reuse import Reused
+from pathfleet.core.reuse import Reused, by_object
 from pathfleet.core.wire import Content, Count, Time
 
 KEY = "multipath-detail"
 #: The store keeps the word of the first release for this flag, because older nodes read it.
 _STORED_FLAGS = {Flag.NON_PREFERRED_GROUP: "non-optimal"}
+_WORDS = {flag: flag.value for flag in Flag} | _STORED_FLAGS
 _READ_FLAGS = {stored: flag.value for flag, stored in _STORED_FLAGS.items()}
 
 
@@ -55,7 +56,7 @@ def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
     if not found:
         return _NOTHING if verdict.map.name == wwid else MapDetail((), verdict.map.name)
     return MapDetail(
-        tuple(_STORED_FLAGS.get(flag, flag.value) for flag in found),
+        tuple(map(_WORDS.__getitem__, found)),
         verdict.map.alias,
         facts.baseline[wwid] if Flag.BELOW_EXPECTED in found else 0,
         wwid in facts.brief and not STALLING.isdisjoint(found),
@@ -82,20 +83,24 @@ def content(
     if not details:
         return None
     envelope = len('{"cut":99999,"maps":{},"report":"","time":123456789012}') + len(report)
-    body = _fitted(details, limit - envelope)
-    if "cut" in body and any(detail.flags for detail in details.values()):
+    if len(msgspec.json.encode(details)) - 1 <= limit - envelope:
+        return {"maps": dict(sorted(details.items())), "report": report}
+    if any(detail.flags for detail in details.values()):
         short = _lettered(details, {verdict.map.uuid for verdict in verdicts} - {""})
         if (room := limit - envelope - len(msgspec.json.encode(short))) >= 0:
-            body = _fitted(details, room) | short
-    return {**body, "report": report}
+            return {**_fitted(details, room), **short, "report": report}
+    return {**_fitted(details, limit - envelope), "report": report}
 
 
 def _lettered(details: Mapping[str, MapDetail], wwids: Iterable[str]) -> Content:
     """Return the flags of all maps with one letter for each, because the state of a map depends on them."""
     kinds: dict[MapDetail, str] = {}
-    unnamed = (replace(details.get(wwid, _NOTHING), name=None) for wwid in sorted(wwids))
-    letters = "".join(kinds.setdefault(kind, chr(ord("a") + len(kinds))) for kind in unnamed)
-    return {"kinds": {letter: kind for kind, letter in kinds.items()}, "letters": letters}
+
+    def letter(detail: MapDetail) -> str:
+        return kinds.setdefault(replace(detail, name=None), chr(ord("a") + len(kinds)))
+
+    letters = by_object(letter, {wwid: details.get(wwid, _NOTHING) for wwid in sorted(wwids)})
+    return {"kinds": {each: kind for kind, each in kinds.items()}, "letters": "".join(letters.values())}
 
 
 def completed(found: Detail, wwids: Iterable[str]) -> Detail:

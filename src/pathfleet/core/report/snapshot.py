@@ -76,7 +76,7 @@ class Snapshot(Struct, frozen=True, dict=True):
         return Snapshot(
             Daemon.RUNNING,
             verdicts=(*(each for each in maps.verdicts if each.map.uuid not in native), *namespaces.verdicts),
-            facts=replace(maps.facts, ports={**maps.facts.ports, **namespaces.facts.ports}),
+            facts=replace(maps.facts, ports={**maps.facts.ports, **namespaces.facts.ports}, devices=None),
             gone={**maps.gone, **namespaces.gone},
         )
 
