@@ -122,7 +122,7 @@ def test_yaml_equals_json(saved: Path) -> None:
 def test_the_table_has_the_worst_first_and_a_countdown_with_its_flag(saved: Path) -> None:
     saved.write_bytes(FAILED)
     head, first, second = run("inspect", str(saved)).out.splitlines()
-    assert head.split() == ["HEALTH", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "FLAGS"]
+    assert head.split() == ["HEALTH", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "PROBLEMS"]
     assert first.split() == ["failed", "0/1", "-", WWID, "?", "?", "queueing", "(12", "sec)"]
     assert second.split() == ["optimal", "1/1", "-", "2", "?", "?", "single-domain"]
 

@@ -60,7 +60,7 @@ async def test_show_lists_every_component_with_its_faults(tmp_path: Path) -> Non
         await ask(tmp_path, "break", component, "--fault", fault)
     ran = await ask(tmp_path, "show")
     rows = [line.split() for line in ran.out.splitlines()]
-    assert (ran.code, rows[0]) == (0, ["COMPONENT", "KIND", "FAULT"])
+    assert (ran.code, rows[0]) == (0, ["PART", "KIND", "FAULT"])
     assert ["switch-a", "switch", "break,", "marginal"] in rows
     assert ["switch-b", "switch"] in rows
     assert ["pve1:sda", "offline"] in rows

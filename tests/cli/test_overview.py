@@ -83,7 +83,7 @@ class TestACell:
     def test_with_flags_has_a_star(self) -> None:
         lines = page(document(lun("1", "x", a=cell("optimal", 4, 4, "", "single-domain"))))
         assert row(lines, "x")[2] == "4/4*"
-        assert any("* flagged" in line for line in lines)
+        assert any("* other problem" in line for line in lines)
         assert any("x has all paths through one port on a" in line for line in lines)
 
 

@@ -249,7 +249,7 @@ async def test_an_invalid_file_mutes_nothing_and_is_reported(memory: Memory, sto
 
 
 async def test_invalid_mutes_are_rejected(store: MemoryStore) -> None:
-    with pytest.raises(BadRequest, match="unknown finding 'nonsense'"):
+    with pytest.raises(BadRequest, match="unknown code 'nonsense'"):
         await doctor.mute(store, Mute("nonsense", 2, "why"), 1)
     with pytest.raises(BadRequest, match="has passed"):
         await doctor.mute(store, Mute("luns-failed", 1, "why"), 1)

@@ -31,7 +31,7 @@ async def test_a_failed_switch_does_not_delay_the_message_about_a_port_that_come
                 record = follow(record, now(site))
                 sent = {each.title: time.time() - start for each in record.messages} | sent
     ((title, seconds),) = ((title, seconds) for title, seconds in sent.items() if not title.startswith("Resolved"))
-    assert title.startswith("Initiator port ")
+    assert title.startswith("Host port ")
     assert title.endswith(" on pve2 comes and goes")
     assert 640 <= seconds <= 680  # ten minutes after the third loss
 

@@ -73,7 +73,7 @@ async def test_the_page_opens_with_the_causes(page: Page) -> None:
 async def test_a_button_of_a_cause_shows_only_its_luns_and_nodes(page: Page) -> None:
     async with broken(TOPOLOGIES["demo"], Fault("break", "pve2-hba1"), Fault("unmap", "pve3", "vm2")) as here:
         await signed_in(page, here)
-        await causes(page).get_by_role("button", name="Show LUNs: Initiator port").click()
+        await causes(page).get_by_role("button", name="Show LUNs: Host port").click()
         await expect(heads(page)).to_have_text(["pve2"])
         await causes(page).get_by_role("button", name="Show LUNs: LUN").click()
         await expect(heads(page)).to_have_text(["pve3"])
@@ -85,7 +85,7 @@ async def test_a_button_of_a_cause_shows_only_its_luns_and_nodes(page: Page) -> 
 async def test_an_operator_can_accept_a_cause(page: Page) -> None:
     async with broken(TOPOLOGIES["demo"], Fault("break", "pve2-hba1"), Fault("unmap", "pve3", "vm2")) as here:
         await signed_in(page, here, token=here.tokens[Role.OPERATOR])
-        await causes(page).get_by_role("button", name="Accept…: Initiator port").click()
+        await causes(page).get_by_role("button", name="Accept…: Host port").click()
         dialog = page.get_by_role("dialog")
         await dialog.get_by_label("Reason").fill("a new adapter is ordered")
         await accessible(page)

@@ -141,7 +141,7 @@ def printed(demo):
 def _steps(script, demo):
     for line in script.strip().splitlines():
         ran = command(line, demo)
-        if not re.search("No such (command|option)|unknown finding", ran.err):  # a step for other releases
+        if not re.search("No such (command|option)|unknown (finding|code)", ran.err):  # a step for other releases
             yield line, f"exit={ran.code}"
             if line.endswith(">") and ran.out:
                 yield from _fields(line, "", json.loads(ran.out))

@@ -27,21 +27,21 @@ from pathfleet.core.wire import Time
 Code = Annotated[
     str,
     Meta(
-        description="Code of a finding, in this release or an earlier one.",
+        description="Code of a problem, in this release or an earlier one.",
         extra_json_schema={"enum": sorted([*BY_CODE, *FORMER_CODES])},
     ),
 ]
 Reason = Annotated[
     str,
     Meta(
-        description="Why the finding can wait. Others see it with the mute.",
+        description="Why the problem can wait. Others see it with the mute.",
         extra_json_schema={"maxLength": doctor.REASON_LIMIT, "pattern": r"\S"},
     ),
 ]
 Subject = Annotated[
     str,
     Meta(
-        description="A node, WWID, storage or cause. Without it, any subject, unless the finding is about a cause.",
+        description="A node, WWID, storage or cause. Without it, any subject, unless the problem has a cause.",
         extra_json_schema={"minLength": 1, "maxLength": SUBJECT_LIMIT},
     ),
 ]
@@ -78,7 +78,7 @@ class DoctorQuery(Struct, frozen=True):
 _running: dict[tuple[Live, str | None], asyncio.Task[Diagnosis]] = {}
 
 
-@operation("GET", "/cluster/multipath/doctor", needs=Role.AUDITOR, summary="Findings for the cluster", tag="cluster")
+@operation("GET", "/cluster/multipath/doctor", needs=Role.AUDITOR, summary="Problems of the cluster", tag="cluster")
 async def of_cluster(call: Call, query: DoctorQuery) -> Diagnosis:
     """Examine all online nodes. `unexamined` lists what could not be checked, and why.
 
@@ -104,7 +104,7 @@ async def of_cluster(call: Call, query: DoctorQuery) -> Diagnosis:
     return await asyncio.shield(_running[key])
 
 
-@operation("GET", "/nodes/{node}/doctor", needs=Role.AUDITOR, summary="Findings for one node", tag="nodes")
+@operation("GET", "/nodes/{node}/doctor", needs=Role.AUDITOR, summary="Problems of one node", tag="nodes")
 async def of_node(call: Call, node: str) -> NodeDiagnosis:
     """Examine the node now."""
     if call.service.relay and call.service.relay.holders.is_large:  # the node itself may have no view
@@ -121,25 +121,25 @@ async def of_node(call: Call, node: str) -> NodeDiagnosis:
     "GET", "/nodes/{node}/doctor/facts", needs=Role.AUDITOR, summary="Facts that only the node has", tag="nodes"
 )
 async def facts(call: Call, node: str) -> NodeFacts:
-    """Examine the node now, without findings. Other nodes need these facts for their diagnosis."""
+    """Examine the node now, without judging it. Other nodes need these facts for their diagnosis."""
     return await Executors(call).facts(node)
 
 
-@operation("GET", "/cluster/multipath/doctor/mutes", needs=Role.AUDITOR, summary="Muted findings", tag="cluster")
+@operation("GET", "/cluster/multipath/doctor/mutes", needs=Role.AUDITOR, summary="Muted problems", tag="cluster")
 async def mutes(call: Call) -> tuple[Mute, ...]:
     """Return all mutes with their end and reason. Some of them may have ended."""
     return await doctor.muted(call.service.store)
 
 
-@operation("POST", "/cluster/multipath/doctor/mutes", needs=Role.OPERATOR, summary="Mute findings", tag="cluster")
+@operation("POST", "/cluster/multipath/doctor/mutes", needs=Role.OPERATOR, summary="Mute problems", tag="cluster")
 async def mute(call: Call, body: NewMute) -> None:
-    """Mute findings on all nodes. Replaces the mute with the same code and subject. Warns of an unknown subject."""
+    """Mute problems on all nodes. Replaces the mute with the same code and subject. Warns of an unknown subject."""
     new = Mute(body.code, body.until, body.reason, body.subject)
     await doctor.mute(call.service.store, new, int(time.time()), call.warnings.append)
 
 
 @operation(
-    "DELETE", "/cluster/multipath/doctor/mutes/{code}", needs=Role.OPERATOR, summary="Unmute findings", tag="cluster"
+    "DELETE", "/cluster/multipath/doctor/mutes/{code}", needs=Role.OPERATOR, summary="Unmute problems", tag="cluster"
 )
 async def unmute(call: Call, code: str, query: MuteQuery) -> None:
     """Remove the mute with this code and subject. Other mutes stay."""

@@ -265,7 +265,7 @@ class Scrape(Collector):
         ports += [(port.name, "", port.fabric, port.state) for port in cluster.fabric.array_ports]
         yield gauge(
             "pathfleet_port_state",
-            "1 for the state of an initiator port, which has a node, or of a target port.",
+            "1 for the state of a host port, which has a node, or of a target port.",
             ("port", "node", "fabric", "state"),
             [
                 ((name, node, fabric.partition(":")[2], state), 1)
@@ -371,7 +371,7 @@ def _of_maps(maps: Sequence[MapRow]) -> Iterator[Metric]:
     )
     yield gauge(
         "pathfleet_multipath_device_flag",
-        "1 for each flag of a map.",
+        "1 for each problem of a map, such as queueing.",
         ("wwid", "flag"),
         [((row.wwid, flag.value), 1) for row in maps for flag in row.flags],
     )

@@ -55,7 +55,7 @@ COMMANDS = {
     "Describe the SAN": {
         "baseline": "Show or accept the LUNs and paths expected on a node.",
         "fabric": "Set fabric letters, join arrays, or declare LUNs on demand.",
-        "name": "Name the cluster, fabrics, switches, arrays and ports.",
+        "name": "Name the cluster, LUNs, switches, arrays and ports.",
     },
     "Set up": {
         "cluster": "Set up an etcd cluster and manage its members.",

@@ -48,8 +48,8 @@ class _Answer(Struct, frozen=True):
 def baseline() -> None:
     """Show or accept the LUNs and paths expected on a node.
 
-    A lost LUN stays expected on its node until you accept the loss. A LUN with fewer paths than before is flagged
-    below-expected until you accept its paths. More paths are accepted automatically.
+    A lost LUN stays expected on its node until you accept the loss. A LUN with fewer paths than before is
+    `below-expected` until you accept its paths. More paths are accepted automatically.
     Other nodes need their agents.
     """
 

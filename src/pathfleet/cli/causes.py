@@ -37,8 +37,8 @@ def causes(ctx: click.Context, output: str) -> None:
     All nodes report the state of their ports, sessions and paths. From these, the fewest parts are found that explain
     all failures. A cause is "not settled yet" while reports of a failure still arrive.
 
-    Exit code: 0 nothing is broken; 1 every LUN still has a path; 2 a LUN has no path on a node; 3 nothing found, but a
-    node does not report; 69 the store cannot be read.
+    Exit code: 0 nothing is broken; 1 every LUN still has a path, also during planned work; 2 a LUN has no path on a
+    node; 3 nothing found, but a node does not report; 69 the store cannot be read.
     """
     found = asyncio.run(look(local.settings(ctx)))
     render.show(

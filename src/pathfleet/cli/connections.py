@@ -22,8 +22,8 @@ from pathfleet.store import open_store
 _SOURCES = {
     "fc": "/sys/class/fc_host/*/{port_state,fabric_name,port_id}, /sys/class/fc_remote_ports/*/{port_state,node_name}",
     "sas": "/sys/class/{sas_phy,sas_device}/*/sas_address",
-    "iscsi": "/sys/class/iscsi_session/*/{state,targetname}, carrier of the interface with the initiator's address",
-    "nvme": "/sys/class/nvme/*/{state,address,subsysnqn}, carrier of the interface with the initiator's address",
+    "iscsi": "/sys/class/iscsi_session/*/{state,targetname}, carrier of the interface with the host port's address",
+    "nvme": "/sys/class/nvme/*/{state,address,subsysnqn}, carrier of the interface with the host port's address",
 }
 _GROUP_SOURCE = "group: /sys/block/*/device/vpd_pg83"
 
@@ -71,7 +71,7 @@ def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) ->
             f"{each.luns_usable}/{each.luns}" if is_current else "?",
         ))  # fmt: skip
     heads = (
-        "INITIATOR",
+        "HOST PORT",
         "LINK",
         "SWITCH",
         "FABRIC",

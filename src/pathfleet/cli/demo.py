@@ -88,7 +88,7 @@ In another terminal:
 
 Break something:
   pathfleet lab break {shlex.quote(part)}
-  pathfleet lab show                  # show all components and the current faults
+  pathfleet lab show                  # show all parts and the current faults
   pathfleet lab faults                # list the other faults
   pathfleet lab mend --all            # repair everything
 

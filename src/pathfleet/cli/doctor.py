@@ -74,7 +74,7 @@ def doctor(ctx: click.Context, output: str, *, here: bool, fresh: bool = False) 
 @click.argument("code", metavar="[ID|CODE]", required=False)
 @render.output_option()
 def explain_(code: str | None, output: str) -> None:
-    """Explain a problem by its ID, or a finding by its CODE. Without either, list all findings."""
+    """Explain a problem by its ID or CODE. Without either, list all codes."""
     if code and _ID.fullmatch(code):
         found = asyncio.run(_problem(local.settings(click.get_current_context()), code))
         width = render.terminal_width()
@@ -82,7 +82,7 @@ def explain_(code: str | None, output: str) -> None:
         return
     code = code and finding_of(code)
     if code is not None and code not in BY_CODE:
-        raise NotFound(f"unknown finding {code!r}{typed.hint(code, BY_CODE)}; `pathfleet doctor explain` lists all")
+        raise NotFound(f"unknown code {code!r}{typed.hint(code, BY_CODE)}; `pathfleet doctor explain` lists all")
     rules = [BY_CODE[code]] if code else sorted(RULES, key=lambda rule: rule.code)
     explained = [{key: getattr(rule, key) for key in ("code", "severity", "meaning", "remedy")} for rule in rules]
     if code:
@@ -95,7 +95,7 @@ def explain_(code: str | None, output: str) -> None:
 
 @doctor.command("mute")
 @click.argument("code")
-@click.option("--subject", help="Mute only findings about this node, LUN, storage or cause.")
+@click.option("--subject", help="Mute only problems of this node, LUN, storage or cause.")
 @click.option("--days", type=click.IntRange(1, 3650), help="Mute for this number of days.")
 @click.option("--until", metavar="TIME", help="Mute until the end of the day YYYY-MM-DD, until a time, or for 12h.")
 @click.option("--reason", required=True, help="Why the problem can wait. Others see it with the mute.")
@@ -103,10 +103,10 @@ def explain_(code: str | None, output: str) -> None:
 def mute_(
     ctx: click.Context, code: str, *, subject: str | None, days: int | None, until: str | None, reason: str
 ) -> None:
-    """Mute a finding until a date. Muted findings do not change the exit code.
+    """Mute a problem until a date. Muted problems do not change the exit code.
 
-    A mute of a finding about LUNs covers only the LUNs that are affected now. LUNs that fail later are reported. A
-    finding about a cause needs `--subject` with this cause, and other causes are reported.
+    A mute of a problem of LUNs covers only the LUNs that are affected now. LUNs that fail later are reported. A
+    problem with a cause needs `--subject` with this cause, and other causes are reported.
     """
     if (days is None) == (until is None):
         raise click.UsageError("enter either --days or --until, because every mute ends")
@@ -125,7 +125,7 @@ def _warn(text: str) -> None:
 @click.option("--subject", help="The subject that was named in the mute.")
 @click.pass_context
 def unmute_(ctx: click.Context, code: str, subject: str | None) -> None:
-    """Unmute a finding."""
+    """Unmute a problem."""
     local.in_store(ctx, lambda store: cluster_doctor.unmute(store, code, subject))
 
 

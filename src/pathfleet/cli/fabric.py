@@ -30,7 +30,7 @@ def fabric() -> None:
 @render.output_option()
 @click.pass_context
 def list_(ctx: click.Context, output: str) -> None:
-    """Show fabrics with their WWN or network, arrays, and the ports of their parts."""
+    """Show fabrics, arrays, and the ports of their parts."""
     san = asyncio.run(causes.fabric(local.settings(ctx)))
     if san.trouble:
         raise Malformed(san.trouble)
@@ -46,7 +46,7 @@ def _print_with_ports(found: FabricDocument, san: Fabric) -> None:
     rows = [(labeled(part.id, found.names.get(part.id)), listed(san.ports(part), PORTS_NAMED)) for part in parts]
     if rows and render.terminal_width():  # scripts get one table, as from release 0.3
         render.put("")
-        render.print_table(None, ("COMPONENT", "PORTS"), rows)
+        render.print_table(None, ("PART", "PORTS"), rows)
 
 
 @fabric.command("letter")
@@ -134,6 +134,6 @@ def _print(found: FabricDocument) -> None:
     for each in found.controllers:
         if others := [labeled(other, found.names.get(other)) for other in each.joined]:
             rows.append((each.id, each.state, ", ".join(others)))
-    render.print_table(None, ("COMPONENT", "STATE", "KNOWN AS"), rows)
+    render.print_table(None, ("PART", "STATE", "KNOWN AS"), rows)
     if found.on_demand:
         render.print_line(_on_demand(found))

@@ -156,7 +156,7 @@ def _legend(luns: Sequence[Lun], nodes: Sequence[NodeRow]) -> str:
     shown = {node.node for node in nodes}
     is_flagged = any(cell.flags for lun in luns for node, cell in lun.nodes.items() if node in shown)
     words = [f"{_SIGNS[state]} {state}" for state in (State.FAILED, State.DEGRADED, State.UNKNOWN) if state in states]
-    words += [f"{_FLAGGED} flagged"] if is_flagged else []
+    words += [f"{_FLAGGED} other problem"] if is_flagged else []
     words += [f"{_NOT_MAPPED} not mapped"] if None in states else []
     return "   ".join(["usable/all paths", *words])
 

@@ -46,7 +46,7 @@ def complete_component(ctx: click.Context, _parameter: click.Parameter, incomple
 
 
 @click.command()
-@click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=complete_component)
+@click.argument("components", metavar="[PART]...", nargs=-1, shell_complete=complete_component)
 @click.option("--wait", is_flag=True, help="Wait until every LUN would keep a reliable path.")
 @click.option("--timeout", type=Duration(), default="15min", show_default=True, help="Wait no longer than this.")
 @render.output_option()
@@ -56,8 +56,8 @@ def impact(
 ) -> None:
     """Check whether a port, switch or array can be taken out.
 
-    COMPONENT is the id of a part, or the name of a port, a node or an array. Several parts are taken out together.
-    Without COMPONENT, list all parts, with the ports of controllers and switches. For a LUN, see `pathfleet status`.
+    PART is the id of a part, or the name of a port, a node or an array. Several parts are taken out together.
+    Without PART, list all parts, with the ports of controllers and switches. For a LUN, see `pathfleet status`.
 
     Exit code: 0 every LUN that loses a path keeps two independent ones; 1 it keeps another one; 2 a LUN would lose its
     last reliable path, or has none; 3 not everything that may depend on the part is known. With two ports in each
@@ -116,8 +116,9 @@ def _worked_out(san: Fabric, components: Sequence[str], current: Settings, *, wa
 
 def print_parts(found: Fabric, output: str) -> None:
     """Print all parts. Scripts get only kind and id, as from release 0.2."""
-    shown = slice(1, None) if render.terminal_width() else slice(2)
-    heads, rows = ("KIND", "COMPONENT", "STATE", "FABRIC", "KNOWN AS")[shown], (row[shown] for row in found.listing())
+    heads, rows = ["PART", "STATE", "FABRIC", "KNOWN AS"], [row[1:] for row in found.listing()]
+    if not render.terminal_width():
+        heads, rows = ["KIND", "COMPONENT"], [row[:2] for row in found.listing()]
     render.show(found.document(), output, lambda: render.print_table(None, heads, rows))
     warn_unknown(found)
 

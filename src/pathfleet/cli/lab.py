@@ -71,7 +71,7 @@ _fault_option = click.option(
     show_default=True,
     help="The fault; `pathfleet lab faults` explains each.",
 )
-_component = click.argument("component", shell_complete=_complete_component)
+_component = click.argument("component", metavar="PART", shell_complete=_complete_component)
 _value = click.argument("value", default="")
 
 
@@ -81,25 +81,24 @@ _value = click.argument("value", default="")
 @_fault_option
 @_directory
 def break_(component: str, value: str, fault: str, control: Path) -> None:
-    """Break a component of the lab.
+    """Break a part of the lab.
 
-    COMPONENT is a name that `pathfleet lab show` prints, HOST:sda for a path device, or 'PORT>PORT' for the path from
-    an initiator port to a target port. `pathfleet lab faults` lists the faults of each kind and those that need a
-    VALUE.
+    PART is a name that `pathfleet lab show` prints, HOST:sda for a path device, or 'PORT>PORT' for the path from
+    a host port to a target port. `pathfleet lab faults` lists the faults of each kind and those that need a VALUE.
     """
     _print_faults(ask(control, Question("break", component, fault, value)))
 
 
 @lab.command("mend")
-@click.argument("component", default="", shell_complete=_complete_component)
+@click.argument("component", metavar="[PART]", default="", shell_complete=_complete_component)
 @_value
 @_fault_option
 @click.option("--all", "everything", is_flag=True, help="Repair everything.")
 @_directory
 def mend(component: str, value: str, fault: str, control: Path, *, everything: bool) -> None:
-    """Repair a component, or everything with --all."""
+    """Repair a part, or everything with --all."""
     if bool(component) == everything:
-        raise click.UsageError("name the component to repair, or use --all")
+        raise click.UsageError("name the part to repair, or use --all")
     question = Question("repair-all") if everything else Question("repair", component, fault, value)
     _print_faults(ask(control, question))
 
@@ -118,20 +117,20 @@ def run(timeline: Path, control: Path) -> None:
 @render.output_option()
 @_directory
 def show(output: str, control: Path) -> None:
-    """Show the components and current faults of the lab."""
+    """Show the parts and current faults of the lab."""
     answer = ask(control, Question("show"))
     faulty: dict[str, list[str]] = {}
     for fault in answer.faults:
         faulty.setdefault(fault.component, []).append(f"{fault.fault} {fault.value}".strip())
     rows = [(name, kind, ", ".join(faulty.pop(name, ()))) for name, kind in answer.components.items()]
     rows += [(name, "", ", ".join(those)) for name, those in faulty.items()]
-    render.show(answer, output, lambda: render.print_table(None, ("COMPONENT", "KIND", "FAULT"), rows))
+    render.show(answer, output, lambda: render.print_table(None, ("PART", "KIND", "FAULT"), rows))
 
 
 @lab.command("faults")
 @render.output_option()
 def faults(output: str) -> None:
-    """List the faults, the components they apply to and their values."""
+    """List the faults, the parts they apply to and their values."""
     document = [
         {"fault": name, "applies-to": fault.applies_to, "value": fault.value or None, "help": fault.help}
         for name, fault in FAULTS.items()

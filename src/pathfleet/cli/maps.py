@@ -32,7 +32,7 @@ _PATH_COLUMNS = {
     "KERNEL": "dm",
     "CHECKER": "checker",
     "DEVICE": "device",
-    "INITIATOR": "initiator",
+    "HOST PORT": "initiator",
     "TARGET": "target",
     "H:C:T:L": "hctl",
     "MEANING": "meaning",
@@ -42,7 +42,7 @@ _NVME_COLUMNS = {
     "PATH": "path",
     "CONTROLLER": "device",
     "ANA": "checker",
-    "INITIATOR": "initiator",
+    "HOST PORT": "initiator",
     "TARGET": "target",
     "MEANING": "meaning",
 }
@@ -77,7 +77,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     With a WWID or a name, show that map with its path groups and paths, what their states mean, and what to do.
     Reads multipathd and the kernel now, and needs no root. Only an agent knows whether a path leads to another LUN.
 
-    The flag below-expected compares with the paths that this node had. `paths-expected` in the cluster configuration
+    `below-expected` compares with the paths that this node had. `paths-expected` in the cluster configuration
     counts only in `pathfleet status` and `pathfleet node`. The latter also shows given names.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
@@ -173,7 +173,7 @@ def print_maps(found: Answer) -> None:
         return
     render.print_table(
         None,
-        ("HEALTH", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "FLAGS"),
+        ("HEALTH", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "PROBLEMS"),
         [
             (
                 row.health.value,

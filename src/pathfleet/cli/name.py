@@ -68,6 +68,6 @@ def _change(ctx: click.Context, edit: Callable[[Graph, LunNames], Notes]) -> Fab
 
 def _print(san: Fabric) -> None:
     if names := san.own_names:
-        render.print_table(None, ("COMPONENT", "NAME"), [(part, names[part]) for part in in_order(names)])
+        render.print_table(None, ("PART", "NAME"), [(part, names[part]) for part in in_order(names)])
     else:
         render.print_line("no part has a name")

@@ -207,7 +207,7 @@ def _print_reported(maps: list[ReportedMap], node: NodeRow | None) -> None:
         )
         for row in maps
     ]
-    render.print_table(None, ("STATE", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "FLAGS", "REASON"), rows)
+    render.print_table(None, ("STATE", "PATHS", "LUN", "WWID", "SIZE", "TRANSPORT", "PROBLEMS", "REASON"), rows)
 
 
 def _print_failed(connections: list[ReportedConnection], node: str, notes: Notes) -> None:
@@ -223,4 +223,4 @@ def _print_failed(connections: list[ReportedConnection], node: str, notes: Notes
             for each in connections
         ]
         render.put("")
-        render.print_table("failed connections", ("INITIATOR", "LINK", "TARGET", "SESSION", "USABLE LUNS"), rows)
+        render.print_table("failed connections", ("HOST PORT", "LINK", "TARGET", "SESSION", "USABLE LUNS"), rows)

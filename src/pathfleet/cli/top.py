@@ -30,7 +30,7 @@ _Table = Callable[[ClusterIo], list[Line]]
 
 
 @click.command()
-@click.argument("components", metavar="[COMPONENT]...", nargs=-1, shell_complete=complete_component)
+@click.argument("components", metavar="[PART]...", nargs=-1, shell_complete=complete_component)
 @click.option("--paths", is_flag=True, help="List the paths of each LUN instead of ports.")
 @click.option("--stalls", is_flag=True, help="List how long the I/O of each LUN stalls when paths drop.")
 @click.option("--once", is_flag=True, help="Print one page and exit, as without a terminal.")
@@ -41,7 +41,7 @@ def top(
 ) -> None:
     """Show I/O, throughput and latency by port or path.
 
-    COMPONENT selects the I/O through a node or a part, named as for `impact`. Slow ones come first, then the busiest.
+    PART selects the I/O through a node or a part, named as for `impact`. Slow ones come first, then the busiest.
     MS is the mean time of a request. PACE compares it with other paths of the same LUNs.
 
     Exit code: 0 nothing is known to be slow; 1 a port is slow or lossy; 3 the I/O of a node is unknown.
@@ -93,7 +93,7 @@ def _ports(found: ClusterIo) -> list[Line]:
 
 
 def _paths(found: ClusterIo) -> list[Line]:
-    rows = [_head("NODE", "LUN", "PATH", "INITIATOR", "TARGET", *_RATES, "PACE")]
+    rows = [_head("NODE", "LUN", "PATH", "HOST PORT", "TARGET", *_RATES, "PACE")]
     paths = ((lun, path) for lun in found.luns for path in lun.paths)
     for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
         ports = path.initiator_name or path.initiator, path.target_name or path.target

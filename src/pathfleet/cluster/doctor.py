@@ -237,7 +237,7 @@ async def change_mutes(store: Store, now: int, edit: Callable[[tuple[Mute, ...]]
 def _check(new: Mute, now: int) -> None:
     if mutes.finding_of(new.code) not in BY_CODE:
         hint = typed.hint(new.code, BY_CODE)
-        raise BadRequest({"code": f"unknown finding {new.code!r}{hint}; `pathfleet doctor explain` lists all"})
+        raise BadRequest({"code": f"unknown code {new.code!r}{hint}; `pathfleet doctor explain` lists all"})
     if new.until <= now:
         raise Unfit({"until": "this time has passed"})
     if not new.reason.strip() or len(new.reason) > REASON_LIMIT:
@@ -252,7 +252,7 @@ def _nothing_to_mute(code: str) -> str:
             f"enter a cause that `pathfleet doctor` lists under {code} now;"
             " for planned work, use `pathfleet maintenance start`"
         )
-    return f"no LUN has the finding {code} there now, so there is nothing to mute"
+    return f"no LUN has the problem {code} there now, so there is nothing to mute"
 
 
 async def unmute(store: Store, code: str, subject: str | None) -> None:

@@ -117,12 +117,12 @@ def test_what_has_no_room_is_listed_as_not_examined_and_errors_stay():
     result = local.examination(of_node)
     assert len(examination.encode(result)) < VALUE_LIMIT
     assert "lvm-on-component-device" in codes(problems(cluster(result)))
-    assert "further findings" in [each.what for each in unchecked(cluster(result))]
+    assert "further problems" in [each.what for each in unchecked(cluster(result))]
 
 
 def test_a_node_without_a_result_or_with_a_later_finding_is_not_fully_examined():
     later = Examination(VERSION, (LocalMatch("new-danger", "error", "node", "a", "seen"),))
-    assert [each.what for each in unchecked(cluster(later))] == ["the finding new-danger"]
+    assert [each.what for each in unchecked(cluster(later))] == ["the problem new-danger"]
     old, starting = column("a", info=replace(info(), versions=Versions("0.3.0"))), column("b")
     reasons = {each.nodes: each.why for each in unchecked(Examined(NOW, {"a": old, "b": starting}))}
     assert "upgrade" in reasons["a",]

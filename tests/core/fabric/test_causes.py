@@ -35,13 +35,13 @@ def causes(name: str, *faults: Fault) -> tuple[CauseEntry, ...]:
         (
             Fault("break", "pve1-hba0"),
             "warning",
-            "Initiator port PORT on pve1 is down",
+            "Host port PORT on pve1 is down",
             "12 LUNs on pve1 run on half their paths.",
         ),
         (
             Fault("logout", "pve1-hba0"),
             "warning",
-            "Initiator port PORT on pve1 has link but reaches no array",
+            "Host port PORT on pve1 has link but reaches no array",
             "12 LUNs on pve1 run on half their paths.",
         ),
         (

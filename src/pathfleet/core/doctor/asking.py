@@ -81,7 +81,7 @@ def _lack(column: Column, now: int) -> str | None:
         return "the agent has not published an examination with its time; it has just started, or is too old"
     if not -REFRESH <= age <= CURRENT_SECONDS:
         return "the last examination is overdue"
-    return "its findings do not fit into its report" if found.cut else None
+    return "its problems do not fit into its report" if found.cut else None
 
 
 def _findings(column: Column, now: int) -> set[str]:

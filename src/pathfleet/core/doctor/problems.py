@@ -228,9 +228,9 @@ def unchecked(examined: Examined) -> tuple[Unchecked, ...]:
             )
             gaps.append(("disks, LVM and local files", why))
         elif found.cut:
-            gaps.append(("further findings", "they do not fit into the report; run `pathfleet doctor`"))
+            gaps.append(("further problems", "they do not fit into the report; run `pathfleet doctor`"))
         later = {each.code for each in found.matches if each.code not in BY_CODE} if found else ()
-        gaps += [(f"the finding {shortened(code, 60)}", "only a later release has it") for code in sorted(later)]
+        gaps += [(f"the problem {shortened(code, 60)}", "only a later release has it") for code in sorted(later)]
         for gap in gaps:
             nodes.setdefault(gap, []).append(node)
     return tuple(Unchecked(*gap, tuple(in_order(of))) for gap, of in nodes.items())

@@ -58,7 +58,7 @@ class ControllerEntry(Component, frozen=True):
 
 
 class HostPort(Component, frozen=True):
-    """An initiator port. `link` is null where the kernel does not report it. `interfaces` carry its address.
+    """A host port. `link` is null where the kernel does not report it. `interfaces` carry its address.
 
     `place`: its `hostN` or interfaces, and its slot, in words.
     """
@@ -85,7 +85,7 @@ class ArrayPort(Component, frozen=True):
 
 
 class ConnectionEntry(Component, frozen=True, rename={"from_": "from", "luns_usable": "luns-usable"}):
-    """An initiator port and a target port that see each other; `luns` have a path over it."""
+    """A host port and a target port that see each other; `luns` have a path over it."""
 
     from_: str
     to: str

@@ -91,7 +91,7 @@ class Names(Struct, frozen=True):
 
 
 _PARTS = {
-    "host-port": "initiator port {name} on {of}",
+    "host-port": "host port {name} on {of}",
     "interface": "interface {name} on {of}",
     "adapter": "adapter {name} in {of}",
     "array-port": "port {name} of array {array}",

@@ -30,7 +30,7 @@ T = TypeVar("T")
 
 
 #: The warning about a node with too many LUNs for one value. The node itself works.
-CUT = "some flags and names of its maps are missing, because they exceed the size limit"
+CUT = "some problems and names of its maps are missing, because they exceed the size limit"
 
 
 class Published(Struct, frozen=True):
@@ -127,7 +127,7 @@ def _source(
         trouble, torn = str(error), isinstance(error, Torn)
     more = _of_key(values, detail_key, lambda value: _detail(value, detail_key, own, before), warnings)
     if more and own and abs(more.time - own.time) > STALE:
-        warnings.append(f"`{detail_key}` and `{key}` have different times, so flags and names are missing")
+        warnings.append(f"`{detail_key}` and `{key}` have different times, so problems and names are missing")
         more = None
     details = more.maps if more else {}
     if more and more.cut:

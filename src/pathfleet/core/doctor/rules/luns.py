@@ -90,7 +90,7 @@ def longhorn_volume(examined: Examined) -> Iterator[Match]:
 @rule(
     "single-domain",
     "warning",
-    "All usable paths share one initiator port or one target port. This port is a single point of failure.",
+    "All usable paths share one host port or one target port. This port is a single point of failure.",
     "Run `pathfleet node NODE --paths`, and compare the ports with your cables, zones and portals.",
     title="{luns} {have} all paths through one port on {nodes}",
     action="check cables, zones and portals",

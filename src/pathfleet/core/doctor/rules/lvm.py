@@ -40,7 +40,7 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     "use, data can be destroyed.",
     "On NODE, stop everything that uses the volume group, and run `vgchange -an GROUP`. If LVM does not find the "
     "group, remove each active volume, as with `dmsetup remove VOLUME`. Reject path devices in "
-    "lvm.conf (finding `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`.",
+    "lvm.conf (see `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`.",
     title="LVM uses a single path of {luns} on {nodes}",
     action="move the volume group to the map",
     is_local=True,
@@ -170,7 +170,7 @@ def _is_unlisted(facts: NodeFacts, wwid: str, group: str | None) -> bool:
     "duplicate-pv",
     "error",
     "LVM finds one physical volume on a path and its map, or on a LUN and its snapshot, and uses only one of them.",
-    "On NODE, run `pvs -a -o pv_name,pv_uuid,pv_duplicate`. Reject path devices (finding `lvm-filter-missing`). Give "
+    "On NODE, run `pvs -a -o pv_name,pv_uuid,pv_duplicate`. Reject path devices (see `lvm-filter-missing`). Give "
     "a snapshot its own identity with `vgimportclone`.",
     title="LVM finds a physical volume twice on {nodes}",
     action="reject paths, or import the clone",

@@ -116,10 +116,10 @@ def state_unreadable(examined: Examined) -> Iterator[Match]:
     "node-warning",
     "warning",
     "The node has a problem of its own, so what it reports may be incomplete.",
-    "Repair what the finding names. On NODE, `journalctl -u pathfleet-agent` has the details.",
+    "Repair what the problem names. On NODE, `journalctl -u pathfleet-agent` has the details.",
     title="{nodes} needs attention",
     action="run `pathfleet node NODE`",
-    without_agent="Repair what the finding names.",
+    without_agent="Repair what the problem names.",
 )
 def node_warning(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -134,10 +134,10 @@ def node_warning(examined: Examined) -> Iterator[Match]:
     "cluster-warning",
     "warning",
     "Data of the cluster is invalid or contradicts itself, so what is shown may be incomplete.",
-    "Repair what the finding names. `pathfleet store check` examines the files of the store.",
+    "Repair what the problem names. `pathfleet store check` examines the files of the store.",
     title="The cluster needs attention",
     action="run `pathfleet store check`",
-    without_agent="Repair what the finding names.",
+    without_agent="Repair what the problem names.",
 )
 def cluster_warning(examined: Examined) -> Iterator[Match]:
     if examined.warnings:

@@ -236,7 +236,7 @@ part_down = _of_causes(
     "part-down",
     "warning",
     "A part of the SAN is down or cannot be reached. Every path through it fails.",
-    "Repair the part that the finding names. `pathfleet impact` shows what depends on a part.",
+    "Repair the part that the problem names. `pathfleet impact` shows what depends on a part.",
 )
 
 lun_not_served = _of_causes(
@@ -250,7 +250,7 @@ not_logged_in = _of_causes(
     "not-logged-in",
     "warning",
     "The node lacks paths that it had before its restart, because nothing there logs in to their targets at boot.",
-    "On the node, change the record, file or unit that the finding names, and log in.",
+    "On the node, change the record, file or unit that the problem names, and log in.",
 )
 
 part_unsteady = _of_causes(
@@ -626,7 +626,7 @@ luns_unknown = _luns(
     "check-failed",
     "warning",
     "A check failed because of a defect of pathfleet, so problems may be missing.",
-    "Report the defect with the text of this finding.",
+    "Report the defect with the text of this problem.",
     title="pathfleet cannot check everything",
     action="report the defect",
     plugin="UNKNOWN",
