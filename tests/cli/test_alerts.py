@@ -68,6 +68,8 @@ async def test_a_test_message_is_sent_by_the_agent(tmp_path: Path) -> None:
         await here.service.alerts.step()
         ran = await run_beside("alerts", "test", **place)
         assert (ran.code, ran.out, ran.err) == (69, "good: accepted\n", "bad: the service refused it\n")
+        _, bad, good = (await run_beside("alerts", "routes", **place)).out.splitlines()
+        assert ("no alert sent yet" in bad, "accepted a message at" in good) == (True, True)
 
 
 async def test_a_test_of_mail_to_root_on_proxmox_names_the_matcher(tmp_path: Path) -> None:

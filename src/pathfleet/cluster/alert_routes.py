@@ -93,14 +93,10 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
     await deliver(route, message)
 
     def change(content: bytes | None) -> bytes | None:
-        known = record.decode(content)
-        after = record.tested(known, name, now)
-        return content if after == known else record.encode(after)
+        return record.encode(record.tested(record.decode(content), name, now))
 
     with suppress(StoreError):  # the message was sent, and the problem of the route stays visible
-        kept = await store.read(record.FILE)
-        if kept and change(kept.content) != kept.content:
-            await change_file(store, record.FILE, change, form=record.FORM)
+        await change_file(store, record.FILE, change, form=record.FORM)
     return Sent(message.id)
 
 

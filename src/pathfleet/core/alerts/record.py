@@ -201,8 +201,6 @@ def accepted(record: Record, route: str, message: str, now: int) -> Record:
 def tested(record: Record, route: str, now: int) -> Record:
     """Return the record after a route accepted a test: its losses are known, and all that waits is tried at once."""
     before = record.routes.get(route, RouteState())
-    if not (before.failing or before.lost or before.refused):
-        return record
     refusals = {name: replace(each, next_try=now) for name, each in before.refused.items()}
     state = RouteState(accepted=now, error=before.error if refusals else None, refused=refusals)
     return replace(record, routes={**record.routes, route: state})
