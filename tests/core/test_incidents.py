@@ -50,6 +50,14 @@ def test_luns_that_failed_stay_with_each_outage_and_their_return_is_its_end():
     assert [time for time, _, _ in folded(*failure(1000), *failure(2000))] == [1000, 1005, 2000, 2005]
 
 
+def test_a_cause_is_not_later_than_the_luns_that_it_made_fail():
+    assert folded(*outage(1000), change(999, "degraded", "failed")) == [(999, 1, 101), (999, 1, None)]
+    (_, first) = incidents([*reversed(outage(1000)), change(999, "degraded", "failed")])
+    assert first.kind == "cause"
+    for other in (change(999, "degraded", "failed", "pve3"), change(990, "degraded", "failed")):
+        assert folded(*outage(1000), other) == [(other.time, 1, None), (1000, 1, 100)]
+
+
 def test_a_cause_of_seconds_is_an_incident_unless_paths_are_returning():
     def brief(start):
         about = {"cause": "lun:a@array-port:1", "nodes": ("pve1",), "luns": ("a",), "lun_count": 1}

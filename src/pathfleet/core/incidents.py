@@ -17,6 +17,8 @@ from pathfleet.core.history import Entry
 _NEAR_SECONDS: Final = 40
 #: Paths return within this time after a repair.
 _RETURN_SECONDS: Final = 10
+#: Nodes read their connections once a second, so a cause can be seen this long after its paths failed.
+_LATE_SECONDS: Final = 3
 #: More incidents of one cause are one entry.
 _APART: Final = 5
 #: The states that a cause explains. A LUN that fails or is missing always keeps its entry.
@@ -30,6 +32,7 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
     """Return single changes as incidents, both with the newest first. Other changes that repeat are one entry."""
     causes = _paired(each for each in reversed(changes) if each.kind == "cause")
     causes = [each for each in causes if not _is_left_by_repair(each, causes)]
+    causes = _before_their_harm(causes, changes)
     planned = [*windows]
     spans = [(each.time - _NEAR_SECONDS, _end(each) + _NEAR_SECONDS, each) for each in causes if each.after]
     rest = [
@@ -61,6 +64,29 @@ def _paired(changes: Iterable[Entry]) -> list[Entry]:
         if each.after or place is None:
             found.append(each)
     return found
+
+
+def _before_their_harm(causes: Iterable[Entry], changes: Iterable[Entry]) -> list[Entry]:
+    """Return causes, each with the time of its first failed LUN if that was seen a moment before it."""
+    failed = defaultdict[int, list[Entry]](list)
+    for each in changes:
+        if each.kind == "lun" and each.after in _LOST:
+            failed[each.time].append(each)
+    found: list[Entry] = []
+    ends: dict[str | None, float] = {}
+    for cause in causes:
+        times = range(cause.time - _LATE_SECONDS, cause.time) if cause.after and not cause.before else ()
+        own = (time for time in times if time > ends.get(cause.cause, 0))
+        start = next((time for time in own if any(_concerns(cause, each) for each in failed[time])), cause.time)
+        seconds = None if cause.seconds is None else cause.seconds + cause.time - start
+        found.append(replace(cause, time=start, first=start, seconds=seconds))
+        ends[cause.cause] = _end(cause)
+    return found
+
+
+def _concerns(cause: Entry, change: Entry) -> bool:
+    has_luns = cause.lun_count > len(cause.luns) or {*change.luns}.issubset(cause.luns)
+    return has_luns and {*change.nodes}.issubset(cause.nodes)
 
 
 def _is_left_by_repair(cause: Entry, causes: Iterable[Entry]) -> bool:
@@ -99,17 +125,15 @@ def _explains(cause: Entry, change: Entry) -> bool:
         return False
     if change.kind != "lun":
         return is_of_node and change.kind == "node" and change.text in ("", "multipathd")
-    has_luns = cause.lun_count > len(cause.luns) or {*change.luns}.issubset(cause.luns)
     states = _OF_SILENCE if is_of_node else _OF_PATHS
-    return has_luns and {change.before, change.after} <= states and not change.has_flags
+    return _concerns(cause, change) and {change.before, change.after} <= states and not change.has_flags
 
 
 def _is_return(cause: Entry, change: Entry) -> bool:
     """Return whether LUNs got paths back at the end of a cause, whose duration already tells that."""
     is_better = change.before in _LOST and change.after in _OF_PATHS
-    has_luns = cause.lun_count > len(cause.luns) or {*change.luns}.issubset(cause.luns)
     is_at_end = abs(change.time - _end(cause)) <= _NEAR_SECONDS
-    return is_better and is_at_end and has_luns and {*change.nodes}.issubset(cause.nodes)
+    return is_better and is_at_end and _concerns(cause, change)
 
 
 def _merged(entries: Iterable[Entry], apart: int) -> Iterator[Entry]:
