@@ -12,8 +12,10 @@ from msgspec.structs import replace
 
 from pathfleet.cli import render
 from pathfleet.cli.overview import Choice, fitted, overview
+from pathfleet.cli.problem_lines import problem_lines
+from pathfleet.core.doctor.harm import Harm
 from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.doctor.problems import Unchecked
+from pathfleet.core.doctor.problems import Problem, Unchecked
 from pathfleet.core.matrix.matrix import Document, NodeRow
 from pathfleet.core.view import Status, status_of
 from tests.cli.documents import applied, broken_switch, cell, document, lun, node
@@ -43,6 +45,19 @@ def row(lines: list[str], name: str) -> list[str]:
 @pytest.fixture(autouse=True)
 def unicode(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(io.BytesIO(), "utf-8"))
+
+
+def test_no_warning_stands_above_an_error() -> None:
+    codes = {"luns-failed": "error", "alias-conflict": "error", "luns-degraded": "warning"}
+    found = [
+        Problem(code, severity, "cluster", "cluster", (), "", "", "", id=code, title=code, detail="", plugin="OK")
+        for code, severity in codes.items()
+    ]
+    lines = problem_lines(found, (Harm("error", "no path"), Harm("warning", "fewer paths")), None)
+    assert [" ".join("".join(text for text, _ in line).split()) for line in lines] == [
+        *("error no path", "- luns-failed", "error 1 more problem", "- alias-conflict"),
+        *("warning fewer paths", "- luns-degraded"),
+    ]
 
 
 def test_the_page_of_a_thousand_nodes_stays_small_in_a_pipe() -> None:

@@ -6,6 +6,7 @@ import re
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 from typing import Final
 
 from pathfleet.cli import render
@@ -37,33 +38,34 @@ def problem_lines(
     rest: str | None = None,
     folds: bool = True,
 ) -> Iterator[Line]:
-    """Yield the harm with its problems, then the other problems, then advice. With `rest`, long lists are cut.
+    """Yield for each severity the harm with its problems, then the other problems. Advice comes last.
 
-    `rest` is the command that lists all. With `folds`, nodes that fell silent together share a line.
+    With `rest`, the command that lists all, long lists are cut. With `folds`, nodes that fell silent together share
+    a line.
     """
-    for each in harm:
-        yield from labeled(each.severity, STYLES[each.severity], each.text, width, style="bold")
     stated = {each.severity for each in harm}
-    sections: dict[str, list[Problem]] = {name: [] for name in ("", *SEVERITIES, "advice")}
+    # by severity, and by whether a line of harm stands above them
+    sections: dict[tuple[str, bool], list[Problem]] = {
+        key: [] for key in product((*SEVERITIES, "advice"), (True, False))
+    }
     for problem in sorted(found, key=lambda each: each.mute is not None):
-        severity = "info" if problem.mute else problem.severity
-        sections["advice" if problem.advice else "" if harms(problem) and severity in stated else severity] += [
-            problem
-        ]
-    lines = {name: folded(of) if folds else of for name, of in sections.items()}
-    shown = {name: _some(of) if rest else of for name, of in lines.items()}
+        name = "advice" if problem.advice else "info" if problem.mute else problem.severity
+        sections[name, name in stated and harms(problem)].append(problem)
+    lines = {key: folded(of) if folds else of for key, of in sections.items()}
+    shown = {key: _some(of) if rest else of for key, of in lines.items()}
     column = _column([each for of in shown.values() for each in of], width)
-    is_first = not harm
-    for name, of in ((name, of) for name, of in sections.items() if of):
-        if name:
-            noun = "suggestion" if name == "advice" else "notice" if name == "info" else "problem"
-            text = number(len(of), noun if is_first or noun != "problem" else "more problem")
+    is_first = True
+    for key, of in sections.items():
+        name, is_of_harm = key
+        noun = {"advice": "suggestion", "info": "notice"}.get(name, "problem" if is_first else "more problem")
+        counted = [number(len(of), noun)] if of else []
+        for text in [each.text for each in harm if each.severity == name] if is_of_harm else counted:
             yield from labeled(name, STYLES.get(name, "cyan"), text, width, style="bold")
-        is_first = False
-        for problem in shown[name]:
+            is_first = False
+        for problem in shown[key]:
             yield from _line(problem, column, width)
             yield from _details(problem, width) if details else ()
-        if more := len(lines[name]) - len(shown[name]):
+        if more := len(lines[key]) - len(shown[key]):
             yield [(f"  and {more} more; to show them: `{rest}`", "dim")]
 
 
