@@ -65,6 +65,8 @@ def _commands(path, command):
         names = [f"${arguments.index(each) + 1}"] if each in arguments else [*each.opts, *each.secondary_opts]
         value = "" if each in arguments or each.is_flag else "="
         yield from ((path, name + value) for name in names)
+        if value and each.flag_value == "":  # the value is optional
+            yield from ((path, name) for name in names)
         yield from ((path, f"{max(names, key=len)}={choice}") for choice in getattr(each.type, "choices", ()))
         if each.multiple or each.nargs == -1:
             yield path, f"{names[0]}..."

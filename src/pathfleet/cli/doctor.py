@@ -7,7 +7,7 @@ import re
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from itertools import groupby
+from itertools import groupby, zip_longest
 
 import click
 from msgspec.structs import replace
@@ -16,6 +16,8 @@ from pathfleet import library
 from pathfleet.api.own_agent import OwnAgent
 from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
+from pathfleet.cli.connections import unknown_node
+from pathfleet.cli.node import complete_node
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.problem_lines import STYLES, last_day, mute_text, mute_word, problem_lines
 from pathfleet.cli.render import Line
@@ -49,12 +51,29 @@ _EXIT_UNEXAMINED = 3
 _ID = re.compile(r"[a-z][0-9][a-z][a-z0-9]*|store|.+:.+", re.IGNORECASE)
 
 
-@click.group(invoke_without_command=True)
-@click.option("--node", "here", is_flag=True, help="Examine only this node. Needs no agent and no store.")
+class _Doctor(click.Group):
+    """Takes a subcommand after `--node` for a subcommand. A node with such a name needs `--node=NAME`."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        words = zip_longest(args, args[1:])
+        return super().parse_args(
+            ctx, [word for word, after in words if word != "--node" or after not in self.commands]
+        )
+
+
+@click.group(cls=_Doctor, invoke_without_command=True)
+@click.option(
+    "--node",
+    metavar="[NAME]",
+    is_flag=False,
+    flag_value="",
+    shell_complete=complete_node,
+    help="Examine only this node, or the one with NAME. This node needs no agent and no store.",
+)
 @click.option("--fresh", is_flag=True, help="Ask every node, even in a large cluster.")
 @render.output_option()
 @click.pass_context
-def doctor(ctx: click.Context, output: str, *, here: bool, fresh: bool = False) -> None:
+def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = False) -> None:
     """Find problems in the cluster and print the fix for each. Current failures come first, and advice last.
 
     Examines this node directly, and the other nodes through the agent on this node. If a node does not respond, only
@@ -62,10 +81,15 @@ def doctor(ctx: click.Context, output: str, *, here: bool, fresh: bool = False) 
 
     In a large cluster, it asks this node and a few others. For the rest, their own last examination counts.
 
-    Exit code: 0 no problems, or only infos; 1 warnings; 2 errors; 3 no problems found, but some checks did not run.
+    Exit code: 0 no problems, or only infos; 1 warnings; 2 errors; 3 no problems found, but some checks did not run;
+    69 the node of `--node` is unknown.
     """
     if ctx.invoked_subcommand is None:
-        found = asyncio.run(_diagnosis(local.settings(ctx), here=here, fresh=fresh))
+        current = local.settings(ctx)
+        is_other = node and typed.node(node, [current.node]) != current.node
+        found = asyncio.run(
+            _of_named(current, node) if node and is_other else _diagnosis(current, here=node is not None, fresh=fresh)
+        )
         render.show(found, output, lambda: render.print_lines(_lines(found)))
         ctx.exit(exit_code(found))
 
@@ -172,6 +196,16 @@ async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> D
     found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
     others = [] if here else [Unexamined("all other nodes", "the store cannot be read")]
     return replace(found, unexamined=[*others, *found.unexamined])
+
+
+async def _of_named(current: Settings, name: str) -> Diagnosis:
+    """Return the diagnosis of another node. Raises NotFound, StoreError."""
+    async with open_store(current.store_url) as store:
+        seen = await library.look(store, current, tried=OwnAgent(current))
+        node = typed.node(name, seen.columns)
+        if node not in seen.columns:
+            raise unknown_node(name, seen.columns)
+        return await cluster_doctor.of_other_node(store, node, Peers(current).facts, time.time, seen)
 
 
 def _is_foreign(current: Settings) -> bool:

@@ -102,13 +102,24 @@ async def of_node(
     """Return the diagnosis of one node in the cluster that was `seen`. Without a store, only facts are examined."""
     alone = Examined(int(now), digest="", store_trouble=store_trouble)
     whole, unread = await _stored(store, seen, lambda: now) if store else (alone, [])
-    whole = replace(whole, facts={facts.node: facts})
+    return _of_one(facts.node, replace(whole, facts={facts.node: facts}), unread)
+
+
+async def of_other_node(store: Store, node: str, ask: Ask, now: Callable[[], float], seen: Live) -> Diagnosis:
+    """Return the diagnosis of a node that was `seen`. If it does not respond, only its last report is examined."""
+    column = seen.columns[node]
+    facts, unexamined = await _ask(ask, {node: column}, [] if column.online is False else [node])
+    whole, unread = await _stored(store, seen, now)
+    return _of_one(node, replace(whole, facts=facts), [*unexamined, *unread])
+
+
+def _of_one(node: str, whole: Examined, unexamined: list[Unexamined]) -> Diagnosis:
     examined = replace(
         whole,
-        columns={node: each for node, each in whole.columns.items() if node == facts.node},
-        causes=tuple(cause for cause in whole.causes if facts.node in cause.nodes),
+        columns={name: each for name, each in whole.columns.items() if name == node},
+        causes=tuple(cause for cause in whole.causes if node in cause.nodes),
     )
-    return _diagnosis(examined, unread, whole)
+    return _diagnosis(examined, unexamined, whole)
 
 
 async def _stored(
@@ -157,7 +168,9 @@ def _diagnosis(examined: Examined, unexamined: list[Unexamined], whole: Examined
     found, failed = _run(examined, (rule for rule in RULES if not (whole and "cluster" in rule.needs)))
     if whole:
         compared, more = _run(whole, (rule for rule in RULES if "cluster" in rule.needs))
-        found += [(rule, match) for rule, match in compared if facts.keys() & match.nodes]
+        found += [
+            (rule, match) for rule, match in compared if (facts.keys() | examined.columns.keys()) & {*match.nodes}
+        ]
         failed += more
     unexamined += failed
     for node, of_node in sorted(facts.items()):
