@@ -1,7 +1,6 @@
 from __future__ import annotations
 
 import json
-import sys
 
 import pytest
 import yaml
@@ -68,17 +67,36 @@ def test_a_size_is_in_binary_units(size_bytes: int | None, text: str) -> None:
     assert render.size(size_bytes) == text
 
 
-@pytest.mark.parametrize("wwid", ["3600a098038314c6c6e3f4b6f4c6c5a30", "nvme.1b96-" + "5a" * 57 + "-0"])
-def test_no_word_is_cut_or_folded_on_a_narrow_terminal(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], wwid: str
+def drawn(heads: list[str], rows: list[list[str]], width: int | None) -> list[str]:
+    lines = render.table(heads, ([(cell, "") for cell in row] for row in rows), width)
+    return ["".join(text for text, _ in line).rstrip() for line in lines]
+
+
+WORD = st.text("abcdef0", min_size=1, max_size=12) | st.text("abcdef0", min_size=30, max_size=130)
+CELL = st.lists(WORD, max_size=4).map(" ".join)
+
+
+@given(st.lists(st.lists(CELL, min_size=6, max_size=6), max_size=3), st.integers(20, 120))
+def test_a_table_keeps_each_word_whole_and_only_a_single_word_exceeds_the_width(
+    rows: list[list[str]], width: int
 ) -> None:
-    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    monkeypatch.setenv("COLUMNS", "80")
-    monkeypatch.setenv("NO_COLOR", "1")
-    monkeypatch.setenv("TERM", "dumb")
-    row = [wwid, "no", "-", "240 GiB", "-", "-", "1 on pve1", "sda1 sda2 /boot on pve1"]
-    render.print_table(None, ("WWID", "ALLOWED", "ALIAS", "SIZE", "MAP ON", "STORAGES", "DISKS", "HOLDS"), [row])
-    lines = capsys.readouterr().out.splitlines()
-    (line,) = [line for line in lines if line.startswith(f"{wwid}  no")]
-    assert "240 GiB" in line
-    assert "\N{HORIZONTAL ELLIPSIS}" not in "".join(lines)
+    lines = drawn(["PORT", "LUN", "READ MB/S", "", "SIZE", "IN USE BY"], rows, width)
+    assert {word for row in rows for cell in row for word in cell.split()} <= {*" ".join(lines).split()}
+    assert [line for line in lines if len(line) > width and line.split() != [line]] == []
+
+
+def test_wide_columns_move_below_their_rows_and_a_pipe_keeps_them() -> None:
+    heads = ["LUN", "TARGET", "SIZE", "HOLDS"]
+    rows = [
+        ["mail", "iqn.2001-04.com.example:storage", "8 GiB", "-"],
+        ["database", "iqn.2001-04.com.example:storage", "16 GiB", "/dev/mapper/data-base-files"],
+    ]
+    assert drawn(heads, rows, 42) == [
+        "LUN         SIZE",
+        "mail       8 GiB",
+        "database  16 GiB",
+        "    holds: /dev/mapper/data-base-files",
+        "all rows: target:",
+        "      iqn.2001-04.com.example:storage",
+    ]
+    assert [line.split() for line in drawn(heads, rows, None)] == [" ".join(row).split() for row in (heads, *rows)]

@@ -73,6 +73,22 @@ COMMANDS = {
     },
 }
 
+#: What a group without a subcommand runs on a terminal. A script gets the usage and 64 for the missing word.
+_STATES = {
+    "maintenance": "list",
+    "alerts": "list",
+    "config": "status",
+    "config lun": "list",
+    "config overrides": "show",
+    "storage": "status",
+    "baseline": "show",
+    "fabric": "list",
+    "name": "list",
+    "cluster": "members",
+    "token": "list",
+    "lab": "show",
+}
+
 
 class _Called:
     """The command and its arguments, once they are known."""
@@ -95,6 +111,11 @@ class _Commands(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
+        group = " ".join(args)
+        if group in _STATES and sys.stdout and sys.stdout.isatty():
+            args = [*args, _STATES[group]]
+            hint = f"more commands: `pathfleet {group} --help`"
+            ctx.call_on_close(lambda: click.secho(hint, dim=True, err=True))
         ctx.ensure_object(_Called).words = tuple(args)
         return super().resolve_command(ctx, args)
 

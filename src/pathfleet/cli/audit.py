@@ -178,6 +178,6 @@ def _captures(found: Audit, most: int | None) -> Iterator[Line]:
         (each.node, each.kind, render.moment(each.time) if each.time else "?", row.versions.multipath_tools or "?")
         for each, row in zip(found.captures, found.nodes, strict=True)
     ]
-    head = [(word, "bold") for word in ("NODE", "SOURCE", "CAPTURED", "TOOLS")]
-    yield from render.columns([head, *([(word, "") for word in row] for row in rows[:most])])
+    cells = ([(word, "") for word in row] for row in rows[:most])
+    yield from render.table(("NODE", "SOURCE", "CAPTURED", "TOOLS"), cells, render.terminal_width())
     yield from _more(len(rows), most, "node")

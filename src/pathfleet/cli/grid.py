@@ -62,8 +62,7 @@ def grid(luns: Sequence[Lun], document: Document, width: int | None, most: int |
             shown = [row[0] for row in rows]
             return Grid(_with_facts(lines, rows, names, width), _wwids(rows), _legend(shown, nodes), grouped)
     words = [[*_head(name, row[0]), (_in_words(row[0], nodes), "")] for name, row in zip(names, rows, strict=True)]
-    table = render.columns([[(word, "bold") for word in ("LUN", "STATE", "NODES")], *words])
-    return Grid(table, _wwids(rows), in_words=True)
+    return Grid(render.table(("LUN", "STATE", "NODES"), words, width), _wwids(rows), in_words=True)
 
 
 def _columns(luns: Sequence[Lun], document: Document, width: int | None) -> Iterator[list[Nodes]]:

@@ -45,7 +45,7 @@ def overview(document: Document, choice: Choice, width: int | None) -> Iterator[
     yield from _problems(document, choice, width)
     yield _plain("")
     yield from _matrix(document, choice, width)
-    yield from _nodes(document, choice)
+    yield from _nodes(document, choice, width)
 
 
 def fitted(document: Document, choice: Choice, width: int, height: int) -> list[Line]:
@@ -120,7 +120,7 @@ def _chosen(luns: Sequence[Lun], choice: Choice) -> list[Lun]:
     return [lun for lun in luns if not is_calm(lun)]
 
 
-def _nodes(document: Status, choice: Choice) -> Iterator[Line]:
+def _nodes(document: Status, choice: Choice, width: int | None) -> Iterator[Line]:
     shown = nodes = document.nodes
     most = None if choice.everything or choice.problems else _ROWS
     if choice.problems or (len(nodes) > _ROWS and not choice.everything):
@@ -128,7 +128,7 @@ def _nodes(document: Status, choice: Choice) -> Iterator[Line]:
         shown = [node for node in nodes if node.node in named or needs_attention(node)]
     if shown:
         heads = ("NODE", "ONLINE", "MULTIPATHD", "AGE", "APPLIED", "TOOLS", "PATHFLEET")
-        yield from render.columns([[(head, "bold") for head in heads], *map(_node_row, shown[:most])], right=[3])
+        yield from render.table(heads, map(_node_row, shown[:most]), width)
     if most and shown[most:]:
         more = number(len(shown) - most, "more node")
         yield _plain(f"{more} with problems; to show them: `pathfleet status --problems`", "dim")

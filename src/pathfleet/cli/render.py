@@ -10,8 +10,8 @@ import re
 import sys
 import textwrap
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from itertools import groupby
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import groupby, zip_longest
 from typing import Any, TypeVar
 
 import click
@@ -32,9 +32,24 @@ Line = Sequence[tuple[str, str]]
 #: The columns between two cells of a table, and the length of a text that is not wrapped.
 _GAP = 2
 _SHORT = 20
-#: The heads of columns that are aligned to the right, and the width of a table without a terminal.
-_RIGHT = ("SIZE", "AGE", "PRI", "MAPS")
-_PIPE_WIDTH = 1000
+#: Of the cells below a row.
+_INDENT = 4
+#: The heads of columns that are aligned to the right, and of those that are the last to move below their rows.
+_RIGHT = ("SIZE", "AGE", "PRI", "MAPS", "IO/S", "READ MB/S", "WRITE MB/S", "MS")
+_NAMING = (
+    "NODE",
+    "LUN",
+    "ALIAS",
+    "PATH",
+    "PATHS",
+    "STATE",
+    "TIME",
+    "CHANGE",
+    "MS",
+    "PACE",
+    "ONE PATH DROPS",
+    "ALL PATHS DROP",
+)
 
 #: The color of each word.
 STYLES = {
@@ -112,61 +127,108 @@ def _escaped_where_needed(line: str) -> str:
 
 
 def print_table(title: str | None, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
-    """Print a table. Only on a terminal, it has colors and wraps long texts.
+    """Print a table. Only on a terminal, it has colors and is fitted to the width."""
+    cells = [[(cell, STYLES.get(cell.partition(" ")[0], "")) for cell in row] for row in rows]
+    if title is not None:
+        print_lines([(line, "italic")] for line in wrapped(title, terminal_width(), 0))
+    print_lines(table(columns, cells, terminal_width()))
 
-    Words are never cut or folded, because a cut name may be ambiguous. On a very narrow terminal, lines are too long.
+
+def table(heads: Sequence[str], rows: Iterable[Line], width: int | None) -> list[Line]:
+    """Return the lines of a table that fits the width. Without one, each row is one line.
+
+    Long texts wrap. If that is not enough, the widest columns move below their rows, where empty and dim cells are
+    left out. Words are never cut or folded, because a cut name may be ambiguous.
     """
-    rows = list(rows)
-    if title is None and (lines := _unwrapped(columns, rows)):
-        print_lines(lines)
-        return
-    from rich.table import Table  # noqa: PLC0415 - 40 ms that most tables need not pay
-
-    table = Table(
-        title=None if title is None else _styled(title),
-        title_justify="left",
-        box=None,
-        pad_edge=False,
-        header_style="bold",
-    )
-    console = _console()
-    widths = _widths([*zip(columns, *rows, strict=True)], console.width)
-    for column, width in zip(columns, widths, strict=True):
-        table.add_column(column, justify="right" if column in _RIGHT else "left", width=width)
-    console.size = max(console.width, sum(widths) + _GAP * len(widths)), console.height
-    for row in rows:
-        table.add_row(*[_styled(cell) for cell in row])
-    with console.capture() as drawn:
-        console.print(table)
-    for line in drawn.get().splitlines():
-        put(line.rstrip())
-
-
-def _unwrapped(heads: Sequence[str], rows: Sequence[Sequence[str]]) -> list[Line] | None:
-    """Return the lines of a table, None if it is too wide for that."""
-    cells = ([(clean(cell), _style_of(cell)) for cell in row] for row in rows)
+    cells = [[(head, "bold") for head in heads], *([(clean(text), style) for text, style in row] for row in rows)]
     right = [place for place, head in enumerate(heads) if head in _RIGHT]
-    lines = columns([[(head, "bold") for head in heads], *cells], right)
-    return lines if sum(width_of(text) for text, _ in lines[0]) + _GAP <= (terminal_width() or _PIPE_WIDTH) else None
+    lines = columns(cells, right)
+    if width is None or sum(width_of(text) for text, _ in lines[0]) <= width:
+        return lines
+    widths = _widths([[text for text, _ in column] for column in zip(*cells, strict=True)], width)
+    moved = [place for place in range(len(heads)) if place not in widths]
+    # what all rows have in common stands once, at the end
+    common = [place for place in moved if cells[2:] and len({row[place] for row in cells[1:]}) == 1]
+    lines = [*_row(cells[0], widths, right)]
+    for row in cells[1:]:
+        lines += _row(row, widths, right)
+        lines += _below(" " * _INDENT, ((heads[place], row[place]) for place in moved if place not in common), width)
+    return [*lines, *_below("all rows: ", ((heads[place], cells[1][place]) for place in common), width)]
 
 
-def _style_of(cell: str) -> str:
-    return STYLES.get(cell.partition(" ")[0], "")
+def _widths(texts: Sequence[Sequence[str]], room: int) -> dict[int, int]:
+    """Return the width of each column that fits into the room, by its place. A column begins with its head."""
 
+    def spare(widths: Mapping[int, int]) -> int:
+        return room - sum(widths.values()) - _GAP * (len(widths) - 1)
 
-def _widths(columns: Sequence[Sequence[str]], room: int) -> list[int]:
-    """Return the widths of columns with these cells. To fit into the room, the widest ones wrap their texts."""
-    widths = [max(map(width_of, cells)) for cells in columns]
-    least = [max(map(_least_width, cells)) for cells in columns]
-    while sum(widths) + _GAP * len(widths) > room and widths != least:
-        widest = max((place for place, width in enumerate(widths) if width > least[place]), key=widths.__getitem__)
-        widths[widest] -= 1
+    least = dict(enumerate(map(_narrowest, texts)))
+    if spare(least) < 0:  # a very long name at the start of a row gets a line of its own
+        texts = [[texts[0][0], *(text for text in texts[0][1:] if _least_width(text) < room // 2)], *texts[1:]]
+        least[0] = _narrowest(texts[0])
+    while spare(least) < 0 and len(least) > 1:
+        del least[max([*least][1:], key=lambda place: (texts[place][0] not in _NAMING, least[place], place))]
+    widths = {place: max(map(width_of, texts[place])) for place in least}
+    while spare(widths) < 0 and widths != least:
+        widths[max((place for place in least if widths[place] > least[place]), key=widths.__getitem__)] -= 1
     return widths
+
+
+def _narrowest(column: Sequence[str]) -> int:
+    return max([*map(width_of, column[0].split()), *map(_least_width, column[1:])], default=0)
 
 
 def _least_width(cell: str) -> int:
     """Return the width below which a cell is hard to read: that of a short text, or of the longest word."""
-    return width_of(cell) if len(cell) <= _SHORT else max(_SHORT, *map(width_of, cell.split()))
+    return width_of(cell) if len(cell) <= _SHORT else max(_SHORT, *map(width_of, cell.split()), 0)
+
+
+def _row(row: Line, widths: Mapping[int, int], right: Collection[int]) -> Iterator[Line]:
+    """Yield the lines of the cells that have a width."""
+    parts = {place: _folded(row[place][0], width) for place, width in widths.items()}
+    if any(width_of(text) > widths[0] for text in parts[0]):
+        yield from ([(text, row[0][1])] for text in _folded(row[0][0], sum(widths.values())))
+        parts[0] = []
+    for texts in zip_longest(*parts.values(), fillvalue=""):
+        cells = (
+            _padded((text, row[place][1]), width, is_right=place in right)
+            for text, (place, width) in zip(texts, widths.items(), strict=True)
+        )
+        yield [each for cell in cells for each in cell][:-1]
+
+
+def _below(start: str, cells: Iterable[tuple[str, tuple[str, str]]], width: int) -> list[Line]:
+    """Return cells with their heads, as many in a line as fit."""
+    lines: list[list[tuple[str, str]]] = []
+    end = width
+    for head, (text, style) in cells:
+        if text in ("", "-") or style == "dim":
+            continue
+        label = f"{head.lower()}: "
+        if end + _GAP + len(label) + width_of(text) <= width:
+            lines[-1] += [(" " * _GAP + label, "dim"), (text, style)]
+        else:
+            label = (" " * len(start) if lines else start) + label
+            parts, indent = _folded(text, width - len(label)), len(label)
+            if (room := width - max(map(width_of, parts), default=0)) < indent:  # a word needs the whole line
+                lines.append([(label, "dim")])
+                label, indent = "", min(room, _INDENT + _GAP)
+            lines += ([(("" if row else label).ljust(indent), "dim"), (part, style)] for row, part in enumerate(parts))
+        end = sum(width_of(part) for part, _ in lines[-1])
+    return [*lines]
+
+
+def _folded(text: str, room: int) -> list[str]:
+    """Return text in lines of this width. Only a single word can be wider."""
+    if width_of(text) <= room:
+        return [text]
+    lines: list[str] = []
+    for word in text.split():
+        if lines and width_of(f"{lines[-1]} {word}") <= room:
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+    return lines
 
 
 def wrapped(text: str, width: int | None, indent: int) -> list[str]:
@@ -240,28 +302,26 @@ def columns(rows: Sequence[Line], right: Collection[int] = ()) -> list[Line]:
         max(map(width_of, column), default=0)
         for column in zip(*[[text for text, _ in row] for row in rows], strict=True)
     ]
-    aligned: list[Line] = []
-    for row in rows:
-        line: list[tuple[str, str]] = []
-        for place, ((text, style), width) in enumerate(zip(row, widths, strict=True)):
-            blanks = " " * (width - width_of(text))
-            line += [(blanks, ""), (text, style)] if place in right else [(text, style), (blanks, "")]
-            line.append(("  ", ""))
-        aligned.append(line[:-1])
-    return aligned
+    return [
+        [
+            each
+            for place, (cell, width) in enumerate(zip(row, widths, strict=True))
+            for each in _padded(cell, width, is_right=place in right)
+        ][:-1]
+        for row in rows
+    ]
+
+
+def _padded(cell: tuple[str, str], width: int, *, is_right: bool) -> Line:
+    """Return a cell with its blanks and the gap after it."""
+    blanks, gap = (" " * (width - width_of(cell[0])), ""), (" " * _GAP, "")
+    return (blanks, cell, gap) if is_right else (cell, blanks, gap)
 
 
 def _console() -> Any:  # noqa: ANN401 - rich.console.Console, imported late
     from rich.console import Console  # noqa: PLC0415 - likewise
 
-    terminal = sys.stdout.isatty()
-    return Console(highlight=False, soft_wrap=False, width=None if terminal else _PIPE_WIDTH)
-
-
-def _styled(cell: str) -> Any:  # noqa: ANN401 - rich.text.Text, imported late
-    from rich.text import Text  # noqa: PLC0415 - likewise
-
-    return Text(clean(cell), style=_style_of(cell))
+    return Console(highlight=False)
 
 
 def clean(text: str) -> str:

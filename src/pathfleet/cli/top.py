@@ -17,6 +17,7 @@ from pathfleet.cli.render import Line
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.traffic.document import INTERVAL, ClusterIo, Pace, Series
 from pathfleet.core.traffic.rates import Rates
+from pathfleet.core.typed import in_order
 from pathfleet.errors import PathfleetError
 
 _RATES = ("IO/S", "READ MB/S", "WRITE MB/S", "MS")
@@ -77,47 +78,51 @@ def _follow(first: ClusterIo, read: Callable[[], ClusterIo], table: _Table) -> N
 
 
 def _page(found: ClusterIo, table: _Table) -> Iterator[Line]:
-    yield from ([(f"unknown: {node}: {why}", "magenta")] for node, why in [*found.silent.items()][:_SILENT_SHOWN])
+    texts = [f"unknown: {node}: {why}" for node, why in [*found.silent.items()][:_SILENT_SHOWN]]
     if more := [*found.silent][_SILENT_SHOWN:]:
-        yield [(f"unknown too: {listed(more)}", "magenta")]
+        texts.append(f"unknown too: {listed(more)}")
+    yield from ([(line, "magenta")] for text in texts for line in render.wrapped(text, render.terminal_width(), 0))
     yield from table(found)
 
 
 def _ports(found: ClusterIo) -> list[Line]:
-    rows = [_head("PORT", *_RATES, "PACE", "ERRORS IN 10 MIN")]
+    rows = []
     for port in sorted(found.ports, key=lambda each: _urgency(each.pace, _last(each.series))):
         grown = ", ".join(f"{name} +{count}" for name, count in port.errors.items() if count)
-        errors = (grown, "yellow") if grown else ("0" if port.errors else "-", "")
+        errors = (grown, "yellow") if grown else ("0" if port.errors else "-", "dim")
         rows.append([(port.name or port.id, ""), *_figures(_last(port.series)), _pace(port.pace), errors])
-    return render.columns(rows, right=range(1, 5))
+    return render.table(("PORT", *_RATES, "PACE", "ERRORS IN 10 MIN"), rows, render.terminal_width())
 
 
 def _paths(found: ClusterIo) -> list[Line]:
-    rows = [_head("NODE", "LUN", "PATH", "HOST PORT", "TARGET", *_RATES, "PACE")]
+    rows = []
     paths = ((lun, path) for lun in found.luns for path in lun.paths)
     for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
         ports = path.initiator_name or path.initiator, path.target_name or path.target
         names = ((name or "-", "") for name in (lun.node, lun.name, path.device, *ports))
         rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
-    return render.columns(rows, right=range(5, 9))
+    return render.table(("NODE", "LUN", "PATH", "HOST PORT", "TARGET", *_RATES, "PACE"), rows, render.terminal_width())
 
 
 def _stalls(found: ClusterIo) -> list[Line]:
-    alike: dict[tuple[str, ...], list[str]] = {}
+    nodes: dict[tuple[str, ...], list[str]] = {}
     for lun in found.luns:
         stall = lun.stall
         one = _time("pauses", stall.pause) if stall.has_spare else "no spare path"
         all_ = "waits indefinitely" if stall.queues else _time("fails after", stall.fails_after)
         timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
-        alike.setdefault((lun.name, one, all_, timers), []).append(lun.node)
-    rows = ([(text, "") for text in (name, listed(nodes), *rest)] for (name, *rest), nodes in sorted(alike.items()))
-    table = render.columns([_head("LUN", "NODES", "ONE PATH DROPS", "ALL PATHS DROP", "TIMERS"), *rows])
+        nodes.setdefault((lun.name, one, all_, timers), []).append(lun.node)
+    luns: dict[tuple[tuple[str, ...], ...], list[str]] = {}
+    for (name, *stalls), on in sorted(nodes.items()):
+        luns.setdefault((tuple(in_order(on)), tuple(stalls)), []).append(name)
+    rows = (
+        [(text, "") for text in (", ".join(in_order(names)), listed(on), *stalls)]
+        for (on, stalls), names in luns.items()
+    )
+    width = render.terminal_width()
+    table = render.table(("LUNS", "NODES", "ONE PATH DROPS", "ALL PATHS DROP", "TIMERS"), rows, width)
     limits = {lun.stall.limit for lun in found.luns if lun.stall.limit}
-    return [*table, *([(limit, "dim")] for limit in sorted(limits))]
-
-
-def _head(*names: str) -> Line:
-    return [(name, "bold") for name in names]
+    return [*table, *([(line, "dim")] for limit in sorted(limits) for line in render.wrapped(limit, width, 0))]
 
 
 def _time(verb: str, seconds: int | None) -> str:
@@ -138,7 +143,7 @@ def _pace(pace: Pace) -> tuple[str, str]:
 
 def _figures(rates: Rates | None) -> Line:
     if rates is None:
-        return [("?", "dim")] * len(_RATES)
+        return [("?", "")] * len(_RATES)
     latency = "-" if rates.latency_ms is None else f"{rates.latency_ms:.2f}"
     texts = f"{rates.iops:.0f}", f"{rates.read_bytes / 1e6:.1f}", f"{rates.write_bytes / 1e6:.1f}", latency
     return [(text, "") for text in texts]

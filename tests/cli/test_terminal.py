@@ -1,0 +1,124 @@
+"""What people see on a terminal of 80 columns, in a cluster with long names and several faults."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import re
+import shlex
+
+import click.testing
+import pytest
+
+from pathfleet.cli import _STATES
+from tests.cli.commands import Ran, run
+from tests.truth import timelapse
+from tests.truth.admin import rehearse
+
+NODE, OTHER, SILENT = (f"hypervisor-fra-{number}" for number in (1, 2, 3))
+LUN = "oracle-production-1"
+SAN = """
+    name = "site"
+    switches = [{name = "switch-a", fabric = "a"}, {name = "switch-b", fabric = "b"}]
+    arrays = [
+        {name = "array1", controllers = 2, ports = 2, transport = "fc"},
+        {name = "array2", controllers = 2, ports = 2, transport = "iscsi"},
+    ]
+    hosts = [{name = "hypervisor-fra-", count = 3}]
+    [[luns]]
+    name = "oracle-production-"
+    count = 3
+    size = "9G"
+    array = "array1"
+    aliases = ["oracle-production-1", "oracle-production-2"]
+    [[luns]]
+    name = "backup-repository"
+    size = "1500G"
+    array = "array2"
+"""
+CHANGES = (
+    "name set switch:A/1 brocade-g720-frankfurt-row-12",
+    "doctor mute single-point-of-failure --days 3 --reason 'the second cable is ordered, and arrives on Monday'",
+    "token add grafana-dashboard-production --role auditor",
+    "config set --at-once no-path-retry=12 --comment 'ticket 4711: the vendor asks for it since the new firmware'",
+    "maintenance start switch:A/1 --for 2h --force --reason 'firmware upgrade to 9.2.1, ticket 4712'",
+)
+TABLES = (
+    *("status", "status --all", "top --once", "top --once --paths", "top --stalls", "impact", "maps", f"maps {LUN}"),
+    *(f"node {OTHER} --paths", f"node {SILENT}", f"node {NODE} --fabric", "doctor explain", "doctor mutes"),
+    *("config show", "config status", "config diff", "config history", "config lun list", "config properties"),
+    *("storage list", "storage status", "baseline show", "fabric list", "name list", "maintenance list"),
+    *("token list", "store check", "lab show", "lab faults"),
+)
+HEAD = re.compile(r" *[A-Z][A-Z:/ ]*  +[A-Z].*")
+
+
+async def seen(admin, line: str) -> Ran:
+    """Run a command on the terminal, and return its output without colors."""
+    arguments = "--config", str(admin.demo.settings_file(NODE)), *shlex.split(line)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(click.testing._NamedTextIOWrapper, "isatty", lambda own: own.name == "<stdout>", raising=False)
+        patch.setenv("COLUMNS", "80")
+        ran = await timelapse.beside(functools.partial(run, *arguments))
+    return Ran(ran.code, click.unstyle(ran.out), ran.err)
+
+
+def in_tables(text: str) -> list[str]:
+    """Return the lines with columns from each head to the next empty line, and those below their rows."""
+    found, is_table = [], False
+    for line in text.splitlines():
+        is_table = bool(line) and (is_table or bool(HEAD.fullmatch(line)))
+        found += [line] if is_table and "  " in line else []
+    return found
+
+
+async def tables_fit(admin) -> None:
+    for command in TABLES:
+        lines = in_tables((await seen(admin, command)).out)
+        assert lines[1:], command
+        assert [line for line in lines if len(line) > 80 and line.split()[1:]] == [], command
+    stalls = (await admin.types("top --stalls", on=NODE, code=None)).out
+    assert f"{LUN}, oracle-production-2  " in stalls
+
+
+async def groups_show_their_state_only_to_people(admin) -> None:
+    for group, command in _STATES.items():
+        bare, whole = await seen(admin, group), await seen(admin, f"{group} {command}")
+        assert (bare.code, bare.out.split()[:2]) == (whole.code, whole.out.split()[:2])
+        assert bare.code != 64
+        assert f"`pathfleet {group} --help`" in bare.err
+        piped = await admin.types(group, on=NODE, code=64)
+        assert (piped.out, piped.err.split()[0]) == ("", "Usage:")
+
+
+async def the_doctor_takes_the_name_of_a_node(admin) -> None:
+    def problems(found):
+        return sorted(each["id"] for each in found["problems"])
+
+    there = await admin.reads("doctor --node", on=OTHER)
+    here = await admin.reads(f"doctor --node {OTHER.upper()}.example.com", on=NODE)
+    assert (here["examined"], problems(here)) == ([OTHER], problems(there))
+    assert problems(here) != problems(await admin.reads(f"doctor --node={NODE}", on=NODE))
+    silent = await admin.reads(f"doctor --node {SILENT}", on=NODE)
+    assert silent["examined"] == []
+    assert SILENT in {each["node"] for each in silent["unexamined"]}
+    assert any(each["nodes"] == [SILENT] for each in silent["problems"])
+    assert "no node 'nosuch'" in (await admin.types("doctor --node nosuch", on=NODE, code=69)).err
+    assert "second cable" in (await admin.types("doctor --node mutes", on=NODE)).out
+
+
+def test_tables_groups_and_the_doctor_of_another_node() -> None:
+    async def work(admin):
+        for line in (*CHANGES, f"config lun add {admin.wwid(LUN)} --alias {LUN} --at-once"):
+            with admin.hurrying():
+                await admin.types(line, on=NODE)
+        await asyncio.sleep(30)
+        await admin.breaks("switch-a", wait=0)
+        await admin.breaks(f"{OTHER}-hba1", wait=0)
+        await admin.breaks(SILENT, "agent", wait=0)
+        await asyncio.sleep(60)
+        await tables_fit(admin)
+        await groups_show_their_state_only_to_people(admin)
+        await the_doctor_takes_the_name_of_a_node(admin)
+
+    rehearse(SAN, work)
