@@ -44,7 +44,17 @@ CHANGES = (
     "maintenance start switch:A/1 --for 2h --force --reason 'firmware upgrade to 9.2.1, ticket 4712'",
 )
 TABLES = (
-    *("status", "status --all", "top --once", "top --once --paths", "top --stalls", "impact", "maps", f"maps {LUN}"),
+    *(
+        "status",
+        "status --all",
+        f"status {LUN}",
+        "top --once",
+        "top --once --paths",
+        "top --stalls",
+        "impact",
+        "maps",
+        f"maps {LUN}",
+    ),
     *(f"node {OTHER} --paths", f"node {SILENT}", f"node {NODE} --fabric", "doctor explain", "doctor mutes"),
     *("config show", "config status", "config diff", "config history", "config lun list", "config properties"),
     *("storage list", "storage status", "baseline show", "fabric list", "name list", "maintenance list"),

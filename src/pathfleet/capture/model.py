@@ -36,7 +36,7 @@ LACKS: Final = {
     "ports": ("ports, without which no part of the SAN is named as a cause", _ALL),
     "links": ("states of links and sessions", _ALL),
     "cables": ("which IP addresses share a cable", "ip -d address"),
-    "controllers": ("the controllers of array ports", _ALL),
+    "controllers": ("the controllers of target ports", _ALL),
     "disks": ("disks that are used without a map", _ALL),
     "settings": ("the settings of multipathd", "multipathd show config"),
     "nvme": ("native NVMe multipath", "nvme list-subsys"),

@@ -275,7 +275,7 @@ def _of_code(findings: list[Finding], problems: dict[tuple[object, ...], Problem
     for finding in findings[:_SUBJECTS]:
         kind = "LUN" if finding.kind == "lun" else finding.kind
         subject = "" if finding.subject == finding.kind else f" {finding.subject}"
-        subject += f" ({finding.alias})" if finding.alias else ""
+        subject += f" ({name})" if (name := finding.name or finding.alias) else ""
         problem = next(filter(None, map(problems.get, _keys(finding))), None)
         yield [(f"  {problem.short_id if problem else '-':3}  ", "bold"), (f"{kind}{subject}: {finding.seen}", "")]
         if problem and problem.note:

@@ -84,7 +84,7 @@ def split(ctx: click.Context, array: str) -> None:
 
 
 @fabric.command()
-@click.argument("component", shell_complete=complete_component)
+@click.argument("component", metavar="PART", shell_complete=complete_component)
 @click.pass_context
 def replaced(ctx: click.Context, component: str) -> None:
     """Stop counting the past losses of a repaired part.

@@ -133,7 +133,7 @@ def _print_paths(nodes: Sequence[LunOnNode], names: Mapping[str, str]) -> None:
             "NODE": node.node,
             "STATE": each.state,
             "HOST PORT": notes.labeled(each.initiator, each.initiator_name),
-            "ARRAY PORT": notes.labeled(portal_of(each.target), each.target_name),
+            "TARGET": notes.labeled(portal_of(each.target), each.target_name),
             "FABRIC": short(each.fabric),
             "SWITCH": ">".join(map(short, each.switches)),
             "CONTROLLER": short(each.controller),

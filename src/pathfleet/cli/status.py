@@ -66,8 +66,8 @@ def status(
     Asks the agent on this node, or else reads the store. With many LUNs or nodes, healthy ones are only counted.
 
     Exit code: 0; 69 if the store cannot be read, or there is no such LUN. With --one-line: 0 OK, 1 WARNING (degraded
-    or another problem), 2 CRITICAL (failed or missing), 3 UNKNOWN (unknown, a node does not report, or the store cannot be
-    read).
+    or another problem), 2 CRITICAL (failed or missing), 3 UNKNOWN (unknown, a node does not report, or the store
+    cannot be read).
     """
     if (everything and problems) or (is_plugin and (watching or everything or problems)):
         raise click.UsageError("--all, --problems and --one-line exclude each other, and --one-line excludes --watch")

@@ -99,7 +99,7 @@ def _paths(found: ClusterIo) -> list[Line]:
     paths = ((lun, path) for lun in found.luns for path in lun.paths)
     for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
         ports = path.initiator_name or path.initiator, path.target_name or path.target
-        names = ((name or "-", "") for name in (lun.node, lun.name, path.device, *ports))
+        names = ((name or "-", "") for name in (lun.node, lun.given_name or lun.name, path.device, *ports))
         rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
     return render.table(("NODE", "LUN", "PATH", "HOST PORT", "TARGET", *_RATES, "PACE"), rows, render.terminal_width())
 
@@ -111,7 +111,7 @@ def _stalls(found: ClusterIo) -> list[Line]:
         one = _time("pauses", stall.pause) if stall.has_spare else "no spare path"
         all_ = "waits indefinitely" if stall.queues else _time("fails after", stall.fails_after)
         timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
-        nodes.setdefault((lun.name, one, all_, timers), []).append(lun.node)
+        nodes.setdefault((lun.given_name or lun.name, one, all_, timers), []).append(lun.node)
     luns: dict[tuple[tuple[str, ...], ...], list[str]] = {}
     for (name, *stalls), on in sorted(nodes.items()):
         luns.setdefault((tuple(in_order(on)), tuple(stalls)), []).append(name)

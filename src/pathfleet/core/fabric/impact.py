@@ -32,7 +32,7 @@ from pathfleet.core.typed import in_order
 _NARROWEST: Final = ("host-port", "interface", "array-port", "adapter", "controller", "switch", "fabric")
 _UNSEEN: Final = {
     "array-port": "the remaining paths lead to the same IP address, and may use the same cable",
-    "controller": "the controller of the remaining array ports is not known",
+    "controller": "the controller of the remaining target ports is not known",
     "switch": "the remaining paths run between other switches, and may cross this one",
     "switch-link": "the remaining paths run between other switches, and may use this link",
 }

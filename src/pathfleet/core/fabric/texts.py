@@ -122,7 +122,7 @@ def _of_part(cause: Cause, graph: Graph, names: Names) -> str:
     if cause.state == "unsteady":
         return _unsteady(cause, name)
     if cause.state == "isolated":
-        return f"{name}: hosts have link but reach no array port" if part.kind == "fabric" else _isolated(name)
+        return f"{name}: hosts have link but reach no target port" if part.kind == "fabric" else _isolated(name)
     match part.kind:
         case "node":
             return f"{part.name} has lost all its storage connections"
