@@ -58,7 +58,7 @@ async def test_a_flag_of_an_optimal_lun_is_shown_and_explained(page: Page) -> No
         await expect(flagged).to_have_accessible_name("optimal 4/4, suspended")
         await expect(cell(page, "mail", "pve1")).to_have_text("✓\N{EN SPACE}4/4")
         await expect(page.get_by_role("rowheader", name="mail")).to_have_accessible_name(
-            re.compile("flagged on 1 node")
+            re.compile("suspended on 1 node")
         )
         await flagged.hover()
         for told in ("suspended", "the kernel holds its I/O"):

@@ -364,7 +364,7 @@ async def test_the_linter_marks_lines_while_typing(here: Site, page: Page) -> No
     await as_admin(page, here, "overrides")
     editor = page.get_by_role("textbox", name="Overrides")
     await editor.fill("overrides {\n\tfast_io_fail_tmo 5\n\tno_path_retry sometimes\n}\n")
-    finding = page.get_by_role("list", name="Findings in the text").get_by_role("button")
+    finding = page.get_by_role("list", name="Errors and warnings in the text").get_by_role("button")
     await expect(finding).to_contain_text("line 3:")
     await expect(finding).to_contain_text("Error")
     await finding.click()

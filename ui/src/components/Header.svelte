@@ -22,7 +22,7 @@
   </a>
   <span class="product">{status.name ?? texts.product}</span>
   <nav aria-label={texts.nav.label}>
-    {#each Object.entries(pages) as [name, page] (name)}
+    {#each Object.entries(pages).filter(([, page]) => !page.unlisted) as [name, page] (name)}
       <a href={link([name])} aria-current={at === name && !inLab ? "page" : undefined}>
         {page.title}{#if name === "problems" && status.counted.length}{" "}<span class="count number">{status.counted.length}</span>{/if}
       </a>

@@ -1,5 +1,6 @@
 /**
- * The lab of a demo cluster. The API document does not have its operations (see docs/lab.md), so their types are here.
+ * The lab of a demo cluster. Its operations are in docs/reference/lab-files.md, not in the API document, so their types
+ * are here.
  */
 import { ApiError, request } from "./api";
 

@@ -5,12 +5,15 @@ import Configuration from "../pages/Configuration.svelte";
 import Fabric from "../pages/Fabric.svelte";
 import Nodes from "../pages/Nodes.svelte";
 import Problems from "../pages/Problems.svelte";
+import Start from "../pages/Start.svelte";
 import Storage from "../pages/Storage.svelte";
 import { texts } from "./texts";
 
 export interface Page {
   title: string;
   component: Component;
+  /** The header has no link to it. */
+  unlisted?: boolean;
 }
 
 export const pages: Record<string, Page> = {
@@ -20,4 +23,5 @@ export const pages: Record<string, Page> = {
   configuration: { title: texts.nav.configuration, component: Configuration },
   nodes: { title: texts.nav.nodes, component: Nodes },
   storage: { title: texts.nav.storage, component: Storage },
+  start: { title: texts.start.title, component: Start, unlisted: true },
 };

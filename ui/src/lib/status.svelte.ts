@@ -79,16 +79,16 @@ export class Row {
     return this.head.alias || this.wwid;
   }
 
-  /** The number of nodes with a flag on the LUN. */
-  get flagged(): number {
-    let count = 0;
-    for (const node in this.cells) if (this.cells[node]!.flags.length) count++;
-    return count;
+  /** The flags of the LUN, each with its number of nodes. */
+  get flags(): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const node in this.cells) for (const flag of this.cells[node]!.flags) counts.set(flag, (counts.get(flag) ?? 0) + 1);
+    return counts;
   }
 
   /** Whether the API reports nothing but usable paths for the LUN. */
   get calm(): boolean {
-    return this.head["cluster-state"] === "optimal" && !this.head.warnings.length && !this.flagged;
+    return this.head["cluster-state"] === "optimal" && !this.head.warnings.length && !this.flags.size;
   }
 }
 

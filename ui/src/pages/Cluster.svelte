@@ -16,6 +16,7 @@
   import Matrix from "./cluster/Matrix.svelte";
   import Summary from "./cluster/Summary.svelte";
   import Today from "./cluster/Today.svelte";
+  import Offer from "./start/Offer.svelte";
 
   /** Rows keep their order while the pointer is over the table, but not longer than this. */
   const HOLD_MS = 8000;
@@ -71,7 +72,7 @@
     <h1 class="hidden">{texts.cluster.title}</h1>
     <Summary chosen={cause?.id ?? null} />
     <Filters {chosen} {cause} luns={found.rows.length} nodes={found.columns.length} />
-    <Today />
+    <div class="line"><Today /><Offer /></div>
     {#if !status.known}
       <p class="empty dim" role="status">{feed.state === "lost" ? "" : texts.cluster.loading}</p>
     {:else if status.rows.size === 0}
@@ -107,6 +108,10 @@
       display: block;
       overflow: auto;
     }
+  }
+  .line {
+    display: flex;
+    justify-content: space-between;
   }
   .empty {
     padding: var(--space-3) var(--space-4);

@@ -37,6 +37,7 @@
         <a href={link(["configuration", name])} aria-current={part === name ? "page" : undefined}>{t.parts[name]}</a>
       {/each}
     </nav>
+    <a href={link(["start"])}>{texts.start.title}</a>
     <Button kind="quiet" onclick={() => current.read()}>{texts.maps.refresh}</Button>
   </header>
   {#if current.why}<Notice kind="error" title={t.unread}>{current.why}</Notice>{/if}

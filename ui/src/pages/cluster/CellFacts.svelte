@@ -16,7 +16,7 @@
 
 <dl>
   <dt>{texts.maps.state}</dt>
-  <dd><StateWord state={cell.state} /></dd>
+  <dd><StateWord state={cell.state} />{cell.flags.map((flag) => `, ${flag}`).join("")}</dd>
   {#if causes.length}
     <dt>{texts.detail.cause}</dt>
     <dd>
@@ -28,7 +28,6 @@
   <dt>{texts.detail.reason}</dt>
   <dd>{cell.reason}</dd>
   {#if cell.since !== null}<dt>{texts.detail.since}</dt><dd>{moment(cell.since)}</dd>{/if}
-  {#if cell.flags.length}<dt>{texts.detail.flags}</dt><dd>{cell.flags.join(", ")}</dd>{/if}
   <dt>{texts.detail.age}</dt>
   <dd class="number">{ago ?? texts.node.never}</dd>
 </dl>

@@ -18,7 +18,7 @@
   {:else}
     <span class="name" class:mono={!row.head.alias}><bdi>{row.name}</bdi></span>
   {/if}
-  {#if row.flagged}<b aria-label={texts.cluster.flaggedOn(row.flagged)} role="img">*</b>{/if}
+  {#if row.flags.size}<b aria-label={texts.cluster.flagsOn(row.flags)} role="img">*</b>{/if}
   {#if row.head.warnings.length}<b title={row.head.warnings.join("\n")} aria-label={texts.cluster.warningsOf(row.head.warnings.length)} role="img">!</b>{/if}
 </span>
 

@@ -47,7 +47,7 @@
   {:else if row}
     <p class="mono dim">{row.wwid}</p>
     <p class="dim">{[bytes(row.head.size), row.head.transport, row.head.array, ...row.head.storages].filter(Boolean).join(" · ")}</p>
-    {#if row.flagged}<p class="dim">{texts.cluster.flaggedOn(row.flagged)}</p>{/if}
+    {#if row.flags.size}<p class="dim">{texts.cluster.flagsOn(row.flags)}</p>{/if}
     {#each row.head.warnings as warning (warning)}<p class="warning">{warning}</p>{/each}
   {:else if many}
     <p class="dim">{texts.cluster.openGroup}</p>

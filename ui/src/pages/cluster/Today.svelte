@@ -41,6 +41,7 @@
 
 <style>
   p {
+    flex: none;
     padding: var(--space-1) var(--space-4);
   }
   /* Keeps the space of the line, so that the table does not move under the pointer. */

@@ -1,0 +1,70 @@
+<!-- The first steps of a new cluster. The page only reads, and leads to the places that change something. -->
+<script lang="ts">
+  import Commands from "../components/Commands.svelte";
+  import { alerts, resultOf } from "../lib/alerts.svelte";
+  import { link } from "../lib/route.svelte";
+  import { session } from "../lib/session.svelte";
+  import { status } from "../lib/status.svelte";
+  import { texts } from "../lib/texts";
+  import { current } from "./configuration/current.svelte";
+  import NodeFiles from "./start/NodeFiles.svelte";
+  import Step from "./start/Step.svelte";
+  import { steps } from "./start/steps.svelte";
+  import Unnamed from "./start/Unnamed.svelte";
+
+  const AGAIN_MS = 10_000;
+  const t = texts.start;
+  const may = $derived(session.may("admin"));
+
+  $effect(() => steps.follow(AGAIN_MS));
+</script>
+
+<div class="page">
+  <h1>{t.title}</h1>
+  <p>{t.about} {#if !may}{t.onlyAdmin}{/if}</p>
+  <Step name="alerts">
+    {#snippet children(isOpen)}
+      {#if isOpen}
+        <p>{t.noRoute(status.counted.length)}</p>
+        <p>{#if may}<a href={link(["problems", "alerts"])}>{t.addRoute}</a>. {/if}<Commands text={t.routeCommand(may)} /></p>
+      {:else}
+        <ul>
+          {#each alerts.overview.found?.routes ?? [] as route (route.name)}
+            <li><a href={link(["problems", "alerts"])}>{route.name}</a>: {resultOf(route)}</li>
+          {/each}
+        </ul>
+      {/if}
+    {/snippet}
+  </Step>
+  <Step name="names">
+    {#if steps.fabric.found}<Unnamed fabric={steps.fabric.found} />{/if}
+    <p><Commands text={t.names.command(may)} /></p>
+  </Step>
+  <Step name="configuration">
+    {#snippet children(isOpen)}
+      {#if isOpen}
+        <p>{t.noConfiguration}</p>
+        {#if status.known}<NodeFiles />{/if}
+        <p><Commands text={t.importCommand} /> {t.withoutFiles} <a href={link(["configuration", "luns"])}>{t.allow}</a>.</p>
+      {:else}
+        <p><a href={link(["configuration"])}>{t.configured(Object.keys(current.index?.wwids ?? {}).length)}</a></p>
+      {/if}
+    {/snippet}
+  </Step>
+  <label><input type="checkbox" checked={!steps.dismissed} onchange={(event) => steps.dismiss(!event.currentTarget.checked)} /> {t.offered}</label>
+</div>
+
+<style>
+  .page {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    gap: var(--space-2);
+    max-width: 56rem;
+    padding: var(--space-3) var(--space-4);
+  }
+  @media (max-width: 720px) {
+    .page {
+      padding: var(--space-2);
+    }
+  }
+</style>

@@ -1,0 +1,51 @@
+<!-- One line below the problems that leads to the first steps, while one is known to be open. -->
+<script lang="ts">
+  import { link } from "../../lib/route.svelte";
+  import { texts } from "../../lib/texts";
+  import { steps } from "./steps.svelte";
+
+  const AGAIN_MS = 60_000;
+  const t = texts.start;
+  const isOver = $derived(steps.dismissed || Object.values(steps.all).every(({ state }) => state === "done"));
+
+  $effect(() => (isOver ? undefined : steps.follow(AGAIN_MS)));
+
+  function dismiss() {
+    steps.dismiss(true);
+    document.getElementById("content")?.focus();
+  }
+</script>
+
+{#if !steps.dismissed && steps.open.length}
+  <div role="group" aria-label={t.title}>
+    <a href={link(["start"])}><strong>{t.title}</strong><span class="open">: {t.offer(steps.open)}</span></a>
+    <button class="link" type="button" title={t.dismissHint} onclick={dismiss}>{t.dismiss}</button>
+  </div>
+{/if}
+
+<style>
+  div {
+    display: flex;
+    gap: var(--space-4);
+    min-width: 0;
+    padding: var(--space-1) var(--space-4);
+    background: var(--accent-soft);
+  }
+  a {
+    overflow: hidden;
+    color: var(--text);
+    text-overflow: ellipsis;
+    white-space: nowrap;
+  }
+  div button {
+    color: var(--text);
+  }
+  strong {
+    font-weight: 600;
+  }
+  @media (max-width: 720px) {
+    .open {
+      display: none;
+    }
+  }
+</style>
