@@ -16,7 +16,7 @@ help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
 	@echo "make test            run lint and all tests, including those in a virtual machine"
 	@echo "make check           run the quick tests: no virtual machine, browser, etcd, package or demo"
-	@echo "make screenshots     run the tests of the web UI and save pictures in tests/ui/pictures"
+	@echo "make screenshots     run the tests of the web UI, save pictures in tests/ui/pictures, and renew docs/images"
 	@echo "make test-proofs     kill the executor at many moments and try every value, in a virtual machine"
 	@echo "make lint            check format, style, types and import rules"
 	@echo "make test-cluster    run the tests that need a cluster of virtual machines"
@@ -105,6 +105,7 @@ check: .venv/ready
 screenshots: .venv/ready
 	tools/system_deps
 	PATHFLEET_SCREENSHOTS=1 $(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup tests/ui
+	PATHFLEET_SCREENSHOTS=1 $(RUN)pytest tests/ui/readme_pictures.py
 
 fuzz: .venv/ready
 	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/test_schemathesis.py

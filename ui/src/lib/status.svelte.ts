@@ -76,7 +76,7 @@ export class Row {
   }
 
   get name(): string {
-    return this.head.alias || this.wwid;
+    return this.head.name || this.head.alias || this.wwid;
   }
 
   /** The flags of the LUN, each with its number of nodes. */
@@ -154,6 +154,11 @@ class Status {
   /** Copies of cells that are not drawn yet. Events that arrive together share one for each row. */
   readonly #fresh = new Set<Cells>();
   #expiry: ReturnType<typeof setTimeout> | undefined;
+
+  /** Return the name that an admin gave to a LUN, or else `otherwise`. */
+  nameOf(wwid: string, otherwise: string): string {
+    return this.rows.get(wwid)?.head.name ?? otherwise;
+  }
 
   causeOf(problem: Problem): Cause | undefined {
     return problem.cause === null ? undefined : this.causes.find(({ id }) => id === problem.cause);
@@ -251,6 +256,7 @@ class Status {
     const head: LunHead = {
       wwid,
       alias: null,
+      name: null,
       "cluster-state": "unknown",
       size: null,
       transport: null,

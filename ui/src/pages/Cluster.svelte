@@ -75,6 +75,8 @@
     <div class="line"><Today /><Offer /></div>
     {#if !status.known}
       <p class="empty dim" role="status">{feed.state === "lost" ? "" : texts.cluster.loading}</p>
+    {:else if route.query.has("lun") && !open}
+      <div class="empty"><Notice kind="warning">{texts.detail.noSuch(route.query.get("lun") ?? "")}</Notice></div>
     {:else if status.rows.size === 0}
       <div class="empty"><Notice>{texts.cluster.empty}</Notice></div>
     {:else if found.rows.length === 0}

@@ -12,10 +12,10 @@
   const t = texts.problems.terms;
   const nameOf = (wwid: string) => status.rows.get(wwid)?.name ?? wwid;
   const nodeLink = (node: string) => link(["nodes", node]);
-  const lunLink = (wwid: string) => link(["cluster"], { text: wwid });
+  const lunLink = (wwid: string) => link(["cluster"], { text: wwid, lun: wwid });
 
   const users = $derived([...sharing((status.causeOf(problem)?.users ?? []).map(({ node, name }) => [node, name]))]);
-  /** LUNs with the same nodes, so that each is named once. Those with an alias come first. */
+  /** LUNs with the same nodes, so that each is named once. Those with a name come first. */
   const groups = $derived.by(() => {
     const places = new Map<string, string>();
     problem.cells.forEach(({ luns }, place) => luns.forEach((wwid) => places.set(wwid, `${places.get(wwid) ?? ""} ${place}`)));

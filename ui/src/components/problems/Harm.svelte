@@ -3,11 +3,14 @@
   import { signOf, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import Glyph from "../Glyph.svelte";
+
+  let { harm }: { harm?: typeof status.harm } = $props();
+  const lines = $derived(harm ?? status.harm);
 </script>
 
-{#if status.harm.length}
+{#if lines.length}
   <div role="group" aria-label={texts.problems.harm}>
-    {#each status.harm as line, place (place)}
+    {#each lines as line, place (place)}
       <p class={line.severity}><span class="severity"><Glyph state={signOf(line)} />{line.severity}</span> <span>{line.text}</span></p>
     {/each}
   </div>

@@ -6,9 +6,13 @@
   import { clock } from "../../lib/clock.svelte";
   import { age, bytes } from "../../lib/format";
   import { link, route } from "../../lib/route.svelte";
+  import { session } from "../../lib/session.svelte";
   import { status, type Row } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import CellFacts from "./CellFacts.svelte";
+  import LunAnswer from "./LunAnswer.svelte";
+  import LunName from "./LunName.svelte";
+  import OtherNodes from "./OtherNodes.svelte";
 
   interface Props {
     row: Row;
@@ -24,6 +28,7 @@
   const facts = $derived(
     [
       [texts.detail.wwid, row.wwid],
+      [texts.detail.alias, row.head.name ? (row.head.alias ?? "") : ""],
       [texts.detail.size, bytes(row.head.size)],
       [texts.detail.transport, row.head.transport ?? ""],
       [texts.detail.array, row.head.array ?? ""],
@@ -32,7 +37,7 @@
   );
 </script>
 
-<aside aria-label={texts.detail.title}>
+<aside class:wide={!column} aria-label={column ? texts.detail.title : texts.detail.titleOfAll}>
   <header>
     <h2>{row.name}</h2>
     <Button kind="quiet" onclick={() => route.set({ lun: undefined, node: undefined })} aria-label={texts.close} title={texts.close}><span aria-hidden="true">✕</span></Button>
@@ -42,23 +47,17 @@
     <dt>{texts.detail.cluster}</dt>
     <dd><StateWord state={row.head["cluster-state"]} /></dd>
   </dl>
-  {#if Math.max(...alike) > 1}<p class="dim">{texts.cluster.alike(...alike)}</p>{/if}
+  {#if column && Math.max(...alike) > 1}<p class="dim">{texts.cluster.alike(...alike)}</p>{/if}
   {#each row.head.warnings as warning (warning)}<p class="warning">{warning}</p>{/each}
-
-  <ul class="nodes" aria-label={texts.nav.nodes}>
-    {#each status.columns.keys() as name (name)}
-      {@const here = row.cells[name]}
-      {#if here && (here.state !== "optimal" || here.flags.length || name === node)}
-        <li>
-          <a href={link(["cluster"], { ...Object.fromEntries(route.query), lun: row.wwid, node: name })} aria-current={name === node ? "true" : undefined}>{name}</a>
-          {#if here.flags.length}<span class="dim flags">{here.flags.join(", ")}</span>{/if}
-          <StateWord state={here.state} />
-        </li>
-      {/if}
-    {/each}
-  </ul>
+  <div class="acts">
+    <a href={link(["cluster"], { ...(column && Object.fromEntries([...route.query].filter(([name]) => name !== "node"))), lun: row.wwid })}>
+      {column ? texts.detail.allNodes : texts.detail.link}
+    </a>
+    {#if session.may("admin")}{#key row.wwid}<LunName {row} />{/key}{/if}
+  </div>
 
   {#if column}
+    <OtherNodes {row} {node} />
     <section>
       <h2>{node} <a href={link(["nodes", node], { map: row.wwid })}>{texts.node.open}</a></h2>
       {#if cell}
@@ -68,6 +67,8 @@
       {/if}
       {#key `${row.wwid} ${node}`}<History of={{ lun: row.wwid, node }} />{/key}
     </section>
+  {:else}
+    {#key row.wwid}<LunAnswer {row} /><History of={{ lun: row.wwid }} />{/key}
   {/if}
 </aside>
 
@@ -81,6 +82,9 @@
     background: var(--raised);
     overflow-wrap: anywhere;
   }
+  .wide {
+    width: min(480px, 50%);
+  }
   header {
     display: flex;
     justify-content: space-between;
@@ -89,7 +93,8 @@
   header h2 {
     font-size: var(--text-l);
   }
-  aside :global(dl) {
+  aside > dl,
+  section :global(dl) {
     display: grid;
     grid-template-columns: 5.2rem 1fr;
     gap: 3px var(--space-2);
@@ -102,27 +107,11 @@
     margin-top: var(--space-2);
     color: var(--degraded);
   }
-  .nodes {
-    max-height: 30vh;
-    overflow-y: auto;
-    list-style: none;
-    margin-top: var(--space-3);
-  }
-  li {
+  .acts {
     display: flex;
     justify-content: space-between;
     align-items: center;
-    gap: var(--space-2);
-    padding: 2px 0;
-    border-bottom: 1px solid var(--line);
-  }
-  .flags {
-    margin-left: auto;
-  }
-  li a[aria-current] {
-    font-weight: 600;
-    color: var(--text);
-    text-decoration: none;
+    margin-top: var(--space-2);
   }
   section {
     margin-top: var(--space-4);
@@ -132,7 +121,8 @@
     font-weight: 400;
   }
   @media (max-width: 720px) {
-    aside {
+    aside,
+    .wide {
       position: fixed;
       inset: auto 0 0;
       z-index: 10;

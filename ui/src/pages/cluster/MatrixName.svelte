@@ -16,7 +16,7 @@
     <strong class="name">{texts.cluster.luns(line.alike.length, row.head.array)}</strong>
     <span class="dim" aria-hidden="true">{line.open ? "⌄" : "›"}</span>
   {:else}
-    <span class="name" class:mono={!row.head.alias}><bdi>{row.name}</bdi></span>
+    <span class="name" class:mono={row.name === row.wwid}><bdi>{row.name}</bdi></span>
   {/if}
   {#if row.flags.size}<b aria-label={texts.cluster.flagsOn(row.flags)} role="img">*</b>{/if}
   {#if row.head.warnings.length}<b title={row.head.warnings.join("\n")} aria-label={texts.cluster.warningsOf(row.head.warnings.length)} role="img">!</b>{/if}

@@ -20,6 +20,7 @@
   const rows = $derived(current.properties.filter((row) => row["in-wwid"]));
   const now = $derived(current.lun(wwid));
   const head = $derived(status.rows.get(wwid)?.head);
+  const name = $derived(status.nameOf(wwid, now?.["alias"] ?? wwid));
   const lack = $derived(current.lack());
   let force = $state(false);
   /** The API rejected the removal: a disabled storage, which the matrix does not show, can use the LUN. */
@@ -54,7 +55,7 @@
   function remove() {
     let digest = current.index?.digest ?? "";
     write = {
-      title: t.removal(now?.["alias"] ?? wwid),
+      title: t.removal(name),
       send: (how) => del("/cluster/multipath/wwid/{wwid}", { path: { wwid }, query: { digest, force, renames: how.renames, "dry-run": how["dry-run"], "no-canary": how["no-canary"], comment: how.comment ?? undefined } }),
       made: () => digest,
       now: () => current.index?.digest ?? "",
@@ -69,7 +70,7 @@
 </script>
 
 <p><a href={link(["configuration", "luns"])}>{t.back}</a></p>
-<h2>{now?.["alias"] ?? wwid}</h2>
+<h2>{name}</h2>
 <p class="about">
   <span class="mono">{wwid}</span>
   {#if head}
@@ -85,7 +86,7 @@
   </Notice>
 {/if}
 {#if now}
-  <Properties title={t.title(now["alias"] ?? wwid)} {rows} {draft} {now} {send} more={removal} />
+  <Properties title={t.title(name)} {rows} {draft} {now} {send} more={removal} />
 {:else}
   <Notice kind="warning">{t.notAllowed}</Notice>
   {#each Object.entries(draft.changes) as [name, value] (name)}<p>{t.typed(name, value)}</p>{/each}

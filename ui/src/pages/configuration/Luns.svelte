@@ -15,7 +15,7 @@
   const text = $derived(route.query.get("text") ?? "");
   const finds = $derived(finder(text));
   const allowed = $derived(Object.entries(current.index?.wwids ?? {}));
-  const shown = $derived(allowed.filter(([wwid, of]) => finds(`${wwid} ${of["alias"] ?? ""}`)));
+  const shown = $derived(allowed.filter(([wwid, of]) => finds(`${wwid} ${of["alias"] ?? ""} ${status.nameOf(wwid, "")}`)));
   let wanted = $state.raw<{ wwid: string; alias: string } | null>(null);
 
   const own = (of: Record<string, string>) => Object.keys(of).filter((name) => name !== "alias").length;
@@ -42,7 +42,7 @@
       {#each shown as [wwid, of] (wwid)}
         {@const head = status.rows.get(wwid)?.head}
         <tr>
-          <th scope="row"><a href={link(["configuration", "luns", wwid])}>{of["alias"] ?? t.nameless}</a></th>
+          <th scope="row"><a href={link(["configuration", "luns", wwid])}>{head?.name ?? of["alias"] ?? t.nameless}</a>{#if head?.name && of["alias"]}{" "}({of["alias"]}){/if}</th>
           <td>{#if head}<StateWord state={head["cluster-state"]} />{:else}<span class="dim">{t.unseen}</span>{/if}</td>
           <td class="mono">{wwid}</td>
           <td class="number">{own(of) || ""}</td>

@@ -6,7 +6,7 @@
   import Notice from "../../components/Notice.svelte";
   import { texts } from "../../lib/texts";
 
-  let { verb, send, ondone, children }: { verb: string; send: () => Promise<unknown>; ondone: () => void; children: Snippet } = $props();
+  let { verb, send, ondone, children }: { verb: string; send: () => Promise<unknown>; ondone?: () => void; children: Snippet } = $props();
   const id = $props.id();
   let open = $state(false);
   let busy = $state(false);
@@ -18,7 +18,7 @@
     try {
       await send();
       open = false;
-      ondone();
+      ondone?.();
     } catch (error) {
       why = error instanceof Error ? error.message : String(error);
     } finally {

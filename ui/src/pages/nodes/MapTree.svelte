@@ -9,8 +9,9 @@
 
   let { node, map, open, io }: { node: string; map: Schema["MapRow"]; open: boolean; io?: Schema["LunIo"] | undefined } = $props();
 
+  const name = $derived(status.nameOf(map.wwid, map.alias ?? map.wwid));
   const about = $derived(
-    [bytes(map.size), map.transport, [map.vendor, map.product].filter(Boolean).join(" "), map.device].filter(Boolean),
+    [name !== map.alias && map.alias, bytes(map.size), map.transport, [map.vendor, map.product].filter(Boolean).join(" "), map.device].filter(Boolean),
   );
   const flags = $derived([...(map["other-lun"] ? ["other-lun"] : []), ...map.flags]);
 </script>
@@ -19,7 +20,7 @@
   <summary>
     <span class="state"><StateWord state={map.health} /></span>
     <span class="number paths">{map["paths-active"]}/{map["paths-expected"] ?? map["paths-total"]}</span>
-    <strong>{map.alias ?? map.wwid}</strong>
+    <strong>{name}</strong>
     <span class="dim about">{about.join(" · ")}</span>
     {#if flags.length}<span class="flags">{flags.join(", ")}</span>{/if}
   </summary>

@@ -5,6 +5,7 @@
   import { get } from "../../lib/api";
   import { link } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
+  import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { current } from "../configuration/current.svelte";
   import Allocate from "./Allocate.svelte";
@@ -56,7 +57,7 @@
   <header>
     <h2>{name}</h2>
     <span class="dim">{storage["type"]}{storage["vgname"] ? `, ${t.group(storage["vgname"])}` : ""}</span>
-    {#if wwid}<a href={link(["cluster"], { text: wwid })} class="mono">{wwid}</a>{:else if storage["base"]}<span class="mono">{storage["base"]}</span>{/if}
+    {#if wwid}<a href={link(["cluster"], { text: wwid })} class="mono">{status.nameOf(wwid, wwid)}</a>{:else if storage["base"]}<span class="mono">{storage["base"]}</span>{/if}
     {#if isKnown(storage)}
       <span class="acts" title={lack}>
         {#if isLvm}<Button disabled={!mayGrow || !isOn(storage, node)} onclick={() => (act = "allocate")}>{t.allocate.open}</Button>{/if}
@@ -83,7 +84,7 @@
   {/if}
 </section>
 {#if act === "allocate"}<Allocate {storage} {node} room={typeof room === "object" ? room : null} onclose={closed} />{/if}
-{#if act === "grow" && wwid}<LunWork kind="grow" {wwid} name={wwid} onclose={closed} />{/if}
+{#if act === "grow" && wwid}<LunWork kind="grow" {wwid} name={status.nameOf(wwid, wwid)} onclose={closed} />{/if}
 {#if act === "settings"}<Settings {storage} onclose={closed} />{/if}
 {#if act === "remove"}<Remove {storage} onclose={closed} />{/if}
 

@@ -4,7 +4,7 @@
   import Glyph from "../../components/Glyph.svelte";
   import { bytes } from "../../lib/format";
   import { link } from "../../lib/route.svelte";
-  import { WORST_FIRST, type State } from "../../lib/status.svelte";
+  import { status, WORST_FIRST, type State } from "../../lib/status.svelte";
   import { session } from "../../lib/session.svelte";
   import { texts } from "../../lib/texts";
   import type { Volume } from "./known.svelte";
@@ -15,6 +15,7 @@
   const roles = { grow: "operator", retire: "admin" } as const;
   let act = $state.raw<{ kind: "grow" | "retire"; volume: Volume } | null>(null);
   const wwidOf = (volume: Volume) => volume.volid.replace(/^[^:]*:/, "");
+  const nameOf = (volume: Volume) => status.nameOf(wwidOf(volume), volume.name);
 
   function closed(done: boolean) {
     act = null;
@@ -33,14 +34,14 @@
     <tbody>
       {#each volumes as volume, at (at)}
         <tr>
-          <th scope="row">{volume.name}</th>
+          <th scope="row">{nameOf(volume)}</th>
           <td><span class="health"><Glyph state={sign(volume.health)} />{volume.health ?? t.cannotTell}</span></td>
           <td class="number">{bytes(volume.size) || t.sizeUnknown}</td>
           <td>{#each volume.storages as user, place (place)}{place ? ", " : ""}<a href={link(["storage", user])}>{user}</a>{:else}<span class="dim">{t.noConsumer}</span>{/each}</td>
           <td class="mono">{volume.volid}</td>
           <td class="acts">
             {#each ["grow", "retire"] as const as kind (kind)}
-              <Button kind="quiet" disabled={!session.may(roles[kind])} aria-label={t.lun[kind].openLong(volume.name)} onclick={() => (act = { kind, volume })}>{t.lun[kind].open}</Button>
+              <Button kind="quiet" disabled={!session.may(roles[kind])} aria-label={t.lun[kind].openLong(nameOf(volume))} onclick={() => (act = { kind, volume })}>{t.lun[kind].open}</Button>
             {/each}
           </td>
         </tr>
@@ -50,7 +51,7 @@
     </tbody>
   </table>
 </div>
-{#if act}<LunWork kind={act.kind} wwid={wwidOf(act.volume)} name={act.volume.name} onclose={closed} />{/if}
+{#if act}<LunWork kind={act.kind} wwid={wwidOf(act.volume)} name={nameOf(act.volume)} onclose={closed} />{/if}
 
 <style>
   .scroll {

@@ -1,0 +1,84 @@
+"""The panel of one LUN on all nodes, and the name of a LUN."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import AsyncIterator
+from typing import Any
+
+import pytest
+from playwright.async_api import Page, Route, expect
+
+from pathfleet.cluster.access import Role
+from tests.api.site import Site, site
+from tests.core.fabric.san import Fault, San, stored, topology
+from tests.fakes import MemoryStore
+from tests.ui.conftest import accessible_in_both_themes, picture, signed_in
+
+
+@pytest.fixture
+async def here() -> AsyncIterator[Site]:
+    """A cluster in which one of two switches is down."""
+    async with site(name="pve1", memory=await stored(Fault("break", "switch-a"))) as served:
+        yield served
+
+
+async def shared_lun(here: Site) -> str:
+    """Return the WWID of a LUN that all nodes have."""
+    status: Any = await here.data("/cluster/multipath/status")
+    return str(max(status["luns"], key=lambda lun: len(lun["nodes"]))["wwid"])
+
+
+async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, page: Page) -> None:
+    wwid = await shared_lun(here)
+    answer: Any = await here.data(f"/cluster/multipath/lun?name={wwid}")
+    await signed_in(page, here, f"#/cluster?lun={wwid}")
+    panel = page.get_by_role("complementary", name="LUN on all nodes")
+    problems = panel.get_by_role("list", name="Problems of this LUN").get_by_role("listitem")
+    await expect(problems).to_contain_text([answer["problems"][0]["short-id"] + " Switch 1 of fabric A is down"])
+    assert len(answer["nodes"]) == 4
+    for node in answer["nodes"]:
+        rows = panel.get_by_role("table", name=f"Paths on {node['node']}").locator("tbody tr")
+        await expect(rows).to_contain_text([path["state"] for path in node["paths"]])
+        await expect(rows).to_contain_text([path["target"][-6:] for path in node["paths"]])
+        await expect(rows.filter(has_text="down").filter(has_text="A/1")).to_have_count(2)
+    await expect(panel.get_by_role("group", name="pve1")).to_contain_text("In use by unknown")
+    await expect(panel.get_by_role("button", name="Set name")).to_have_count(0)
+    await picture(page, "lun")
+    await accessible_in_both_themes(page)
+
+    async with MemoryStore("pve3", here.memory) as store:
+        for key, value in San(topology("demo")).values("pve3", int(time.time()) - 3600).items():
+            await store.put(key, value)
+    await expect(panel.get_by_role("group", name="pve3")).not_to_contain_text("2/4")
+    await expect(panel.get_by_role("group", name="pve3").get_by_role("cell", name="usable")).to_have_count(0)
+
+    async def refuse(route: Route) -> None:
+        await route.fulfill(status=503, json={"message": "no view"})
+
+    await panel.get_by_role("link", name="pve2", exact=True).press("Enter")
+    await page.route("**/multipath/lun?*", refuse)
+    await page.get_by_role("link", name="Show on all nodes").press("Enter")
+    await expect(panel.get_by_role("alert")).to_contain_text("no view")
+    await expect(panel.get_by_text("None of this LUN")).to_have_count(0)
+    await page.goto(f"{here.url}/#/cluster?lun=36gone")
+    await expect(page.get_by_text("The LUN 36gone of this link is not known.")).to_be_visible()
+
+
+async def test_a_name_appears_in_the_matrix_and_changes_no_configuration(here: Site, page: Page) -> None:
+    wwid, before = await shared_lun(here), await here.data("/cluster/multipath")
+    await page.set_viewport_size({"width": 390, "height": 800})
+    await signed_in(page, here, f"#/cluster?lun={wwid}", token=here.tokens[Role.ADMIN])
+    panel = page.get_by_role("complementary")
+    await panel.get_by_role("button", name="Set name…").click()
+    await page.get_by_label("Name", exact=True).fill("ledger")
+    await page.keyboard.press("Enter")
+    await expect(panel.get_by_role("heading", name="ledger")).to_be_visible()
+    await expect(panel.get_by_role("table", name="Paths on pve1")).to_be_visible()
+    await picture(page, "phone-lun")
+    assert await panel.evaluate("panel => panel.scrollWidth <= panel.clientWidth")
+    assert await here.data("/cluster/multipath") == before
+    await page.goto(f"{here.url}/#/cluster?text=ledger")
+    await expect(page.locator("tbody .name")).to_have_text(["ledger"])
+    await page.goto(f"{here.url}/#/configuration")
+    await expect(page.get_by_role("button", name="Allow ledger")).to_be_visible()
