@@ -42,7 +42,7 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
         await expect(rows).to_contain_text([path["state"] for path in node["paths"]])
         await expect(rows).to_contain_text([path["target"][-6:] for path in node["paths"]])
         await expect(rows.filter(has_text="down").filter(has_text="A/1")).to_have_count(2)
-    await expect(panel.get_by_role("group", name="pve1")).to_contain_text("In use by unknown")
+    await expect(panel.get_by_role("group", name="pve1")).to_contain_text("In use by no guest")
     await expect(panel.get_by_role("button", name="Set name")).to_have_count(0)
     await picture(page, "lun")
     await accessible_in_both_themes(page)
@@ -50,7 +50,7 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
     async with MemoryStore("pve3", here.memory) as store:
         for key, value in San(topology("demo")).values("pve3", int(time.time()) - 3600).items():
             await store.put(key, value)
-    await expect(panel.get_by_role("group", name="pve3")).not_to_contain_text("2/4")
+    await expect(panel.get_by_role("group", name="pve3")).to_contain_text("In use by unknown")
     await expect(panel.get_by_role("group", name="pve3").get_by_role("cell", name="usable")).to_have_count(0)
 
     async def refuse(route: Route) -> None:

@@ -425,7 +425,7 @@ export const texts = {
     otherProblems: "The cluster has other problems",
     unexamined: (what: string, nodes: string, why: string) => `Not examined: ${what}${nodes && ` on ${nodes}`}: ${why}`,
     moreNodes: (count: number) => counted(count, "more node"),
-    users: (names: readonly string[], isKnown: boolean) => (names.length ? some(names) + (isKnown ? "" : "; maybe others") : isKnown ? "nothing" : "unknown"),
+    users: (names: readonly string[], isKnown: boolean) => (names.length ? some(names) + (isKnown ? "" : "; maybe others") : isKnown ? "no guest, mount or volume group" : "unknown"),
     userKinds: { "volume-group": "volume group ", "zfs-pool": "ZFS pool ", "stopped-guest": "stopped " } as Record<string, string>,
     pathsOn: (node: string) => `Paths on ${node}`,
     pathHeads: ["Path", "Host port", "Through", "Target port", "Controller"],

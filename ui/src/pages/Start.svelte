@@ -26,7 +26,7 @@
     {#snippet children(isOpen)}
       {#if isOpen}
         <p>{t.noRoute(status.counted.length)}</p>
-        <p>{#if may}<a href={link(["problems", "alerts"])}>{t.addRoute}</a>. {/if}<Commands text={t.routeCommand(may)} /></p>
+        <p>{#if may}<a href={link(["problems", "alerts"])}>{t.addRoute}</a>{". "}{/if}<Commands text={t.routeCommand(may)} /></p>
       {:else}
         <ul>
           {#each alerts.overview.found?.routes ?? [] as route (route.name)}
