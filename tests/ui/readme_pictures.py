@@ -1,4 +1,4 @@
-"""The pictures of the README, from a real demo. Only `make screenshots` runs this, because it writes to docs/images."""
+"""The pictures of the README, from a real demo. Only `make screenshots` runs this, because it writes docs/images."""
 
 from __future__ import annotations
 
