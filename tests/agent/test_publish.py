@@ -446,3 +446,19 @@ async def test_a_large_cluster_gets_fewer_steps_of_a_failure_and_its_last_one(
     for count in (0, 1):
         await bench.publish(spread(count), after=0.1)
     assert told(b"degraded") == [0, 1]
+
+
+async def test_a_slow_store_does_not_look_like_an_agent_that_hangs(monkeypatch):
+    store, clock, signs = MemoryStore(), Clock(), []
+    put = store.put
+
+    async def slowly(key, value):
+        clock.now += 5
+        await put(key, value)
+
+    monkeypatch.setattr(store, "put", slowly)
+    async with store:
+        began = clock.now
+        assert await Publisher(store, clock=clock, on_delay=lambda: signs.append(clock.now)).publish(many(2000), INFO)
+    assert clock.now - began > 15
+    assert max(later - earlier for earlier, later in zip([began, *signs], [*signs, clock.now], strict=True)) == 5

@@ -187,6 +187,19 @@ class TestMembersOfEtcd:
                 revision = await a.swap("multipath.cfg", b"x", None)
                 assert await a.read("multipath.cfg") == File(b"x", revision or "")
 
+    async def test_after_all_were_late_one_gets_the_whole_deadline_and_then_the_next(
+        self, one: EtcdServers, prefix: str
+    ) -> None:
+        async with slow(one, 1.3) as first, slow(one, 3600) as second, slow(one, 1.3) as third:
+            a = EtcdStore(Address((first, second, third), prefix), node="a", deadline_seconds=3)
+            with pytest.raises(StoreUnavailable, match="no answer in time"):
+                await a.__aenter__()
+            async with a:
+                a._gateway._first = 1
+                with pytest.raises(StoreUnavailable, match="no answer in time"):
+                    await a.read("multipath.cfg")
+                assert await a.read("multipath.cfg") is None
+
     async def test_without_quorum_writes_fail_and_other_nodes_are_unknown(
         self, three: EtcdServers, prefix: str
     ) -> None:

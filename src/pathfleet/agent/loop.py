@@ -103,7 +103,11 @@ class Agent:
         self._start = int(time.time())
         boot_id, is_new = collector.boot
         self._publisher = Publisher(
-            store, booted=Boot(boot_id, self._start, is_new), failures=collector.failures, is_large=is_large
+            store,
+            booted=Boot(boot_id, self._start, is_new),
+            failures=collector.failures,
+            is_large=is_large,
+            on_delay=notifier.watchdog,
         )
         self._wake = asyncio.Event()
         self._looking = asyncio.Lock()

@@ -29,13 +29,15 @@ __all__ = ["Publisher", "contents"]
 log = logging.getLogger(__name__)
 
 _LEAVE_SECONDS = 2.0
+_LONG_SECONDS = 0.5
 
 
 class Publisher:
     """Writes this node's values. Logs each new error of the store once and tries again.
 
     The report is under `multipath`, or under `pathfleet-report` as soon as Proxmox VE uses `multipath` itself.
-    While the cluster `is_large`, steps of a spreading failure are left out.
+    While the cluster `is_large`, steps of a spreading failure are left out. `on_delay` is called after each value
+    that took long, because all values together can take longer than systemd's watchdog waits.
     """
 
     def __init__(
@@ -47,10 +49,12 @@ class Publisher:
         booted: Boot | None = None,
         failures: Failures | None = None,
         is_large: Callable[[], bool] = lambda: False,
+        on_delay: Callable[[], None] = lambda: None,
     ) -> None:
         #: Whether the last snapshot waits, so that `publish` must be called again soon.
         self.is_behind = False
         self._is_large = is_large
+        self._on_delay = on_delay
         self._pacing = Pacing()
         self._clock = clock
         self._boot = booted and boot.encode(booted)
@@ -108,8 +112,11 @@ class Publisher:
         for key, content in {**wanted, **dict.fromkeys(sorted(leftovers))}.items():
             # the first value refers to its chunks, so it is written only after all of them
             waits = any(key in leftovers or report.is_chunk(each, key) for each in unwritten)
+            began = self._clock()
             if waits or not await self._values.write(key, content):
                 unwritten.append(key)
+            if self._clock() - began > _LONG_SECONDS:
+                self._on_delay()
         return not (unwritten or self.is_behind)
 
     def _take(self, snapshot: Snapshot) -> None:

@@ -42,6 +42,9 @@ T = TypeVar("T")
 _SHARE: Final = 0.4
 #: The limit of that attempt.
 _ATTEMPT_SECONDS: Final = 5.0
+#: After several endpoints were too slow for a request, first attempts have that limit for this time. Each canceled
+#: attempt loses its connection, and the new TLS handshakes would keep a busy etcd busy.
+_SLOW_SECONDS: Final = 120.0
 #: Several times the reports of 200 nodes with 1,000 LUNs. Every client of etcd can write more.
 _ANSWER_BYTES: Final = 128 * 1024 * 1024
 _METRICS_BYTES: Final = 8 * 1024 * 1024
@@ -51,7 +54,7 @@ _TOO_MUCH: Final = (
     "find the keys that pathfleet did not write with `etcdctl get --prefix --keys-only`, and remove them"
 )
 #: An unused connection outlasts the pauses between regular requests, which then need no TLS handshake.
-_LIMITS: Final = httpx2.Limits(max_connections=None, keepalive_expiry=20)
+_LIMITS: Final = httpx2.Limits(max_connections=None, keepalive_expiry=45)
 #: Pauses between rounds through the endpoints. Together they are longer than an election with etcd's defaults.
 _PAUSES_SECONDS: Final = (0.1, 0.2, 0.4, 0.8)
 
@@ -103,6 +106,7 @@ class Gateway:
         self._token: str | None = None
         self._first = 0
         self._last_seconds = 0.0
+        self._slow_until = 0.0
         self._stalls = Stalls()
 
     @property
@@ -140,8 +144,10 @@ class Gateway:
 
         started, content = now(), msgspec.json.encode(body)
         endpoints = self._in_turn() if only is None else (only,)
-        share = min((until - started) * _SHARE, _ATTEMPT_SECONDS) if len(endpoints) > 1 else until - started
+        part = 1 if started < self._slow_until else _SHARE
+        share = min((until - started) * part, _ATTEMPT_SECONDS) if len(endpoints) > 1 else until - started
         troubles: dict[str, Trouble] = {}
+        late: set[str] = set()
         certain = True
         with self._telling(troubles, until):
             for turn in itertools.count(1):
@@ -158,6 +164,7 @@ class Gateway:
                         return Answer(found, certain)
                     except TimeoutError:
                         certain = False
+                        late.add(endpoint)
                         # a last attempt that had little time must not hide why the earlier ones failed
                         if endpoint not in troubles or now() - began >= share / 2:
                             troubles[endpoint] = Trouble("no answer in time")
@@ -170,6 +177,10 @@ class Gateway:
                 if now() + pause >= until or all(trouble.rounds <= turn for trouble in troubles.values()):
                     break
                 await asyncio.sleep(pause)
+        if len(late) > 1:
+            self._slow_until = loop.time() + _SLOW_SECONDS
+        elif late and only is None and self._in_turn() == endpoints:  # it may hang, and has used up the deadline
+            self._first = (self._address.endpoints.index(late.pop()) + 1) % len(endpoints)
         raise unavailable(self._address, troubles, now() - started, certain=certain or _only_reads(path, body))
 
     async def metrics(self, endpoint: str) -> str:
