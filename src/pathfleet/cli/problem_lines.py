@@ -49,7 +49,7 @@ def problem_lines(
         key: [] for key in product((*SEVERITIES, "advice"), (True, False))
     }
     for problem in sorted(found, key=lambda each: each.mute is not None):
-        name = "advice" if problem.advice else "info" if problem.mute else problem.severity
+        name: str = "advice" if problem.advice else "info" if problem.mute else problem.severity
         sections[name, name in stated and harms(problem)].append(problem)
     lines = {key: folded(of) if folds else of for key, of in sections.items()}
     shown = {key: _some(of) if rest else of for key, of in lines.items()}
