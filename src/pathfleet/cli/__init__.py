@@ -11,6 +11,7 @@ from __future__ import annotations
 import atexit
 import gc
 import os
+import shlex
 import sys
 from collections.abc import Sequence
 from importlib import import_module
@@ -114,7 +115,7 @@ class _Commands(click.Group):
         group = " ".join(args)
         if group in _STATES and sys.stdout and sys.stdout.isatty():
             args = [*args, _STATES[group]]
-            hint = f"more commands: `pathfleet {group} --help`"
+            hint = f"more commands: `pathfleet {shlex.join(args[:-1])} --help`"
             ctx.call_on_close(lambda: click.secho(hint, dim=True, err=True))
         ctx.ensure_object(_Called).words = tuple(args)
         return super().resolve_command(ctx, args)
