@@ -18,6 +18,7 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import Busy, Conflict, LockBusy, NotFound, Refused, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import FILE_LIMIT, VALUE_LIMIT, Change, Store
+from pathfleet.store.large import LargeStore, extras, values_with
 from tests.patience import BUSY_SECONDS, until
 from tests.store.conftest import Opener
 from tests.store.engines import Cluster
@@ -107,6 +108,35 @@ class TestNodeValues:
         ):
             with pytest.raises(StoreError, match="read-only"):
                 await write
+
+
+class TestExtras:
+    async def test_values_are_read_by_node_and_key(self, a: Store, b: Store, reader: Store) -> None:
+        await a.put("multipath", b"1")
+        await a.put("multipath.1", b"2")
+        await b.put("multipath.1", b"3")
+        read = extras(reader).values_of
+        assert await read(["b", "nobody"]) == {"b": {"multipath.1": b"3"}, "nobody": {}}
+        assert await read(["a", "b", "nobody"], "multipath") == {"a": {"multipath": b"1"}, "b": {}, "nobody": {}}
+        assert await values_with(reader, "multipath.1") == {"a": b"2", "b": b"3"}
+
+    async def test_changes_of_files_arrive(self, a: Store) -> None:
+        changes = extras(a).file_changes()
+        assert await anext(changes) == Change()
+        assert await a.read("multipath.cfg") is None
+        await a.swap("multipath.cfg", b"x", None)
+        await until(lambda: anext(changes), lambda change: "multipath.cfg" in change.files)
+
+    async def test_a_small_store_that_works_has_nothing_to_tell(self, a: Store) -> None:
+        await a.alive()
+        found = extras(a)
+        await found.verify()
+        assert (await found.seats(), await found.refusal()) == ((), None)
+        assert (await found.is_online("a"), await found.is_online("nobody")) == (True, False)
+
+    def test_a_large_store_needs_only_methods_of_its_first_release(self) -> None:
+        released = {"changed_values", "file_changes", "is_online", "remove_seats", "seats", "sit", "values_of"}
+        assert LargeStore.__abstractmethods__ <= released
 
 
 class TestMembers:

@@ -27,7 +27,7 @@ from pathfleet.core.paths.listing import Answer
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.summary import summary_of
 from pathfleet.errors import CannotTell, Refused, StoreUnavailable
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import extras
 
 #: Less than a command waits, so that it soon turns to the store itself.
 _PROBE_SECONDS: Final = 2.0
@@ -92,7 +92,7 @@ async def vouch(service: Service, own: str, asked: str, *, needs_store: bool) ->
         async with asyncio.timeout(_PROBE_SECONDS):
             if service.relay and service.relay.holders.is_large:  # the members of 1,000 nodes are a large reply
                 await service.store.read(_PROBED)
-                refusal = await service.store.refusal() if isinstance(service.store, LargeStore) else None
+                refusal = await extras(service.store).refusal()
             elif (members := await service.store.members()).quorate:
                 refusal = members.refusal
             else:

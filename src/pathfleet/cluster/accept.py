@@ -27,7 +27,7 @@ from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.errors import BadRequest, NotFound, PathfleetError
 from pathfleet.store import Store
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import extras
 
 log = logging.getLogger(__name__)
 
@@ -224,7 +224,7 @@ async def _review(
     if not accepted:
         return {}
     needs_voters = any(each.code in ("too-many-voters", "two-voters") for each in accepted)
-    voters = await store.voters() if needs_voters and isinstance(store, LargeStore) else None
+    voters = await extras(store).voters() if needs_voters else None
     examined = replace(live.view.examined(time.time()), noticed=live.view.noticed, voters=voters)
     now, absent, over = time.monotonic(), dict[Mute, tuple[float, Places]](), dict[Mute, Places]()
     for mute in accepted:

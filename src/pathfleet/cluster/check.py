@@ -22,8 +22,7 @@ from pathfleet.store import Store
 from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.etcd_admin import Admin
 from pathfleet.store.etcd_tls import certificate_end
-from pathfleet.store.large import LargeStore
-from pathfleet.store.sqlite import SQLiteStore
+from pathfleet.store.large import extras
 
 #: The temporary file and lock of the test.
 SCRATCH = f"check-{socket.gethostname().partition('.')[0].lower()[:32]}-{os.getpid()}"
@@ -52,9 +51,8 @@ async def check(store: Store) -> list[Step]:
     if opened.outcome != "ok":
         return [opened, *(Step(name, "skipped", "the store is not open") for name in tests)]
     found = [opened, *[await _tested(name, test, store) for name, test in tests.items()]]
-    if isinstance(store, EtcdStore) and all(step.outcome == "ok" for step in found):
-        found += await _compaction(store)
     if isinstance(store, EtcdStore):
+        found += await _compaction(store) if all(step.outcome == "ok" for step in found) else []
         found += await _servers(store)
         if soon := expiry(certificate_end(store.address), int(time.time())):
             found.append(Step("certificate", "warning", f"{store.address.cert} {soon}; {RENEW}"))
@@ -137,14 +135,13 @@ async def _members(store: Store) -> str:
             " `pathfleet store check --write` to find out why the store rejects heartbeats"
         )
     others = [f"; {word}: {', '.join(by_state[state])}" for state, word in _NOT_ONLINE.items() if by_state[state]]
-    if isinstance(store, LargeStore) and (seats := await store.seats()):
+    if seats := await extras(store).seats():
         others.append(f"; holders of the view: {', '.join(seat.node for seat in seats if seat.is_held) or 'none'}")
     return f"{len(by_state[True])} of {len(members.nodes)} nodes are online{''.join(others)}"
 
 
 async def _read(store: Store) -> str:
-    if isinstance(store, SQLiteStore):
-        await store.verify()
+    await extras(store).verify()
     values = await store.all_values()
     size = sum(len(value) for of_node in values.values() for value in of_node.values())
     return f"{sum(map(len, values.values()))} values of {len(values)} nodes, {size} bytes; {await _files(store)}"

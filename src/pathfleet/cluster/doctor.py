@@ -32,7 +32,7 @@ from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire import REFRESH
 from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.store import Store, change_file
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import extras
 
 log = logging.getLogger(__name__)
 
@@ -139,7 +139,7 @@ async def _stored(
         return replace(examined, store_trouble=trouble), []
     unread = [Unexamined("mutes", invalid)] if (invalid := view.files.mutes_trouble) else []
     try:
-        voters = await store.voters() if isinstance(store, LargeStore) else None
+        voters = await extras(store).voters()
         return replace(examined, voters=voters, damaged=tuple(await store_files.damaged(store))), unread
     except StoreError as error:
         return examined, [*unread, Unexamined("the files of the store", str(error))]

@@ -27,7 +27,7 @@ from pathfleet.core.report import proxmox
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Store
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import extras
 from pathfleet.system.multipathd import Multipathd
 
 
@@ -93,7 +93,7 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
     current, known = await config.read(store), await rollout_state.read(store)
     members = (await store.members()).nodes
     values: Mapping[str, Mapping[str, bytes]] = await (
-        store.values_of(members, applied.KEY) if isinstance(store, LargeStore) else store.all_values()
+        store.all_values() if store.is_proxmox else extras(store).values_of(members, applied.KEY)
     )
     members, values = await forgotten.current(store, members, values)
     now, digest = int(time.time()), current.wanted_digest

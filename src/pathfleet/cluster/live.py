@@ -27,7 +27,7 @@ from pathfleet.core.view import Source, Status, Values, View
 from pathfleet.errors import StoreError
 from pathfleet.store import Change, Members, Store
 from pathfleet.store.guest_files import GuestStore
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import extras
 
 #: The delay until a node counts as offline grows by up to this time. A query costs 3 ms with etcd.
 _MEMBERS_SECONDS = 5.0
@@ -216,15 +216,10 @@ class Live:
                 return await self._read_all()
             if not change.files.isdisjoint(FILES):
                 await self._read_files()
-            values = await self._values_of(sorted(change.nodes))
+            values = await extras(self._store).values_of(sorted(change.nodes))
             if not all(map(self.view.online.get, change.nodes)):  # one may have come online
                 self._join(await self._members())
             return self._take(values)
-
-    async def _values_of(self, nodes: list[str]) -> Values:
-        if isinstance(self._store, LargeStore):
-            return await self._store.values_of(nodes)
-        return {node: await self._store.values(node) for node in nodes}
 
     async def _read_all(self) -> list[str]:
         members, values = await self._members(), await self._store.all_values()
@@ -243,7 +238,7 @@ class Live:
     async def _read_again(self, nodes: list[str]) -> None:
         await asyncio.sleep(_WRITTEN_SECONDS)
         async with self._reading:
-            self._take(await self._values_of(nodes), whole=True)
+            self._take(await extras(self._store).values_of(nodes), whole=True)
             self.ready = True
 
     async def _follow_members(self) -> None:

@@ -15,7 +15,7 @@ from pathfleet.core.config.rollout import Roll
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
 from pathfleet.store import Member, Members, Store, change_file, checked_content
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import extras
 
 
 class Cluster(Struct, frozen=True):
@@ -56,14 +56,13 @@ async def look(store: Store, *, all_nodes: bool = True) -> Cluster:
     files = [await store.read(name) for name in (configuration.FILE, configuration.OVERRIDES_FILE, renames.FILE)]
     content, overrides, confirmed = [file.content if file else b"" for file in files]
     known = await read(store)
-    is_large = False
-    if isinstance(store, LargeStore) and await store.seats():
+    if is_large := bool(await extras(store).seats()):
         few = filter(None, (store.node, known.first if known else None))
         if all_nodes:
             members = await store.members()
         else:  # these reads fail without quorum
-            members = Members({node: Member(await store.is_online(node)) for node in few})
-        is_large, values = True, await store.values_of({*members.nodes, store.node or ""}, applied.KEY)
+            members = Members({node: Member(await extras(store).is_online(node)) for node in few})
+        values = await extras(store).values_of({*members.nodes, store.node or ""}, applied.KEY)
     else:
         members, values = await store.members(), await store.all_values()
     return Cluster(members, any(files[:2]), content, overrides, known, values, renames.decode(confirmed), is_large)

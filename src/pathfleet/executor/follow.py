@@ -24,7 +24,7 @@ from pathfleet.core.config.rollout import Go, Stopped, Turn, turn
 from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.executor.apply import Applier, Outcome
 from pathfleet.store import Change, Store
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import extras
 from pathfleet.system.disk import DiskTrouble
 from pathfleet.system.mode import Mode
 from pathfleet.system.notify import Notifier
@@ -113,8 +113,7 @@ class Follower:
             tasks.create_task(self._cycles())
 
     async def _listen(self, is_large: bool) -> None:
-        store = self._store
-        async for change in store.file_changes() if is_large and isinstance(store, LargeStore) else store.changes():
+        async for change in extras(self._store).file_changes() if is_large else self._store.changes():
             if change == Change() or change.files & _FILES or ((self._waiting or self._is_removed) and change.nodes):
                 self._wake.set()
 

@@ -1,9 +1,10 @@
-"""What an engine needs beyond `Store` for a cluster in which most nodes read only a few keys. etcd has it."""
+"""What an engine can offer beyond `Store`. `extras` gives it for every store, and `LargeStore` has seats."""
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Iterable
+from typing import cast
 
 from msgspec import Struct
 
@@ -18,39 +19,67 @@ class Seat(Struct, frozen=True):
     is_held: bool
 
 
-class LargeStore(Store, ABC):
-    """Reads and changes that the engine filters, and seats. Methods raise StoreError."""
+class Extras:
+    """Reads and changes that an engine can filter, and its checks. It overrides these defaults, or does not inherit.
 
-    @abstractmethod
+    Methods raise StoreError.
+    """
+
+    @property
+    def _plain(self) -> Store:
+        return cast("Store", self)
+
     async def values_of(self, nodes: Iterable[str], key: str | None = None) -> dict[str, dict[str, bytes]]:
         """Return the values of these nodes, or only those with `key`. Each node is read at one moment."""
+        if key is None:
+            return {node: await self._plain.values(node) for node in nodes}
+        found = await self._plain.all_values()
+        return {node: {key: found[node][key]} if key in found.get(node, ()) else {} for node in nodes}
 
-    @abstractmethod
     async def is_online(self, node: str) -> bool:
         """Return whether one node is online."""
+        return any(member.online for name, member in (await self._plain.members()).nodes.items() if name == node)
 
-    @abstractmethod
+    def file_changes(self) -> AsyncIterator[Change]:
+        """Yield the changes of files, as `Store.changes` does. It can yield other changes too."""
+        return self._plain.changes()
+
+    async def refusal(self) -> str | None:
+        """Return the `refusal` of `members` alone."""
+        return (await self._plain.members()).refusal
+
     async def voters(self) -> int | None:
         """Return the number of servers that vote on each write, None if unknown."""
+        return None
 
-    @abstractmethod
-    def file_changes(self) -> AsyncIterator[Change]:
-        """Yield the changes of files, as `Store.changes` does."""
+    async def verify(self) -> None:
+        """Raise StoreError if the engine finds its own data damaged or unprotected."""
+
+    async def seats(self) -> tuple[Seat, ...]:
+        """Return the seats in the order in which they were taken."""
+        return ()
+
+
+class _Defaults(Extras):
+    def __init__(self, store: Store) -> None:
+        self._store = store
+
+    @property
+    def _plain(self) -> Store:
+        return self._store
+
+
+def extras(store: Store) -> Extras:
+    """Return the extras of a store, which are the defaults if it implements only `Store`."""
+    return store if isinstance(store, Extras) else _Defaults(store)
+
+
+class LargeStore(Extras, Store, ABC):
+    """A store for a cluster in which only the nodes with a seat read all values."""
 
     @abstractmethod
     def changed_values(self) -> AsyncIterator[tuple[Change, dict[str, dict[str, bytes]]]]:
-        """Yield what `Store.changes` does, with all values of the changed nodes, or of all nodes.
-
-        A value is transferred only once.
-        """
-
-    @abstractmethod
-    async def refusal(self) -> str | None:
-        """Return the `refusal` of `members` alone."""
-
-    @abstractmethod
-    async def seats(self) -> tuple[Seat, ...]:
-        """Return the seats in the order in which they were taken."""
+        """Yield what `Store.changes` does, with all values of the changed nodes, or of all nodes, each only once."""
 
     @abstractmethod
     async def sit(self, number: int, seconds: float) -> bool:
@@ -63,8 +92,5 @@ class LargeStore(Store, ABC):
 
 async def values_with(store: Store, key: str) -> dict[str, bytes]:
     """Return one value of every node that has it. Raises StoreError."""
-    if isinstance(store, LargeStore):
-        found = await store.values_of((await store.members()).nodes, key)
-    else:
-        found = await store.all_values()
+    found = await extras(store).values_of((await store.members()).nodes, key)
     return {node: values[key] for node, values in found.items() if key in values}

@@ -29,6 +29,7 @@ from pathfleet.store import (
     within_lease,
 )
 from pathfleet.store.file_events import FileWatch, touch
+from pathfleet.store.large import Extras
 from pathfleet.store.sqlite_file import SQLiteFile
 from pathfleet.store.worker import Worker
 
@@ -53,7 +54,7 @@ class _Mark(NamedTuple):
     revision: int
 
 
-class SQLiteStore:
+class SQLiteStore(Extras):
     """The store in the file at `path`, used by `node`, or read-only if `node` is None.
 
     `online_seconds`: validity of one `alive`. `lease_seconds`: lifetime of a lock. `deadline_seconds`: limit of each
