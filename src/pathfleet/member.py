@@ -34,9 +34,9 @@ from pathfleet.cluster.etcd_upkeep import Upkeep
 from pathfleet.cluster.fabric_notes import keep_ids
 from pathfleet.cluster.forgotten import end_with_returns
 from pathfleet.cluster.holders import Holders
-from pathfleet.cluster.live import Live
+from pathfleet.cluster.live import Live, NoView
 from pathfleet.cluster.maintenance import end_expired
-from pathfleet.cluster.scaled_live import NoView, ScaledLive
+from pathfleet.cluster.scaled_live import ScaledLive
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected

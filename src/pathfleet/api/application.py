@@ -24,7 +24,7 @@ from pathfleet.api.relay import NotHolder, Relay
 from pathfleet.api.service import Service
 from pathfleet.cluster.access import USER, Principal
 from pathfleet.cluster.author import name_of_user, written_by
-from pathfleet.cluster.scaled_live import NoView
+from pathfleet.cluster.live import NoView
 from pathfleet.errors import Forbidden, NotAllowed, NotFound
 
 log = logging.getLogger(__name__)

@@ -24,7 +24,7 @@ from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Lun
 from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Source, Status, Values, View
-from pathfleet.errors import StoreError
+from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Change, Members, Store
 from pathfleet.store.guest_files import GuestStore
 from pathfleet.store.large import extras
@@ -37,6 +37,10 @@ _DAMAGE_SECONDS = 5.0
 _UNREAD = "the store has not been read yet, so the state of all nodes is unknown"
 #: A report that was read while its node wrote it is complete after this time.
 _WRITTEN_SECONDS = 0.2
+
+
+class NoView(PathfleetError, code="no-view", status=503):
+    """This node does not hold the view of the cluster."""
 
 
 class Live:
@@ -59,7 +63,9 @@ class Live:
         node: str | None = None,
     ) -> None:
         self.journal = Journal()
-        self.view = View(node or store.node)
+        self._view, self._has_view = View(node or store.node), True
+        #: The files that were read, until the view has them.
+        self._files: Mapping[str, bytes] | None = None
         self.name: str | None = None
         self.ready = False
         self.trouble: str | None = None
@@ -81,6 +87,17 @@ class Live:
         self._reading = asyncio.Lock()
 
     @property
+    def view(self) -> View:
+        """The current view. Raises NoView on a node that follows only the files."""
+        if not self._has_view:
+            raise NoView(f"node {self._store.node} does not hold the view of the cluster; try again")
+        return self._view
+
+    @view.setter
+    def view(self, view: View) -> None:
+        self._view = view
+
+    @property
     def fabric(self) -> Fabric:
         """The SAN."""
         return self.view.fabric
@@ -88,12 +105,12 @@ class Live:
     @property
     def files(self) -> ClusterFiles:
         """The files of the cluster."""
-        return self.view.files
+        return self._view.files
 
     @property
     def notes(self) -> Notes:
         """The stored notes about the SAN."""
-        return self.fabric.stored_notes
+        return self._view.fabric.stored_notes
 
     @property
     def columns(self) -> Mapping[str, Column]:
@@ -104,7 +121,7 @@ class Live:
     @property
     def expectations(self) -> Expectations:
         """Which LUNs are expected on which nodes."""
-        return self.view.matrix.expectations
+        return self._view.matrix.expectations
 
     @property
     def outage(self) -> str | None:
@@ -151,7 +168,7 @@ class Live:
 
     async def read(self) -> None:
         """Read everything once. Raises StoreError."""
-        if torn := await self._read(Change()):
+        if torn := await self._gather(Change()):
             await self._read_again(torn)
         with suppress(StoreError):  # on Proxmox VE, only root reads private files
             await self._find_damage()
@@ -183,8 +200,8 @@ class Live:
     async def refresh(self) -> None:
         """Read files and members now, because news of a change may still be on its way. Raises StoreError."""
         async with self._reading:
-            await self._read_files()
-            self._join(await self._members())
+            members, self._files = await self._members(), await read_files(self._store)
+            self._join(members)
             self._judge()
 
     async def calm(self) -> None:
@@ -204,36 +221,35 @@ class Live:
 
     async def _follow_changes(self, tasks: asyncio.TaskGroup) -> None:
         async for change in self._store.changes():
-            if torn := await self._read(change):
+            if torn := await self._gather(change):
                 tasks.create_task(self._read_again(torn))
         raise StoreError("the store was closed while it was followed")
 
-    async def _read(self, change: Change) -> list[str]:
-        """Read what may have changed. Return the nodes that were writing their reports."""
+    async def _gather(self, change: Change, values: Values | None = None) -> list[str]:
+        """Read what may have changed, except the given `values`, and apply it. Return what `_take` does."""
+        is_all, store = change == Change(), self._store
         async with self._reading:
-            self.file_changes += bool(change.files) or change == Change()
-            if change == Change():
-                return await self._read_all()
-            if not change.files.isdisjoint(FILES):
-                await self._read_files()
-            values = await extras(self._store).values_of(sorted(change.nodes))
-            if not all(map(self.view.online.get, change.nodes)):  # one may have come online
-                self._join(await self._members())
-            return self._take(values)
+            self.file_changes += bool(change.files) or is_all
+            may_have_come = is_all or not all(map(self.view.online.get, change.nodes))
+            members = await self._members() if may_have_come else None
+            if values is None:
+                values = await (store.all_values() if is_all else extras(store).values_of(sorted(change.nodes)))
+            if is_all or not change.files.isdisjoint(FILES):
+                self._files = await read_files(store)
+            if members:
+                self._join(members)
+            if is_all:
+                values = {node: values.get(node, {}) for node in sorted({*values, *self.view.matrix.columns})}
+                self.trouble = None
+                self._note_absence()
+            return self._apply(change, values)
 
-    async def _read_all(self) -> list[str]:
-        members, values = await self._members(), await self._store.all_values()
-        await self._read_files()
-        self._join(members)
-        torn = self._take({node: values.get(node, {}) for node in sorted({*values, *self.view.matrix.columns})})
-        self.trouble = None
-        self._take_note()
-        self.review()
-        self.ready = self.ready or not torn
+    def _apply(self, change: Change, values: Values) -> list[str]:
+        torn = self._take(values)
+        if change == Change():
+            self.review()
+            self.ready = self.ready or not torn
         return torn
-
-    async def _read_files(self) -> None:
-        self.view.take_files(await read_files(self._store), self._wall_clock())
 
     async def _read_again(self, nodes: list[str]) -> None:
         await asyncio.sleep(_WRITTEN_SECONDS)
@@ -294,6 +310,9 @@ class Live:
 
     def _judge(self, nodes: Iterable[str] | None = None) -> None:
         """Update the view for the current time: all nodes, or only these if none came or went."""
+        if self._files is not None:
+            files, self._files = self._files, None
+            self.view.take_files(files, self._wall_clock())
         before, self.view.online = self.view.online, self._presence.now()
         self.view.source = self._source()
         self._tell(self.view.update(self._wall_clock(), nodes if self.view.online == before else None))

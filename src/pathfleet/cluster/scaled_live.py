@@ -10,13 +10,12 @@ from typing import Final
 
 from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.live import Live
-from pathfleet.core.cluster_files import FILES, ClusterFiles
+from pathfleet.cluster.live import NoView as NoView  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.cluster_files import FILES
 from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Values, View
-from pathfleet.errors import PathfleetError, StoreError
+from pathfleet.errors import StoreError
 from pathfleet.store import Change, Members
 from pathfleet.store.large import LargeStore
 
@@ -27,10 +26,6 @@ UPDATE_SECONDS: Final = 1.0
 _BURST_SECONDS: Final = 8.0
 #: Values of a node that still do not fit together after this time are damaged, and not being written.
 _WRITTEN_SECONDS: Final = 10.0
-
-
-class NoView(PathfleetError, code="no-view", status=503):
-    """This node does not hold the view of the cluster."""
 
 
 class Pace(Enum):
@@ -51,37 +46,10 @@ class ScaledLive(Live):
         super().__init__(store, on_own=on_own)
         #: What was read since the last update, and since when the values of a node have been incomplete.
         self._values: dict[str, Mapping[str, bytes]] = {}
-        self._files: Mapping[str, bytes] | None = None
         self._torn: dict[str, float] = {}
         self._has_all = False
         self._burst_until = 0.0
         self._updating = asyncio.Lock()
-
-    @property
-    def view(self) -> View:
-        """The current view. Raises NoView."""
-        if self.pace is Pace.NEVER:
-            raise NoView(f"node {self._store.node} does not hold the view of the cluster; try again")
-        return self._view
-
-    @view.setter
-    def view(self, view: View) -> None:
-        self._view = view
-
-    @property
-    def files(self) -> ClusterFiles:
-        """The files of the cluster, which every node follows."""
-        return self._view.files
-
-    @property
-    def notes(self) -> Notes:
-        """The stored notes about the SAN."""
-        return self._view.fabric.stored_notes
-
-    @property
-    def expectations(self) -> Expectations:
-        """Which LUNs are expected on which nodes."""
-        return self._view.matrix.expectations
 
     async def run_at(self, pace: Pace | None) -> None:
         """Follow the store at this pace until cancelled. Raises StoreError."""
@@ -90,7 +58,7 @@ class ScaledLive(Live):
         async with self._reading, self._updating:
             if pace is not self.pace:
                 self._values, self._files, self._torn, self._has_all = {}, None, {}, False
-                self.pace, self._view = pace, self._view.copy()
+                self.pace, self._view, self._has_view = pace, self._view.copy(), pace is not Pace.NEVER
             if pace is Pace.NEVER and self._view.matrix.columns:
                 self._view = View(self._store.node)
                 self.journal.forget()
@@ -144,12 +112,6 @@ class ScaledLive(Live):
         if self.pace is Pace.EACH_CHANGE:
             super()._judge(nodes)
 
-    async def _read_files(self) -> None:
-        if self.pace is Pace.BATCHES:
-            self._files = await read_files(self._store)
-        else:
-            await super()._read_files()
-
     async def _members(self) -> Members:
         found = await super()._members()
         if self.pace is Pace.BATCHES and self._quorate and not found.quorate:  # etcd is slow while all nodes write
@@ -164,28 +126,16 @@ class ScaledLive(Live):
             await asyncio.sleep(READ_SECONDS)
         raise StoreError("the store was closed while it was followed")
 
-    async def _read(self, change: Change) -> list[str]:
+    def _apply(self, change: Change, values: Values) -> list[str]:
+        """Keep the values for the next update, if that happens in batches."""
         if self.pace is not Pace.BATCHES:
-            return await super()._read(change)
-        await self._gather(Change(), await self._store.all_values())
+            return super()._apply(change, values)
+        if change == Change():
+            self._values, self._has_all = {}, True
+        is_burst = sum(self._is_first_news(node, values[node]) for node in change.nodes) > SMALL
+        self._burst_until = time.monotonic() + 2 * READ_SECONDS if is_burst else 0
+        self._values |= values
         return []
-
-    async def _gather(self, change: Change, values: Values) -> None:
-        """Keep values for the next update, and read the files and members that may have changed with them."""
-        is_all = change == Change()
-        async with self._reading:
-            self.file_changes += bool(change.files) or is_all
-            if is_all or not change.files.isdisjoint(FILES):
-                await self._read_files()
-            if is_all or not all(map(self._view.online.get, change.nodes)):
-                self._join(await self._members())
-            if is_all:
-                self._values = {node: {} for node in self._view.matrix.columns}
-                self._has_all, self.trouble = True, None
-                self._take_note()
-            is_burst = sum(self._is_first_news(node, values[node]) for node in change.nodes) > SMALL
-            self._burst_until = time.monotonic() + 2 * READ_SECONDS if is_burst else 0
-            self._values |= values
 
     def _is_first_news(self, node: str, values: Mapping[str, bytes]) -> bool:
         """Return whether a value of a node changed for the first time since the last update."""
