@@ -8,10 +8,11 @@ import time
 import pytest
 
 from pathfleet import library
+from pathfleet.agent.publish import Publisher
 from pathfleet.cli import impact as impact_command
-from pathfleet.cluster import live
+from pathfleet.cluster import live, node_values
 from pathfleet.errors import StoreError
-from pathfleet.store import open_store
+from pathfleet.store import etcd, etcd_watch, open_store
 from tests.cli.commands import run_beside
 from tests.cluster.test_holders import MULTIPATH, cluster  # noqa: F401 - a fixture
 from tests.patience import until
@@ -60,6 +61,63 @@ async def test_nothing_is_current_during_an_alarm(cluster, monkeypatch):  # noqa
     await until(lambda: codes("real1", "impact fabric:A"), lambda found: found == [1], seconds=90)
     await agent.role.live.refresh()
     await until(lambda: not agent.role.live.outage)
+
+
+@pytest.mark.parametrize("failure", ["full", "down"])
+async def test_a_report_from_before_a_failure_of_etcd_is_not_current(cluster, monkeypatch, failure):  # noqa: F811
+    publish, may_publish, published = Publisher.publish, asyncio.Event(), []
+
+    async def held(*arguments):
+        await may_publish.wait()
+        published.append(await publish(*arguments))
+        return published[-1]
+
+    async def codes():
+        commands = ("impact fabric:B", "status --one-line")
+        return [each.code for socket in ("real1", "none") for each in await answers(cluster, socket, *commands)]
+
+    monkeypatch.setattr(Publisher, "publish", held)
+    may_publish.set()
+    agent = await cluster.start("real1")
+    await until(codes, lambda found: found[::2] == [1, 1], seconds=90)
+    if failure == "full":
+        alarm(cluster, "ACTIVATE")
+        monkeypatch.setattr(node_values, "REFRESH", 0)
+        await until(lambda: not published[-1])
+    else:
+        cluster.etcd.kill()
+    await until(lambda: agent.role.live.outage)
+    may_publish.clear()
+    if failure == "full":
+        alarm(cluster, "DEACTIVATE")
+    else:
+        cluster.etcd.start()
+    await until(lambda: not agent.role.live.outage, seconds=60)
+    assert await codes() == [3, 3, 3, 3]
+    may_publish.set()
+    await until(codes, lambda found: found[::2] == [1, 1] and 3 not in found, seconds=90)
+
+
+async def test_only_a_view_that_missed_nothing_trusts_reports_after_an_election(cluster, monkeypatch):  # noqa: F811
+    async def online(seen):
+        await seen.refresh()
+        return seen.columns["writer"].online
+
+    monkeypatch.setattr(etcd_watch, "_RETRY_SECONDS", (3600,))
+    async with etcd.EtcdStore(cluster.store.address, node="writer", online_seconds=600) as writer:
+        await writer.alive()
+        await writer.confirm()
+        following, changes = await live.look(writer), cluster.store.changes()
+        await anext(changes)
+        cluster.etcd.kill()
+        cluster.etcd.start()
+        await until(writer.alive, lambda _: True, ignoring=StoreError)
+        fresh = await live.look(writer)
+        assert (await online(following), await online(fresh), writer.wants_confirmation) == (True, None, True)
+        await writer.confirm()
+        assert (await online(fresh), writer.wants_confirmation) == (True, False)
+        assert await online(live.Live(cluster.store)) is None  # its watch has not brought the values yet
+        await changes.aclose()
 
 
 async def test_a_wait_does_not_end_with_the_reports_from_before_the_alarm(cluster, monkeypatch):  # noqa: F811

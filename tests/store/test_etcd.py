@@ -285,6 +285,23 @@ class TestAlive:
                 assert await asyncio.wait_for(anext(changes), 30) == Change(nodes=frozenset({"a"}))
 
 
+async def test_a_node_with_a_new_lease_is_behind_until_it_confirms(one: EtcdServers, prefix: str) -> None:
+    async with store(one, prefix) as a, store(one, prefix, None) as reader:
+
+        async def state() -> tuple[bool, bool]:
+            return (await reader.members()).nodes["a"].is_behind, a.wants_confirmation
+
+        await a.alive()
+        assert await state() == (False, False)  # as with an earlier release, which never confirms
+        await a.confirm()
+        assert await state() == (False, False)
+        one.ask(0, "lease/revoke", {"ID": str(a._alive_lease)}, seconds=30)
+        await a.alive()
+        assert await state() == (True, True)
+        await a.confirm()
+        assert await state() == (False, False)
+
+
 async def test_a_blocked_process_does_not_blame_etcd(one: EtcdServers, prefix: str) -> None:
     async with store(one, prefix, deadline_seconds=1.0) as a:
         asked = asyncio.gather(a.alive(), a.members())

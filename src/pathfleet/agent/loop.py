@@ -27,6 +27,7 @@ from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.traffic.document import INTERVAL
 from pathfleet.errors import CannotTell, NotRunning, StoreError
 from pathfleet.store import Store
+from pathfleet.store.large import extras
 from pathfleet.system.notify import Notifier
 from pathfleet.system.supervise import Body, for_ever, until_signalled
 from pathfleet.system.uevents import LOST, Uevent
@@ -252,7 +253,7 @@ class Agent:
     async def _watch_connections(self) -> None:
         """Look at links and sessions: a SAN without I/O raises no uevent when they go down."""
         while True:
-            is_due = self._publisher.is_behind or self._is_outdated()
+            is_due = self._publisher.is_behind or self._is_outdated() or extras(self._store).wants_confirmation
             if await self._collector.connections_changed() or self._collector.stall_lasts() or is_due:
                 self._wake.set()
             await asyncio.sleep(CONNECTIONS_SECONDS)

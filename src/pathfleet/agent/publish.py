@@ -23,6 +23,7 @@ from pathfleet.core.report.users import Users
 from pathfleet.core.wire import Content
 from pathfleet.errors import Malformed, StoreError
 from pathfleet.store import Store
+from pathfleet.store.large import extras
 
 __all__ = ["Publisher", "contents"]
 
@@ -76,6 +77,9 @@ class Publisher:
         """Write the values that are due. Return whether the store has all of them. Never raises."""
         self._info = info
         is_published = await self._publish(snapshot, info)
+        if is_published:
+            with suppress(StoreError):  # the heartbeat logs it, and the next cycle tries again
+                await extras(self._store).confirm()
         if self._values.is_troubled("reading", failed_io.KEY):
             self.failures.prolong(int(self._wall_clock()))
         return is_published

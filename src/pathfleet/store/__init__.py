@@ -58,12 +58,14 @@ class File(Struct, frozen=True):
 class Member(Struct, frozen=True):
     """A node of the cluster. `online` is None if the engine cannot determine it, for example without quorum.
 
-    `number` and `address` are None if the cluster assigns none.
+    `number` and `address` are None if the cluster assigns none. `is_behind`: it is online, but the store may have failed
+    since the node last confirmed its values.
     """
 
     online: bool | None
     number: int | None = None
     address: str | None = None
+    is_behind: bool = False
 
 
 class Members(Struct, frozen=True):

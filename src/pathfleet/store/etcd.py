@@ -3,6 +3,10 @@
 Keys below the prefix: value/NODE/KEY, alive/NODE (with a lease), member/NODE and wrote/NAME (the last write of that
 node or to that file), file/NAME, lock/NAME (with a lease), seat/NUMBER.
 
+Leases outlast a failure of etcd, so they do not tell that the values of a node are current. A node confirms that with a
+mark TERM-TOKEN at alive/NODE, and the key current/MARK. The next election ends the term. A full etcd takes only
+removals, so a node whose value it rejects removes that key. An empty alive/NODE is of a node that does not confirm.
+
 If the outcome of a request is unknown, it is sent again, and a slow member may still do the first one minutes later.
 Therefore each write leaves a token at member/NODE or wrote/NAME, and takes effect only if that key has not changed
 since etcd last answered. Removing a node marks its member/NODE, so that late writes of the node
@@ -46,6 +50,7 @@ from pathfleet.store.etcd_messages import (
     Done,
     Event,
     KeyValue,
+    Nothing,
     Range,
     Servers,
     Wrote,
@@ -108,6 +113,9 @@ class EtcdStore(LargeStore):
         self._revision = 0
         self._writing = asyncio.Lock()
         self._alive_lease = 0
+        #: The last mark of this node, and whether etcd is known to have it.
+        self._mark, self._has_mark = "", False
+        self._rereads = 0
         self._watches: set[Watch] = set()
         self._seats = Seats(self._gateway, self._key("seat", ""))
         self._locks = Locks(
@@ -146,16 +154,45 @@ class EtcdStore(LargeStore):
         if not (self._alive_lease and await renew(self._gateway, self._alive_lease, key, until)):
             lease = new_lease()
             await grant(self._gateway, lease, self._online_seconds, until)
-            await self._write_node(node, [putting(key, b"", lease=lease)], until)
+            self._mark, self._has_mark = self._mark and "-", False
+            await self._write_node(node, [putting(key, self._mark.encode(), lease=lease)], until)
             self._alive_lease = lease
+
+    @property
+    def wants_confirmation(self) -> bool:
+        return bool(self._mark) and not self._mark.startswith(f"{self._gateway.term}-")
+
+    async def confirm(self) -> None:
+        node, lease = self._writer(), self._alive_lease
+        if not lease or (self._has_mark and not self.wants_confirmation):
+            return
+        mark = f"{self._gateway.term}-{secrets.token_hex(6)}"  # a late removal must not hit the next mark
+        before, self._mark, self._has_mark = self._mark, mark, False
+        operations = [
+            removing(at(self._key("current", before))),
+            putting(self._key("alive", node), mark.encode(), lease=lease),
+            putting(self._key("current", mark), b"", lease=lease),
+        ]
+        await self._write_node(node, operations, self._until())
+        self._has_mark = (mark, lease) == (self._mark, self._alive_lease)
 
     async def put(self, key: str, value: bytes) -> None:
         node, key, value = self._writer(), checked_key(key), checked_value(value)
-        await self._write_node(node, [putting(self._key("value", node, key), value)], self._until())
+        await self._write_value(node, putting(self._key("value", node, key), value))
 
     async def clear(self, key: str) -> None:
         node, key = self._writer(), checked_key(key)
-        await self._write_node(node, [removing(at(self._key("value", node, key)))], self._until())
+        await self._write_value(node, removing(at(self._key("value", node, key))))
+
+    async def _write_value(self, node: str, operation: dict[str, Any]) -> None:
+        try:
+            await self._write_node(node, [operation], self._until())
+        except EtcdRefused:
+            if mark := self._mark:  # it gets the present term, so that the node does not try again at once
+                self._mark, self._has_mark = f"{self._gateway.term}-{mark.partition('-')[2]}", False
+                with suppress(StoreError):
+                    await self._gateway.ask("kv/deleterange", at(self._key("current", mark)), Nothing)
+            raise
 
     async def values(self, node: str) -> dict[str, bytes]:
         return (await self._values(self._key("value", node, ""))).get(node, {})
@@ -221,8 +258,8 @@ class EtcdStore(LargeStore):
             _, members = await self._members(until, serializable=True)
             return Members(self._unknown(members), quorate=False)
         if refusal := await self.refusal():  # leases are renewed even then
-            return Members(self._unknown(alive | members), refusal=refusal)
-        return Members({node: Member(node in alive) for node in sorted(alive | members)})
+            return Members(self._unknown({*alive, *members}), refusal=refusal)
+        return Members({node: alive.get(node, Member(False)) for node in sorted({*alive, *members})})
 
     def _unknown(self, nodes: set[str]) -> dict[str, Member]:
         own = set() if self.node is None else {self.node}
@@ -299,7 +336,11 @@ class EtcdStore(LargeStore):
             async for change in changes:
                 if change == Change():
                     events.clear()
-                    values, revision = await self._values_at_once(prefix)
+                    self._rereads += 1
+                    try:
+                        values, revision = await self._values_at_once(prefix)
+                    finally:
+                        self._rereads -= 1
                     yield change, dict(values)
                     continue
                 changed = {node: dict(values.pop(node, {})) for node in change.nodes}
@@ -361,13 +402,21 @@ class EtcdStore(LargeStore):
         node, _, key = kv.key.decode(errors="replace").removeprefix(self._key("value", "")).rpartition("/")
         return node, key
 
-    async def _members(self, until: float, *, serializable: bool) -> tuple[set[str], set[str]]:
+    async def _members(self, until: float, *, serializable: bool) -> tuple[dict[str, Member], set[str]]:
         """Return the online nodes and all members."""
-        alive, member = self._key("alive", ""), self._key("member", "")
-        operations = [reading(below(prefix), serializable=serializable) for prefix in (alive, member)]
+        alive, member, current = (self._key(kind, "") for kind in ("alive", "member", "current"))
+        operations = [reading(below(prefix), serializable=serializable) for prefix in (alive, member, current)]
         done = (await self._gateway.ask("kv/txn", {"success": operations}, Done, until=until)).found
         members = (kv for kv in done.found(1) if not Wrote.read(kv).forgotten)
-        return _names(done.found(0), alive), _names(members, member)
+        term = f"{done.header.raft_term}-"
+        marks = {b"", *(mark.encode() for mark in _names(done.found(2), current) if mark.startswith(term))}
+        # this store may not have got the values that a mark confirms
+        is_deaf = bool(self._rereads) or any(watch.is_broken for watch in self._watches)
+        online = {
+            name: Member(True, is_behind=is_deaf or mark not in marks)
+            for name, mark in _names(done.found(0), alive).items()
+        }
+        return online, {*_names(members, member)}
 
     async def _write_node(self, node: str, operations: Sequence[dict[str, Any]], until: float) -> None:
         """Do `operations` exactly once and record this node as a member."""
@@ -425,5 +474,6 @@ def _revision(text: str | None) -> int:
     return int(text) if re.fullmatch(r"[1-9][0-9]{0,17}", text) else -1
 
 
-def _names(kvs: Iterable[KeyValue], prefix: str) -> set[str]:
-    return {kv.key.decode(errors="replace").removeprefix(prefix) for kv in kvs}
+def _names(kvs: Iterable[KeyValue], prefix: str) -> dict[str, bytes]:
+    """Return the values by the rest of their keys."""
+    return {kv.key.decode(errors="replace").removeprefix(prefix): kv.value for kv in kvs}

@@ -32,6 +32,7 @@ from pathfleet.store.etcd_errors import (
     refusal,
     unavailable,
 )
+from pathfleet.store.etcd_messages import Done, Range
 from pathfleet.store.etcd_stalls import Stalls
 from pathfleet.store.etcd_tls import Certificates
 from pathfleet.store.etcd_url import Address
@@ -98,6 +99,8 @@ class Gateway:
         deadline_seconds: float,
         waits: Callable[[str], None] | None = None,
     ) -> None:
+        #: The term of etcd's leader in the last response about keys.
+        self.term = 0
         self._waits = waits
         self._address = address
         self._deadline_seconds = deadline_seconds
@@ -161,6 +164,7 @@ class Gateway:
                         if endpoint in self._address.endpoints:
                             self._first = self._address.endpoints.index(endpoint)
                         self._last_seconds = now() - began
+                        self.term = found.header.raft_term if isinstance(found, Range | Done) else self.term
                         return Answer(found, certain)
                     except TimeoutError:
                         certain = False

@@ -13,7 +13,10 @@ from pathfleet.decoding import decoded
 
 
 class Header(Struct, frozen=True):
+    """`raft_term` grows with each election, and so with each restart and each loss of the quorum."""
+
     revision: int = 0
+    raft_term: int = 0
 
 
 class KeyValue(Struct, frozen=True):

@@ -33,6 +33,8 @@ class Watch:
         only: str = "",
         events: dict[bytes, Event] | None = None,
     ) -> None:
+        #: Whether changes may have been lost, and `next` has not told that yet.
+        self.is_broken = False
         self._events = events
         self._gateway = gateway
         self._prefix = prefix
@@ -50,7 +52,7 @@ class Watch:
         try:
             position = await self._position()
         except StoreError:  # the first Change after the recovery is then empty
-            self._failed = 1
+            self._failed, self.is_broken = 1, True
         if not self._stopped:
             self._task = asyncio.create_task(self._go_on(position))
             self._task.add_done_callback(lambda _: self._something.set())
@@ -71,6 +73,7 @@ class Watch:
             self._something.clear()
             change, self._pending = self._pending, None
             if change is not None:
+                self.is_broken = self.is_broken and change != Change()
                 return change
             if self._task is not None and self._task.done() and not self._stopped:
                 if self._task.cancelled():
@@ -91,7 +94,7 @@ class Watch:
             except StoreError:
                 pass
             self._failed += 1
-            position = None
+            position, self.is_broken = None, True
 
     async def _follow(self, position: int) -> None:
         """Collect the changes after revision `position` until an error occurs."""
@@ -143,7 +146,7 @@ def changed(events: Iterable[Event], prefix: str) -> Change:
         came_or_went = event.type == "DELETE" or event.kv.version == 1
         if kind == "value":
             nodes.add(rest.rpartition("/")[0])
-        elif kind in ("alive", "member") and came_or_went:
+        elif kind == "alive" or (kind == "member" and came_or_went):
             nodes.add(rest)
         elif kind == "file":
             files.add(rest)

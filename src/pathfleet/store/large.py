@@ -55,6 +55,14 @@ class Extras:
     async def verify(self) -> None:
         """Raise StoreError if the engine finds its own data damaged or unprotected."""
 
+    async def confirm(self) -> None:
+        """Record that all values of this node are written. From then on, it `is_behind` after each failure."""
+
+    @property
+    def wants_confirmation(self) -> bool:
+        """Whether `confirm` has become due, although no call may have failed."""
+        return False
+
     async def seats(self) -> tuple[Seat, ...]:
         """Return the seats in the order in which they were taken."""
         return ()
