@@ -125,6 +125,22 @@ async def test_another_member_takes_the_lead_if_the_leader_has_no_agent(tmp_path
         assert (await own.state())[name].leads
 
 
+async def test_the_check_advises_new_settings_after_members_came_or_went(tmp_path):
+    async def advice(url):
+        return [each.says for each in await check.check(EtcdStore.from_url(url)) if "cluster settings" in each.says]
+
+    async with own_etcd(tmp_path, 2) as own:
+        gone = f"127.0.0.1:{free_ports(1)[0]}"
+        first, second = own.servers.endpoints
+        assert await advice(own.url(0)) == []
+        assert await advice(own.url(0, is_own=False).replace(second, gone)) == []
+        assert await advice(own.url(0).replace(second, gone)) == [
+            f"the setting `store` lacks the member m1, and has {gone}, which is no member; run `pathfleet cluster settings`"
+        ]
+        (lost,) = await advice(own.url(0).replace(f"{first},{second}", gone))
+        assert "no connection" in lost
+
+
 async def test_no_member_pauses_while_the_quorum_needs_it(tmp_path, caplog):
     async with own_etcd(tmp_path, 3, SMALL) as own, writer(own.url()) as store, AsyncExitStack() as stack:
         await fill(store)

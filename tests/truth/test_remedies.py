@@ -36,6 +36,7 @@ UNTESTED = {
     ("two-voters", "cluster settings"): "the store of the lab is no etcd; tests/cli has it",
     ("etcd-member-down", "cluster leave"): "the store of the lab is no etcd; tests/cluster has it",
     ("etcd-member-down", "cluster promote"): "the store of the lab is no etcd; tests/cluster has it",
+    ("etcd-member-down", "cluster settings"): "the store of the lab is no etcd; tests/cli has it",
     ("etcd-not-restarted", "cluster settings"): "the store of the lab is no etcd; tests/cli has it",
     ("no-quorum", "cluster members"): "the store of the lab is no etcd",
 }

@@ -14,7 +14,7 @@ from pathfleet.cluster import store_files
 from pathfleet.cluster.etcd_upkeep import own_record
 from pathfleet.core import typed
 from pathfleet.core.config import configuration
-from pathfleet.core.etcd_upkeep import CORRUPT, MAKE_ROOM, NOSPACE, REPAIR, STATES, Server, alarms, nearly_full, spare
+from pathfleet.core.etcd_upkeep import CORRUPT, MAKE_ROOM, NOSPACE, REPAIR, STATES, Server, alarms, nearly_full, outdated, spare
 from pathfleet.core.expiry import RENEW, expiry
 from pathfleet.core.report import node
 from pathfleet.errors import StoreError
@@ -84,7 +84,7 @@ async def _compaction(store: EtcdStore) -> list[Step]:
 
 
 async def _servers(store: EtcdStore) -> list[Step]:
-    """Return a step for each voting member of etcd that is not known to work, and one for its alarms or its room."""
+    """Return a step for each voting member of etcd that is not known to work, outdated settings, and alarms or room."""
     try:
         async with Admin(store.address) as admin:
             servers = await admin.servers()
@@ -92,10 +92,13 @@ async def _servers(store: EtcdStore) -> list[Step]:
         return [Step("etcd", "warning", f"the state of its members is unknown: {error}")]
     voters = [each for each in servers if each.votes]
     found = [_server(each, voters) for each in voters if each.state != "up"]
+    is_own = own_record(store.address) is not None
+    if is_own and (differs := outdated(store.address.endpoints, servers)):
+        found.append(Step("etcd", "warning", f"the setting `store` {differs}; run `pathfleet cluster settings`"))
     if CORRUPT in (raised := alarms(servers)):
         return [*found, Step("etcd", "failed", f"alarm {CORRUPT}: {REPAIR}")]
     own = "the agents of the members make room while they can spare a member; see `journalctl -u pathfleet-agent`"
-    remedy = own if own_record(store.address) else MAKE_ROOM
+    remedy = own if is_own else MAKE_ROOM
     if raised:
         found.append(Step("etcd", "failed", f"alarm {NOSPACE}: the database is full; {remedy}"))
     elif percent := nearly_full(servers, admin.quota):

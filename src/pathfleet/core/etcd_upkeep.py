@@ -39,7 +39,7 @@ _NEARLY_FULL_PERCENT: Final = 80
 class Server(Struct, frozen=True):
     """A member of etcd. It has no `name` before its first start. Only one that answers has the fields after `state`.
 
-    `size` is that of its file, of which it needs `used` bytes.
+    `size` is that of its file, of which it needs `used` bytes. etcd has the `named` endpoint of every started member.
     """
 
     ident: str
@@ -52,6 +52,7 @@ class Server(Struct, frozen=True):
     size: int = 0
     used: int = 0
     alarms: frozenset[str] = frozenset()
+    named: str = ""
 
     @property
     def label(self) -> str:
@@ -74,6 +75,14 @@ def spare(working: int, voters: int) -> str:
     """Return in words how many members work, and whether one more may fail."""
     last = "; the loss of one more stops the store" if working <= voters // 2 + 1 else ""
     return f"{working} of {voters} members work{last}"
+
+
+def outdated(endpoints: Collection[str], servers: Sequence[Server]) -> str | None:
+    """Return in words how the endpoints of a node differ from the members. One without a vote may be missing."""
+    lacking = [each.label for each in servers if each.votes and each.named and each.named not in endpoints]
+    gone = [each for each in endpoints if each not in {server.named for server in servers}]
+    parts = [f"lacks the member {name}" for name in lacking] + [f"has {each}, which is no member" for each in gone]
+    return ", and ".join(parts) or None
 
 
 def is_calm(servers: Sequence[Server], quota: int) -> bool:

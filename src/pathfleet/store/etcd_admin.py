@@ -41,6 +41,10 @@ class _Member(Struct):
     clients: tuple[str, ...] = field(name="clientURLs", default=())
     learner: bool = field(name="isLearner", default=False)
 
+    @property
+    def endpoint(self) -> str:
+        return next((url[1] for url in map(_HTTPS.fullmatch, self.clients) if url), "")
+
 
 class _Members(Struct):
     members: tuple[_Member, ...] = ()
@@ -96,7 +100,7 @@ class Admin:
         await self._read_metrics([each.endpoint for each in led] or self._address.endpoints, silent)
         found = ((each, str(each.ident)) for each in members)
         return tuple(
-            replace(answers.get(ident) or Server(ident, state=self._heard(ident)), name=of.name, votes=not of.learner)
+            replace(answers.get(ident) or Server(ident, state=self._heard(ident)), name=of.name, votes=not of.learner, named=of.endpoint)
             for of, ident in found
         )
 

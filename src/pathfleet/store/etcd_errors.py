@@ -115,6 +115,7 @@ def unavailable(
     remedies = dict.fromkeys(trouble.remedy for trouble in troubles.values() if trouble.remedy)
     remedy = ", ".join(remedies) or (
         "check that etcd runs there and that a majority of its members is healthy (`pathfleet cluster members`)"
+        "; if members were added or removed, `pathfleet cluster settings` updates these addresses"
     )
     if not address.tls and any("connection lost" in str(trouble) for trouble in troubles.values()):
         remedy += "; if etcd uses TLS, add ca=FILE"

@@ -35,7 +35,8 @@ def _told(examined: Examined) -> Iterator[tuple[str, etcd.Troubles]]:
     "warning",
     "A voting member of etcd does not work. Without most members, nothing can be changed and no node can report.",
     "On MEMBER, check `journalctl -u etcd` and port 2380, and run `systemctl restart etcd`. If it is gone for good, "
-    "run `pathfleet cluster leave MEMBER` on another member, and `pathfleet cluster promote` on a client.",
+    "run `pathfleet cluster leave MEMBER` on another member, `pathfleet cluster promote` on a client, and then "
+    "`pathfleet cluster settings` on all nodes.",
     action="start etcd on MEMBER",
     groups=(REBOOT,),
 )
