@@ -92,7 +92,8 @@ async def test_a_report_from_before_a_failure_of_etcd_is_not_current(cluster, mo
         alarm(cluster, "DEACTIVATE")
     else:
         cluster.etcd.start()
-    await until(lambda: not agent.role.live.outage, seconds=60)
+    await until(lambda: not (agent.role.live.trouble or agent.role.live._refusal), seconds=60)
+    await until(cluster.store.members, lambda found: found.quorate, ignoring=StoreError)
     assert await codes() == [3, 3, 3, 3]
     may_publish.set()
     await until(codes, lambda found: found[::2] == [1, 1] and 3 not in found, seconds=90)

@@ -14,7 +14,18 @@ from pathfleet.cluster import store_files
 from pathfleet.cluster.etcd_upkeep import own_record
 from pathfleet.core import typed
 from pathfleet.core.config import configuration
-from pathfleet.core.etcd_upkeep import CORRUPT, MAKE_ROOM, NOSPACE, REPAIR, STATES, Server, alarms, nearly_full, outdated, spare
+from pathfleet.core.etcd_upkeep import (
+    CORRUPT,
+    MAKE_ROOM,
+    NOSPACE,
+    REPAIR,
+    STATES,
+    Server,
+    alarms,
+    nearly_full,
+    outdated,
+    spare,
+)
 from pathfleet.core.expiry import RENEW, expiry
 from pathfleet.core.report import node
 from pathfleet.errors import StoreError
@@ -84,7 +95,7 @@ async def _compaction(store: EtcdStore) -> list[Step]:
 
 
 async def _servers(store: EtcdStore) -> list[Step]:
-    """Return a step for each voting member of etcd that is not known to work, outdated settings, and alarms or room."""
+    """Return a step for each voting member of etcd that may not work, for old settings, and for alarms or room."""
     try:
         async with Admin(store.address) as admin:
             servers = await admin.servers()

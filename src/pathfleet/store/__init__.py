@@ -58,8 +58,8 @@ class File(Struct, frozen=True):
 class Member(Struct, frozen=True):
     """A node of the cluster. `online` is None if the engine cannot determine it, for example without quorum.
 
-    `number` and `address` are None if the cluster assigns none. `is_behind`: it is online, but the store may have failed
-    since the node last confirmed its values.
+    `number` and `address` are None if the cluster assigns none. `is_behind`: it is online, but the store may have
+    failed since the node last confirmed its values.
     """
 
     online: bool | None

@@ -3,8 +3,8 @@
 Keys below the prefix: value/NODE/KEY, alive/NODE (with a lease), member/NODE and wrote/NAME (the last write of that
 node or to that file), file/NAME, lock/NAME (with a lease), seat/NUMBER.
 
-Leases outlast a failure of etcd, so they do not tell that the values of a node are current. A node confirms that with a
-mark TERM-TOKEN at alive/NODE, and the key current/MARK. The next election ends the term. A full etcd takes only
+Leases outlast a failure of etcd, so they do not tell that the values of a node are current. A node confirms that with
+a mark TERM-TOKEN at alive/NODE, and the key current/MARK. The next election ends the term. A full etcd takes only
 removals, so a node whose value it rejects removes that key. An empty alive/NODE is of a node that does not confirm.
 
 If the outcome of a request is unknown, it is sent again, and a slow member may still do the first one minutes later.

@@ -100,7 +100,12 @@ class Admin:
         await self._read_metrics([each.endpoint for each in led] or self._address.endpoints, silent)
         found = ((each, str(each.ident)) for each in members)
         return tuple(
-            replace(answers.get(ident) or Server(ident, state=self._heard(ident)), name=of.name, votes=not of.learner, named=of.endpoint)
+            replace(
+                answers.get(ident) or Server(ident, state=self._heard(ident)),
+                name=of.name,
+                votes=not of.learner,
+                named=of.endpoint,
+            )
             for of, ident in found
         )
 
