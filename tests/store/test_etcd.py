@@ -828,6 +828,16 @@ async def test_each_attempt_at_a_lock_has_a_lease_of_its_own(
         async with a.lock("x"):
             assert len({*leases}) == 2
 
+        async def canceled_at_the_end() -> None:
+            async with a.lock("y"):
+                asyncio.get_running_loop().call_soon(task.cancel)
+
+        leases.clear()
+        await asyncio.wait([task := asyncio.create_task(canceled_at_the_end())])
+        assert (task.cancelled(), len(leases)) == (True, 2)
+        async with a.lock("y", wait_seconds=20):
+            pass
+
 
 async def test_etcd_filters_values_and_changes(one, prefix, monkeypatch):
     monkeypatch.setattr(etcd, "_PAGE", 3)

@@ -87,8 +87,7 @@ class Locks:
             async with within_lease(name, asyncio.timeout_at(ends)):
                 yield
         finally:  # even if the wait was canceled, because etcd may have given the lock anyway
-            for lease in leases:
-                await self._release(lease)
+            await self._release(leases)
 
     async def close(self) -> None:
         """Wait until all locks are released, except those that a failed etcd still has."""
@@ -136,14 +135,15 @@ class Locks:
         holder = next(iter(done.found(0)), None)
         return None if done.succeeded or (holder and holder.lease == lease) else holder or KeyValue(key.encode())
 
-    async def _release(self, lease: int) -> None:
-        if not self._gateway.is_open:
+    async def _release(self, leases: list[int]) -> None:
+        if not (leases and self._gateway.is_open):
             return
-        # In its own task, so that it completes even if this task is canceled.
-        release = asyncio.create_task(self._give_up(lease))
-        self._releases.add(release)
-        release.add_done_callback(self._releases.discard)
-        await asyncio.shield(release)
+        # In their own tasks, so that all complete even if this task is canceled.
+        releases = [asyncio.create_task(self._give_up(lease)) for lease in leases]
+        for release in releases:
+            self._releases.add(release)
+            release.add_done_callback(self._releases.discard)
+        await asyncio.wait(releases)
 
     async def _give_up(self, lease: int) -> None:
         if not await self._revoke(lease):
