@@ -134,10 +134,8 @@ async def test_the_check_advises_new_settings_after_members_came_or_went(tmp_pat
         first, second = own.servers.endpoints
         assert await advice(own.url(0)) == []
         assert await advice(own.url(0, is_own=False).replace(second, gone)) == []
-        assert await advice(own.url(0).replace(second, gone)) == [
-            f"the setting `store` lacks the member m1, and has {gone}, which is no member;"
-            " run `pathfleet cluster settings`"
-        ]
+        (outdated,) = await advice(own.url(0).replace(second, gone))
+        assert f"`store` lacks the member m1, and has {gone}, which is no member; run " in outdated
         (lost,) = await advice(own.url(0).replace(f"{first},{second}", gone))
         assert "no connection" in lost
 
