@@ -26,7 +26,7 @@ from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed
 from pathfleet.store import File, Store
-from pathfleet.store.large import values_with
+from pathfleet.store.large import extras, values_with
 
 #: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
 Edit = Callable[[str], str]
@@ -154,7 +154,7 @@ async def _refuse_used(store: Store, wwids: Collection[str]) -> None:
 async def users(store: Store) -> dict[str, list[str]]:
     """Return the storages on each LUN, also those whose volume group Proxmox VE found there. Raises StoreError."""
     found, known = await consumers(store), (await storages(store)).values()
-    for wwid, group in proxmox_report.groups(await store.all_values()) if store.is_proxmox else ():
+    for wwid, group in proxmox_report.groups(await store.all_values()) if extras(store).may_have_proxmox else ():
         names = found.setdefault(wwid, [])
         names += [each.id for each in known if each.vgname == group and each.id not in names]
     return found

@@ -92,9 +92,8 @@ async def look(store: Store, ask: Ask | None = None, *, briefly: bool = False) -
     """
     current, known = await config.read(store), await rollout_state.read(store)
     members = (await store.members()).nodes
-    needs_all = store.is_proxmox or current.by_proxmox
     values: Mapping[str, Mapping[str, bytes]] = await (
-        store.all_values() if needs_all else extras(store).values_of(members, applied.KEY)
+        store.all_values() if extras(store).may_have_proxmox else extras(store).values_of(members, applied.KEY)
     )
     members, values = await forgotten.current(store, members, values)
     now, digest = int(time.time()), current.wanted_digest

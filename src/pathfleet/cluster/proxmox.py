@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathfleet.core.report import proxmox
 from pathfleet.errors import Refused, Unreachable
 from pathfleet.store import Store
+from pathfleet.store.large import extras
 
 
 class ManagedByProxmox(Refused, code="managed-by-proxmox", status=409):
@@ -20,7 +21,7 @@ def is_active(store: Store, values: Mapping[str, Mapping[str, bytes]]) -> bool:
 
 async def configures(store: Store) -> bool:
     """Return the result of `is_active`. Raises StoreError."""
-    return is_active(store, await store.all_values() if store.is_proxmox else {})
+    return is_active(store, await store.all_values() if extras(store).may_have_proxmox else {})
 
 
 async def refuse(store: Store) -> None:

@@ -89,6 +89,7 @@ class EtcdStore(LargeStore):
     node: str | None = None
     clears_return = False
     is_proxmox = False
+    may_have_proxmox = False
     has_proxmox_multipath = False
 
     def __init__(

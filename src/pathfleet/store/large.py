@@ -25,6 +25,9 @@ class Extras:
     Methods raise StoreError.
     """
 
+    #: Whether reports of Proxmox VE can be among the values. To find them, all values are read.
+    may_have_proxmox = True
+
     @property
     def _plain(self) -> Store:
         return cast("Store", self)
