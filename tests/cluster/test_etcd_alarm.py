@@ -65,11 +65,11 @@ async def test_nothing_is_current_during_an_alarm(cluster, monkeypatch):  # noqa
 
 @pytest.mark.parametrize("failure", ["full", "down"])
 async def test_a_report_from_before_a_failure_of_etcd_is_not_current(cluster, monkeypatch, failure):  # noqa: F811
-    publish, may_publish, published = Publisher.publish, asyncio.Event(), []
+    publish, publishing, published = Publisher.publish, asyncio.Lock(), []
 
     async def held(*arguments):
-        await may_publish.wait()
-        published.append(await publish(*arguments))
+        async with publishing:
+            published.append(await publish(*arguments))
         return published[-1]
 
     async def codes():
@@ -77,8 +77,8 @@ async def test_a_report_from_before_a_failure_of_etcd_is_not_current(cluster, mo
         return [each.code for socket in ("real1", "none") for each in await answers(cluster, socket, *commands)]
 
     monkeypatch.setattr(Publisher, "publish", held)
-    may_publish.set()
     agent = await cluster.start("real1")
+    await until(lambda: any(published))
     await until(codes, lambda found: found[::2] == [1, 1], seconds=90)
     if failure == "full":
         alarm(cluster, "ACTIVATE")
@@ -87,7 +87,7 @@ async def test_a_report_from_before_a_failure_of_etcd_is_not_current(cluster, mo
     else:
         cluster.etcd.kill()
     await until(lambda: agent.role.live.outage)
-    may_publish.clear()
+    await publishing.acquire()
     if failure == "full":
         alarm(cluster, "DEACTIVATE")
     else:
@@ -95,7 +95,7 @@ async def test_a_report_from_before_a_failure_of_etcd_is_not_current(cluster, mo
     await until(lambda: not (agent.role.live.trouble or agent.role.live._refusal), seconds=60)
     await until(cluster.store.members, lambda found: found.quorate, ignoring=StoreError)
     assert await codes() == [3, 3, 3, 3]
-    may_publish.set()
+    publishing.release()
     await until(codes, lambda found: found[::2] == [1, 1] and 3 not in found, seconds=90)
 
 
