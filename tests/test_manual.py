@@ -108,7 +108,7 @@ def test_every_command_of_a_page_parses(page: Path) -> None:
 @pytest.mark.parametrize(
     "line",
     [
-        "lab repair", "status --nonsense", "status -o xml", "status extra", "node", "name set PART", "config",
+        "lab repair", "status --nonsense", "status -o xml", "status a b", "node", "name set PART", "config",
         "maintenance start PART --reason WHY", "impact --timeout soon", "history --since",
     ],
 )  # fmt: skip
