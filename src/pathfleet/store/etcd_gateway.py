@@ -181,11 +181,15 @@ class Gateway:
                 if now() + pause >= until or all(trouble.rounds <= turn for trouble in troubles.values()):
                     break
                 await asyncio.sleep(pause)
-        if len(late) > 1:
-            self._slow_until = loop.time() + _SLOW_SECONDS
-        elif late and only is None and self._in_turn() == endpoints:  # it may hang, and has used up the deadline
-            self._first = (self._address.endpoints.index(late.pop()) + 1) % len(endpoints)
+        self._note_late(late, endpoints if only is None else ())
         raise unavailable(self._address, troubles, now() - started, certain=certain or _only_reads(path, body))
+
+    def _note_late(self, late: set[str], in_turn: tuple[str, ...]) -> None:
+        """Prepare the next request after one that failed, and that these endpoints did not answer in time."""
+        if len(late) > 1:
+            self._slow_until = asyncio.get_running_loop().time() + _SLOW_SECONDS
+        elif late and self._in_turn() == in_turn:  # it may hang, and has used up the deadline
+            self._first = (self._address.endpoints.index(late.pop()) + 1) % len(in_turn)
 
     async def metrics(self, endpoint: str) -> str:
         """Return the metrics of an endpoint, or "" if it does not give them."""
