@@ -11,6 +11,7 @@ import shutil
 from pathfleet.core.paths import dmstatus
 from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.errors import CannotTell
+from pathfleet.system.packages import install_hint
 from pathfleet.system.program import NotDone, ended
 
 #: Where every distribution installs dmsetup. PATH depends on the caller.
@@ -29,7 +30,8 @@ async def kernel_paths(
     """
     program = shutil.which("dmsetup", path=search_path)
     if program is None:
-        raise CannotTell(f"dmsetup is not installed in {search_path}; install the package dmsetup", passing=False)
+        hint = install_hint("device-mapper", debian="dmsetup")
+        raise CannotTell(f"dmsetup is not installed in {search_path}; {hint}", passing=False)
     # a clean environment, because the output depends on the locale and on DM_DEFAULT_NAME_MANGLING_MODE
     environment = {"LC_ALL": "C", "PATH": search_path}
     arguments = ("status", "--target", "multipath", "--noflush")
