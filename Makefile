@@ -10,7 +10,7 @@ IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 
-.PHONY: demo test test-audit test-reboot test-cluster test-traffic test-verdicts test-nvme test-proofs lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb test-deb apt-repository release clean help
+.PHONY: demo test test-audit test-reboot test-cluster test-traffic test-verdicts test-nvme test-proofs lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb rpm test-deb test-rpm apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -34,9 +34,11 @@ help:
 	@echo "make bench           measure the numbers in docs/development/benchmarks.md, in about 20 minutes"
 	@echo "make dist            build the wheel and the source distribution in dist/"
 	@echo "make deb             build a Debian package for each architecture in dist/"
-	@echo "make apt-repository  build a signed apt repository of these packages in dist/apt; needs URL=… and KEY=…"
+	@echo "make rpm             build an RPM for each architecture in dist/; needs rpmbuild"
+	@echo "make apt-repository  build a signed apt repository of the Debian packages in dist/apt; needs URL=… and KEY=…"
 	@echo "make release         build all of the above and their checksums; needs URL=… and KEY=…"
-	@echo "make test-deb        install, upgrade and remove the package in a virtual machine"
+	@echo "make test-deb        install, upgrade and remove the Debian package in a virtual machine"
+	@echo "make test-rpm        do the same with the RPM"
 
 # The package contains the web UI, which is built from these files.
 UI := $(shell find ui tools/build_ui.py -type f -not -path 'ui/node_modules/*' -not -name schema.d.ts)
@@ -136,20 +138,27 @@ dist: | $(UV)
 deb: .venv/ready
 	$(RUN)python tools/build_deb.py dist amd64 arm64
 
+rpm: .venv/ready
+	$(RUN)python tools/build_rpm.py dist x86_64 aarch64
+
 apt-repository: .venv/ready
 	$(RUN)python tools/build_repository.py dist "$(URL)" "$(KEY)"
 
 release: .venv/ready
 	@test -n "$(URL)" -a -n "$(KEY)" || { echo "usage: make release URL=https://HOST/PATH KEY=FINGERPRINT"; exit 64; }
 	rm -rf dist
-	$(MAKE) dist deb
+	$(MAKE) dist deb rpm
 	$(MAKE) apt-repository
-	cd dist && sha256sum *.deb *.whl *.tar.gz > SHA256SUMS
+	cd dist && sha256sum *.deb *.rpm *.whl *.tar.gz > SHA256SUMS
 	gpg --local-user "$(KEY)" --armor --detach-sign dist/SHA256SUMS
 
 test-deb: .venv/ready
 	tools/system_deps gpg lintian
 	PATHFLEET_VM_PACKAGE=1 $(RUN)pytest -s tests/packaging
+
+test-rpm: .venv/ready
+	tools/system_deps rpm
+	PATHFLEET_VM_RPM=1 $(RUN)pytest -s tests/packaging/test_rpm.py
 
 clean:
 	rm -rf .venv dist .mypy_cache .pytest_cache .ruff_cache .hypothesis

@@ -14,7 +14,7 @@ import sys
 from email.utils import formatdate
 from pathlib import Path
 
-from build_deb import run, write
+from build_tree import run, write
 
 README = """\
 Packages of pathfleet for Debian 12 and 13, Proxmox VE 9 and Ubuntu 24.04.

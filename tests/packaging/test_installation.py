@@ -1,6 +1,5 @@
 """The Debian package on nodes with systemd, multipathd and LVM. `make test-deb` runs this."""
 
-import json
 import os
 import re
 import shutil
@@ -12,25 +11,32 @@ from pathlib import Path
 import pytest
 
 from tests.packaging.conftest import build_repository
-from tests.patience import block_until
-from tests.vm import image, installation, machine
-from tests.vm.conftest import HEALTHY_SECONDS, LUNS, SIZE_MIB
+from tests.packaging.nodes import (
+    DROP_INS,
+    OLDER,
+    SECONDS,
+    SETTINGS,
+    WWID,
+    become_an_old_member,
+    check_etcd_is_kept_up,
+    connect_luns,
+    repeat,
+    require_machines,
+    services,
+    wait_for_status,
+)
+from tests.vm import image
+from tests.vm.conftest import SIZE_MIB
 from tests.vm.machine import Guest, Machine
 from tests.vm_cluster import power
 
 #: Debian 12 and 13.
 SUITES = os.environ.get("PATHFLEET_VM_SUITE", "bookworm trixie").split()
-#: An emulated node needs many times as long as a real one.
-SECONDS = 1800
-OLDER = "0.1.9"
-WWID = "360014055a00000000000000000000000"
 #: Prints its own CPU time, which shows how much slower an emulated node is than this machine without other work.
 PLAIN_WORK = (
     "/usr/bin/python3 -c 'import time, timeit; print(timeit.timeit(number=2 * 10**7, timer=time.process_time))'"
 )
 URL = "http://127.0.0.1:8000"
-SETTINGS = "/etc/pathfleet/pathfleet.toml"
-DROP_INS = "/etc/multipath/conf.d/zz-pathfleet-*.conf"
 
 pytestmark = [
     pytest.mark.vm,
@@ -42,21 +48,13 @@ pytestmark = [
 @pytest.fixture(params=SUITES)
 def node(request: pytest.FixtureRequest) -> Iterator[Guest]:
     """A guest with healthy LUNs and without pathfleet."""
-    lacking = image.missing_tools() + machine.missing_tools()
-    if lacking:
-        pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
+    require_machines()
     print(f"\n{request.param}:")
     with Machine(image.image(request.param)) as started:
         started.run("rm -f /usr/sbin/policy-rc.d")  # forbids the start of services while the image is built
         started.run("rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*")  # the guest has no network
         connect_luns(started)
         yield started
-
-
-def connect_luns(node: Guest) -> None:
-    installation.install_commands(node)
-    node.run(f"san target {LUNS} {SIZE_MIB} && san login", deadline=SECONDS)
-    node.run(f"san healthy {HEALTHY_SECONDS}", deadline=SECONDS)
 
 
 @pytest.fixture
@@ -93,18 +91,6 @@ def apt(node: Guest, command: str) -> str:
     return ran.stdout.decode()
 
 
-def wait_for_status(node: Guest) -> None:
-    """Wait until `pathfleet status` shows every LUN as optimal, and the node as configured by its executor."""
-
-    def is_healthy(ran):
-        shown = json.loads(ran.stdout) if ran.code == 0 else {"luns": [], "nodes": []}
-        luns = [lun["cluster-state"] for lun in shown["luns"]]
-        errors = [each["apply"]["error"] for each in shown["nodes"] if each["apply"]]
-        return (luns, errors) == (["optimal"] * LUNS, [None])
-
-    block_until(lambda: node.run("pathfleet status -o json", check=False), is_healthy, seconds=SECONDS)
-
-
 def install(node: Guest) -> None:
     """Install pathfleet, and print the time until the status is correct."""
     began = time.monotonic()
@@ -113,12 +99,6 @@ def install(node: Guest) -> None:
     passed = time.monotonic() - began
     slower = float(node.run(PLAIN_WORK).stdout) / float(subprocess.check_output(PLAIN_WORK, shell=True))
     print(f"{passed:.0f} s from `apt install` to a correct status, {slower:.0f} times slower than this machine")
-
-
-def services(node: Guest, *properties: str) -> list[str]:
-    """Return properties of the agent, then those of the executor."""
-    show = f"systemctl show -p {','.join(properties)} pathfleet-agent pathfleet-executor"
-    return node.run(show).stdout.decode().split()
 
 
 def test_a_package_is_installed_upgraded_and_removed(
@@ -146,6 +126,22 @@ def test_a_package_is_installed_upgraded_and_removed(
     check_kept(node, OLDER)
 
     check_removal(node)
+
+
+def test_an_upgrade_lets_systemd_start_etcd_again_and_a_purge_leaves_its_files(
+    node: Guest, package: Path, tmp_path: Path, publish: Callable[[Path], None]
+) -> None:
+    publish(older(package, tmp_path / "older"))
+    install(node)
+    process = become_an_old_member(node)
+    publish(package)
+    apt(node, "upgrade")
+    check_etcd_is_kept_up(node, process)
+    wait_for_status(node)
+
+    assert "/etc/pathfleet/etcd stays" in apt(node, "purge pathfleet")
+    assert services(node, "ActiveState") == ["ActiveState=inactive"] * 2
+    assert node.run("ls -d /etc/pathfleet/* /usr/lib/pathfleet", check=False).stdout == b"/etc/pathfleet/etcd\n"
 
 
 def check_start_without_quorum(node: Guest) -> None:
@@ -184,11 +180,6 @@ def check_storage_tasks(node: Guest) -> None:
     node.run(f"san resize 0 {2 * SIZE_MIB}")
     repeat(node, "storage grow vms")
     assert float(node.run("vgs --noheadings --nosuffix --units m -o vg_size vms").stdout) > SIZE_MIB
-
-
-def repeat(node: Guest, command: str) -> None:
-    """Run a command until it succeeds. A task can exceed its deadline on an overloaded machine."""
-    node.run(f"until pathfleet {command}; do sleep 1; done", deadline=SECONDS)
 
 
 def check_kept(node: Guest, version: str) -> None:

@@ -158,7 +158,9 @@ def missing_tools() -> list[str]:
     return [tool for tool in TOOLS if not shutil.which(tool, path=_search_path())]
 
 
-def image(suite: str, *, full_kernel: bool = False, audited: bool = False, rebooting: bool = False) -> Image:
+def image(
+    suite: str, *, full_kernel: bool = False, audited: bool = False, rebooting: bool = False, rpm: bool = False
+) -> Image:
     """Return the image of a Debian suite. Build it if the cache does not have it. Raises ImageError.
 
     An `audited` one has OpenSSH and the programs of support reports. A `rebooting` one is for `RebootingMachine`.
@@ -170,6 +172,9 @@ def image(suite: str, *, full_kernel: bool = False, audited: bool = False, reboo
     packages = FULL_PACKAGES if full_kernel else PACKAGES
     if audited:
         name, packages = f"{name}+audited", (*(each for each in packages if each != "dropbear"), *AUDITED_PACKAGES)
+        directory = cache_directory() / f"{name}-{_digest(packages)}"
+    if rpm:
+        name, packages = f"{name}+rpm", (*packages, "rpm")
         directory = cache_directory() / f"{name}-{_digest(packages)}"
     if rebooting:
         name, packages = f"{suite}+rebooting", (*packages, *REBOOTING_PACKAGES)
