@@ -52,6 +52,7 @@ _SLOW = (
     "test_an_archive_has_the_result_of_its_directory",
     "etcd",
     "test_demo.py",
+    "manual/test_procedures.py",
     "truth/test_accept.py",
     "truth/test_remedies.py",
     "truth/test_unseen.py",

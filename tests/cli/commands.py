@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import pytest
 from click.testing import CliRunner
@@ -15,18 +15,19 @@ from pathfleet.cli import main
 
 @dataclass
 class Ran:
-    """The result of a command."""
+    """The result of a command. `both` has the two outputs in their order, if it ran in this process."""
 
     code: int
     out: str
     err: str
+    both: str = field(default="", compare=False, repr=False)
 
 
 def run(*arguments: str, stdin: bytes = b"", **environment: str) -> Ran:
     """Run a command in this process. The names of variables omit `PATHFLEET_`."""
     variables = {f"PATHFLEET_{name.upper()}": value for name, value in environment.items()}
     with (
-        CliRunner().isolation(stdin, variables) as (out, err, _),
+        CliRunner().isolation(stdin, variables) as (out, err, both),
         pytest.MonkeyPatch.context() as patch,
     ):
         patch.setattr(sys, "argv", ["pathfleet", *arguments])
@@ -34,7 +35,7 @@ def run(*arguments: str, stdin: bytes = b"", **environment: str) -> Ran:
             main()
         sys.stdout.flush()
         assert isinstance(end.value.code, int)
-        return Ran(end.value.code, out.getvalue().decode(), err.getvalue().decode())
+        return Ran(end.value.code, *(each.getvalue().decode() for each in (out, err, both)))
 
 
 async def run_beside(*arguments: str, stdin: bytes = b"", **environment: str) -> Ran:

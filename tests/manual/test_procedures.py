@@ -1,0 +1,333 @@
+"""The commands of each page run in their order, with the exit codes and the output that the page shows.
+
+A page has a function that does what the page describes in words, such as the failure of a switch. If an output has
+changed, the failure prints the new one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.cli import render
+from pathfleet.core.report import node as node_report
+from pathfleet.lab import san_file
+from pathfleet.lab.demo import Demo
+from pathfleet.store import sqlite
+from tests.capture import hosts
+from tests.cli.commands import Ran, run_beside
+from tests.cli.test_cluster import Shell, needs_etcd
+from tests.cluster.etcd_nodes import Node
+from tests.manual.pages import PAGES, ROOT, steps
+from tests.manual.reader import Reader, ignore_load, mailbox, skip_pauses
+from tests.proxmox import demo as proxmox_demo
+from tests.truth import timelapse
+from tests.truth.admin import Admin, without_threads
+
+
+class Lab(Admin):
+    """The admin of a demo with a mail server."""
+
+    mails = None
+
+    async def follows(self, line, **options):
+        """Run a command of a page. A further demo is a process that stops at once."""
+        if not line.startswith("demo"):
+            return await self.types(line, code=None, **options)
+        command = [sys.executable, "-m", "pathfleet", *shlex.split(line), "--directory", "second", "--seconds", "0"]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        return Ran(done.returncode, done.stdout, done.stderr, done.stdout + done.stderr)
+
+    async def waits_for_rollout(self):
+        async with asyncio.timeout(300):
+            while (await self.types("config status", code=None)).code:  # noqa: ASYNC110 - as a script waits
+                await asyncio.sleep(10)
+
+    async def names(self, **parts):
+        for name, part in parts.items():
+            await self.types(f"name set {part} {name.replace('_', '-')}")
+
+
+async def readme(page, lab):
+    await lab.names(prod="cluster")
+    await lab.breaks("switch-a")
+    await page.runs("status")
+
+
+async def guide(page, lab):
+    secret = (await page.runs("token add")).out.split()[0]
+    assert secret not in (await lab.types("token list")).out
+
+
+async def first_hour(page, lab):
+    await page.runs("doctor", 1)
+    with pytest.MonkeyPatch.context() as patch:  # only a terminal gets the ports
+        patch.setattr(render, "terminal_width", lambda: 100)
+        await page.runs("impact")
+    await page.runs("impact san-a", 1)
+    await page.runs("alerts test")
+    assert "Test message from pathfleet" in await lab.mails.next()
+
+
+async def concepts(page, lab):
+    await lab.breaks("switch-a")
+    await page.runs("status")
+    await page.runs("accept")
+    assert await lab.verdict() == "OK"
+
+
+async def alerts(page, lab):
+    await page.runs("name set")
+    await lab.mails.next()
+    await lab.breaks("switch-a")
+    await page.runs("alerts list", 1)
+    await lab.breaks("pve3-hba1", wait=0)
+    page.received(await lab.mails.next())
+    await asyncio.sleep(70)
+    await lab.types("lab mend --all")
+    while "I/O to" not in (mail := await lab.mails.next()):
+        pass
+    page.received(mail)
+    await lab.types("accept io-failed:cluster")
+
+
+async def troubleshooting(page, lab):
+    await lab.breaks("switch-a")
+    await page.runs("status")
+    await page.runs("doctor explain")
+    await page.runs("status vm-prod")
+    await lab.repairs("switch-a")
+    await lab.breaks("array1", wait=90)
+    await page.runs("status")
+    await lab.repairs("array1")
+    await page.runs("status")
+    await lab.types("accept a4s")
+
+    await lab.breaks("backup2", "unmap")
+    await page.runs("status")
+    await lab.breaks("backup2", "unused", wait=0)
+    await page.runs("storage retire")
+
+    await lab.breaks("array1-ct0", wait=23)
+    await lab.repairs("array1-ct0", wait=1)
+    await lab.breaks("array1-ct1", wait=23)
+    await lab.repairs("array1-ct1")
+    await page.runs("history")
+
+    await lab.breaks("array1-ct0-p0", "lag", wait=70)
+    await page.runs("top", 1)
+    await lab.repairs("array1-ct0-p0", "lag", wait=0)
+    await lab.breaks("pve4", "agent", wait=40)
+    await page.runs("status")
+    await page.runs("maps", on="pve4")
+
+
+async def maintenance(page, lab):
+    # tests/truth/test_maintenance.py runs the scripts, each on a SAN of its own
+    page.steps = [step for step in page.steps if step.shown is not None]
+    controller = "controller:0x204479a8f1459dc0"
+    await lab.names(san_a="switch:A/1", san_b="switch:B/2", upper=f"{controller}/1", lower=f"{controller}/2")
+    await page.runs("maintenance start san-a")
+    await page.runs("maintenance start san-b", 2)
+    await lab.breaks("switch-a")
+    await lab.repairs("switch-a", wait=0)
+    await page.runs("maintenance start upper")
+    await lab.types("maintenance end --force")
+    await page.runs("maintenance start pve3", 2)
+
+    await lab.types("maintenance start pve3 --for 2h --reason 'new adapter' --yes")
+    await lab.breaks("pve3", wait=20)
+    await lab.breaks("pve3-hba0", wait=0)
+    await lab.repairs("pve3")
+    await page.runs("maintenance end", 2)
+    await lab.breaks("pve4")
+
+
+async def storage(page, lab):
+    await lab.types("config import --yes")
+    await lab.waits_for_rollout()
+    await page.runs("config lun add")
+    await lab.waits_for_rollout()
+    await asyncio.sleep(15)
+    await page.runs("storage free")
+    await lab.breaks("new", "resize", "600G", wait=0)
+
+
+async def configuration(page, lab):
+    await page.runs("config import")
+    await lab.types("config import --yes")
+    await lab.waits_for_rollout()
+    await page.runs("config status", 1)
+    await lab.waits_for_rollout()
+    await page.runs("config revert")
+    await lab.waits_for_rollout()
+
+    local = lab.directory / "etc/pve2/multipath/multipath.conf"
+    local.write_text(local.read_text() + "overrides {\n\tno_path_retry queue\n}\n")
+    await lab.multipathd("pve2").reconfigure()
+    await asyncio.sleep(10)
+    await page.runs("config diff", 1)
+    await page.runs("doctor", 1)
+
+    device = 'device {\n\t\tvendor "ACME"\n\t\tproduct "Box"\n\t\tno_path_rety 12\n\t}'
+    Path("overrides.conf").write_text(f'blacklist {{\n\tdevnode "^sda$"\n}}\ndevices {{\n\t{device}\n}}\n')
+    await page.runs("config lint", 2)
+    await page.runs("config alias", 69, answers="n")
+
+
+async def operations(page, lab):
+    page.real["/root/pathfleet.json"] = "saved.json"
+    await page.runs("store backup")
+    await lab.types("token add later --role auditor")
+    await page.runs("store restore")
+    await page.runs("store restore", answers="y")
+    assert "later" not in (await lab.types("token list")).out
+
+
+async def the_lab(page, _):
+    await page.runs("lab break")
+    await asyncio.sleep(30)
+    await page.runs("status")
+    await page.runs("lab mend")
+    await asyncio.sleep(45)
+    await page.runs("lab break")
+    await asyncio.sleep(30)
+
+
+async def audit(page, lab):
+    async def capture():
+        for name, text in (await hosts.of_lab(lab.demo.san, Path(tempfile.mkdtemp(dir=lab.directory)))).items():
+            Path(f"{name}.txt").write_text(text)
+
+    names = [*lab.demo.san.nodes]
+    page.real = {f"ssh://{name}": f"{name}.txt" for name in names}
+    page.real |= {"--hosts hosts.txt": " ".join(page.real.values())}
+    listing = hosts.listing(hosts.UP, hosts.DOWN, hosts.UP, hosts.DOWN)
+    Path("node1.txt").write_text(listing)
+    Path("ansible.txt").write_text(f"node1 | CHANGED | rc=0 >>\n{listing}")
+    await lab.breaks("switch-a")
+    await capture()
+    await page.runs("audit", 1)
+    await page.runs("audit --hosts", 1)
+    await page.runs("audit node1.txt", 1)
+    page.steps[0] = page.steps[0]._replace(arguments=("audit", "ansible.txt"))  # instead of the pipe
+    await page.runs("audit ansible.txt", 1)
+    await lab.repairs("switch-a")
+    await capture()
+    await page.runs("audit --hosts")
+    await page.runs("audit before.gz", 1)
+    await lab.breaks("switch-a")
+    await capture()
+    await page.runs("audit --hosts", 1)
+    await page.runs("bundle")
+    Path("pathfleet-bundle.gz").unlink()
+
+
+async def proxmox(page, lab):
+    await lab.types("config set no-path-retry=12")
+    await lab.waits_for_rollout()
+    for name in lab.demo.san.nodes:
+        proxmox_demo.reporter(name).touch()
+    await asyncio.sleep(30)
+    page.steps.insert(0, page.steps.pop(1))  # the upgrade comes first
+    await page.runs("config migrate", answers="y")
+    await asyncio.sleep(60)
+    await page.runs("config set")
+    await lab.breaks("pve3", "agent")
+
+
+WALKS = {
+    "README.md": readme,
+    "docs/alerts.md": alerts,
+    "docs/audit.md": audit,
+    "docs/concepts.md": concepts,
+    "docs/configuration.md": configuration,
+    "docs/first-hour.md": first_hour,
+    "docs/guide.md": guide,
+    "docs/lab.md": the_lab,
+    "docs/maintenance.md": maintenance,
+    "docs/operations.md": operations,
+    "docs/storage.md": storage,
+    "docs/troubleshooting.md": troubleshooting,
+}
+
+
+def follow(name, walk, prepared, directory, patch):
+    """Follow a page on a new cluster, in simulated time."""
+
+    async def following():
+        lab = Lab(prepared(directory / "lab"), directory / "lab")
+        page.types = lab.follows
+        skip_pauses(patch)
+        ignore_load(patch)
+        async with mailbox(patch) as lab.mails, lab.demo.running():
+            page.real["mail.example.com"] = lab.mails.address
+            await asyncio.sleep(15)
+            await walk(page, lab)
+            await page.finishes()
+
+    page = Reader(ROOT / name)
+    patch.chdir(directory)
+    try:
+        with without_threads():
+            timelapse.run(following())
+    finally:
+        page.check()
+
+
+def test_every_page_with_commands_is_followed():
+    with_commands = {str(page.relative_to(ROOT)) for page in PAGES if steps(page.read_text())}
+    assert with_commands == {*WALKS, "docs/proxmox.md", "docs/cluster.md"}
+
+
+@pytest.mark.parametrize("name", WALKS)
+def test_in_the_demo(name, tmp_path, monkeypatch):
+    follow(name, WALKS[name], functools.partial(Demo.prepared, san_file.find("demo")), tmp_path, monkeypatch)
+
+
+def test_on_proxmox(tmp_path, monkeypatch):
+    topology = san_file.find(str(Path(proxmox_demo.__file__).with_suffix(".toml")))
+    topology = replace(topology, hosts=topology.hosts[:3])
+    monkeypatch.setattr(proxmox_demo, "DIRECTORY", tmp_path / "lab")
+    monkeypatch.setattr(proxmox_demo, "UPGRADED", ())
+    monkeypatch.setattr(proxmox_demo, "INSTALLED", [host.name for host in topology.hosts])
+    monkeypatch.setattr(sqlite, "SQLiteStore", proxmox_demo.Shared)
+    prepared = functools.partial(proxmox_demo.Cluster.prepared, topology)
+    follow("docs/proxmox.md", proxmox, prepared, tmp_path, monkeypatch)
+
+
+@needs_etcd
+async def test_with_etcd(tmp_path, monkeypatch):
+    nodes = [Node(tmp_path, f"node{number}", 30 + number) for number in (1, 2, 3)]
+    first, second, third = (Shell(node, monkeypatch) for node in nodes)
+
+    async def types(line, on=first, stdin=""):
+        group, *arguments = shlex.split(line)
+        if group == "cluster":
+            return await on.run(*arguments, stdin=stdin.encode())
+        return await run_beside("--config", str(on.settings), group, *arguments)
+
+    page = Reader(ROOT / "docs/cluster.md", types)
+    page.real = {f"10.0.0.{number}": node.address for number, node in enumerate(nodes, 1)}
+    try:
+        token = await page.runs("cluster token")
+        await page.runs("cluster join", on=second, stdin=token.out)
+        token = await types(f"cluster token node3 {third.node.address}")
+        assert (await types("cluster join -", third, token.out)).code == 0
+        await page.runs("cluster members")
+        async with third.store() as store:
+            await store.put(node_report.KEY, b"{}")
+        third.node.end()
+        await page.finishes()
+    finally:
+        for node in nodes:
+            node.end()
+        page.check()
