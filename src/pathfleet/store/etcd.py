@@ -167,6 +167,8 @@ class EtcdStore(LargeStore):
         node, lease = self._writer(), self._alive_lease
         if not lease or (self._has_mark and not self.wants_confirmation):
             return
+        if all(kv.lease != lease for kv in (await self._range(at(self._key("alive", node)))).kvs):
+            return  # only a heartbeat brings a node online
         mark = f"{self._gateway.term}-{secrets.token_hex(6)}"  # a late removal must not hit the next mark
         before, self._mark, self._has_mark = self._mark, mark, False
         operations = [
