@@ -7,26 +7,25 @@
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
 
-  /** The agent writes a change after 10 quiet seconds. */
+  /** The agent records a change only when it is over, so the list is read several times after each event. */
   const LATER_MS = 15_000;
+  const TIMES = 6;
   const question = new Question(() =>
     get("/cluster/multipath/history", { query: { incidents: true, since: Math.floor(new Date().setHours(0, 0, 0, 0) / 1000) } }),
   );
   const { found } = $derived(question);
   const count = $derived((found?.entries ?? []).reduce((sum, { kind, times }) => sum + (kind === "gap" ? 0 : times), 0));
   let open = $state(false);
-  let timer: ReturnType<typeof setTimeout> | undefined;
+  let due = 0;
 
   $effect(() => {
     void question.ask();
-    return () => clearTimeout(timer);
+    const timer = setInterval(() => due-- > 0 && question.ask(), LATER_MS);
+    return () => clearInterval(timer);
   });
   $effect(() => {
     void status.version;
-    timer ??= setTimeout(() => {
-      timer = undefined;
-      void question.ask();
-    }, LATER_MS);
+    due = TIMES;
   });
 </script>
 
