@@ -52,13 +52,13 @@
     {#if !found.problems.length}<p>{found.unknown.length || found.unexamined.length ? t.noneKnown : t.noProblems}</p>{/if}
     {#each found.unexamined as gap, place (place)}<p class="dim">{t.unexamined(gap.what, range(gap.nodes), gap.why)}</p>{/each}
     {#if found["other-problems"]}<p><a href={link(["problems"])}>{t.otherProblems}</a></p>{/if}
-    {#if found.advice.length}
-      <h3>{texts.problems.advice}</h3>
-      <LiveList problems={found.advice} label={texts.problems.advice} />
-    {/if}
     {#each nodes.slice(0, shown) as here (here.node)}<LunNode wwid={row.wwid} {here} names={found.names} />{/each}
     {#if nodes.length > shown}
       <p><button class="link" type="button" onclick={() => (shown += 4 * STEP)}>{t.moreNodes(nodes.length - shown)}</button></p>
+    {/if}
+    {#if found.advice.length}
+      <h3>{texts.problems.advice}</h3>
+      <LiveList problems={found.advice} label={texts.problems.advice} />
     {/if}
   {:else}
     <p class="dim">{texts.loading}</p>
