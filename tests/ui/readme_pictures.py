@@ -22,9 +22,11 @@ async def test_a_switch_and_then_a_host_port_fail(page: Page, demo: Running) -> 
     await page.get_by_role("link", name="Lab").click()
     await panel.get_by_role("button", name="Break switch-a").click()
     await all_are(page, "degraded")
+    await expect(page.get_by_role("gridcell", name="3/4")).to_have_count(0, timeout=SOON_MS)
+    await page.get_by_role("button", name="Dismiss").click()
     await page.get_by_role("link", name="Fabric").click()
     await expect(page.get_by_label("Selected parts")).to_contain_text("Switch 1 of fabric A is down", timeout=SOON_MS)
-    await save(page, "fabric")
+    await save(page, "fabric", 420)
     await page.get_by_role("link", name="Lab").click()
     await panel.get_by_text("Host ports").click()
     await panel.get_by_role("button", name="Break pve3-hba1").click()
@@ -36,11 +38,12 @@ async def test_a_switch_and_then_a_host_port_fail(page: Page, demo: Running) -> 
     await picture(page, "demo-lun")
     await page.get_by_role("link", name="Cluster", exact=True).click()
     await expect(page.get_by_role("complementary")).to_have_count(0)
-    await save(page, "cluster")
+    await expect(page.get_by_role("button", name=re.compile(r"\d changes? today"))).to_be_visible(timeout=SOON_MS)
+    await save(page, "cluster", 630)
 
 
-async def save(page: Page, name: str) -> None:
-    """Write a picture of the page without pointer and focus."""
+async def save(page: Page, name: str, height: int) -> None:
+    """Write a picture of the top of the page, without pointer and focus."""
     await page.mouse.move(0, 0)
     await page.get_by_role("main").focus()
-    await page.screenshot(path=IMAGES / f"{name}.png")
+    await page.screenshot(path=IMAGES / f"{name}.png", clip={"x": 0, "y": 0, "width": 1280, "height": height})
