@@ -34,7 +34,7 @@
         {#each paths as path, place (place)}
           <tr>
             <td class={path.state}>
-              <span aria-hidden="true">{SIGNS[path.state] ?? "▲"}</span>&nbsp;{t.pathStates[path.state] ?? path.state}{#if path.maintenance !== null}, {texts.maintenance.held}{/if}
+              <span aria-hidden="true">{SIGNS[path.state] ?? "▲"}</span>{"\u00a0"}{t.pathStates[path.state] ?? path.state}{#if path.maintenance !== null}, {texts.maintenance.held}{/if}
             </td>
             {@render port(path["host-port"], path.initiator, path["initiator-name"])}
             <td>{(path.switches.length ? path.switches : [path.fabric]).map(named).join(", ")}</td>
