@@ -302,6 +302,18 @@ async def test_a_node_with_a_new_lease_is_behind_until_it_confirms(one: EtcdServ
         assert await state() == (False, False)
 
 
+async def test_a_node_confirms_again_if_etcd_went_back_to_an_older_mark(one: EtcdServers, prefix: str) -> None:
+    async with store(one, prefix) as a:
+        await a.alive()
+        await a.confirm()
+        key, older = (base64.b64encode(text.encode()).decode() for text in (a._key("alive", "a"), "1-0123456789ab"))
+        one.ask(0, "kv/put", {"key": key, "value": older, "ignore_lease": True}, seconds=30)
+        assert (await a.members()).nodes["a"].is_behind
+        await a.alive()
+        await a.confirm()
+        assert not (await a.members()).nodes["a"].is_behind
+
+
 async def test_a_blocked_process_does_not_blame_etcd(one: EtcdServers, prefix: str) -> None:
     async with store(one, prefix, deadline_seconds=1.0) as a:
         asked = asyncio.gather(a.alive(), a.members())

@@ -44,7 +44,7 @@ from pathfleet.store import (
 )
 from pathfleet.store.etcd_errors import OUT_OF_RANGE, EtcdRefused, alarmed
 from pathfleet.store.etcd_gateway import Answer, Gateway
-from pathfleet.store.etcd_locks import Locks, grant, new_lease, renew
+from pathfleet.store.etcd_locks import Locks, grant, new_lease, renewed
 from pathfleet.store.etcd_messages import (
     Alarms,
     Done,
@@ -152,12 +152,15 @@ class EtcdStore(LargeStore):
     async def alive(self) -> None:
         node, until = self._writer(), self._until()
         key = self._key("alive", node)
-        if not (self._alive_lease and await renew(self._gateway, self._alive_lease, key, until)):
+        mark = await renewed(self._gateway, self._alive_lease, key, until) if self._alive_lease else None
+        if mark is None:
             lease = new_lease()
             await grant(self._gateway, lease, self._online_seconds, until)
             self._mark, self._has_mark = self._mark and "-", False
             await self._write_node(node, [putting(key, self._mark.encode(), lease=lease)], until)
             self._alive_lease = lease
+        elif mark != self._mark.encode():  # an etcd from a snapshot has an older mark, and its terms begin anew
+            self._has_mark = False
 
     @property
     def wants_confirmation(self) -> bool:

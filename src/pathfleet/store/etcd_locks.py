@@ -60,11 +60,16 @@ async def grant(gateway: Gateway, lease: int, seconds: float, until: float) -> N
 
 async def renew(gateway: Gateway, lease: int, key: str, until: float) -> bool:
     """Renew a lease. Return False if it expired or `key` is no longer bound to it. Raises StoreUnavailable."""
+    return await renewed(gateway, lease, key, until) is not None
+
+
+async def renewed(gateway: Gateway, lease: int, key: str, until: float) -> bytes | None:
+    """Do the same as `renew`, but return the value of `key`, or None."""
     kept = await gateway.ask("lease/keepalive", {"ID": str(lease)}, Kept, until=until)
     if kept.found.result.ttl <= 0:
-        return False
+        return None
     bound = await gateway.ask("kv/range", at(key), Range, until=until)
-    return any(kv.lease == lease for kv in bound.found.kvs)
+    return next((kv.value for kv in bound.found.kvs if kv.lease == lease), None)
 
 
 class Locks:
