@@ -12,8 +12,12 @@ from random import Random
 
 import pytest
 
+from pathfleet.core import wire
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report import node as node_report
+from pathfleet.store.sqlite import SQLiteStore
 from pathfleet.system.deliver import NotDelivered
 from tests.cluster.alert_cluster import Cluster, cluster
 from tests.truth import timelapse
@@ -114,3 +118,28 @@ def test_without_a_route_alerts_count_as_reported_at_the_times_of_their_messages
     sent, unsent = (timelapse.run(story(name)) for name in ("with", "without"))
     assert [ids for ids, _ in unsent] == [ids for ids, _ in sent]
     assert {(len(ids), messages) for ids, messages in sent} == {(0, 0), (1, 1), (0, 2)}
+
+
+@pytest.mark.parametrize(("returns", "end"), [(True, "Resolved"), (False, "No longer expected")])
+def test_the_silence_of_a_node_without_multipathd_ends(returns: bool, end: str, tmp_path: Path) -> None:
+    info = node_report.content(node_report.NodeInfo(Daemon.NOT_RUNNING, 1, node_report.Versions()))
+
+    async def story() -> list[str]:
+        bare = SQLiteStore(tmp_path / "cluster.db", node="bare", online_seconds=100)
+        async with cluster(tmp_path) as here, bare:
+
+            async def reports() -> None:
+                await bare.alive()
+                await bare.put(node_report.KEY, wire.stamp(info, int(time.time())))
+
+            await reports()
+            await here.pass_time(400, step=130)
+            if not returns:
+                await here.observer.forget("bare")
+            for _ in range(5):
+                if returns:
+                    await reports()
+                await here.pass_time(1, step=45)
+            return [title.partition("] ")[2] for _, title in here.hooks]
+
+    assert timelapse.run(story()) == ["warning: bare does not report", f"{end}: bare does not report"]

@@ -25,6 +25,9 @@ from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
 from pathfleet.core.alerts.record import Alert, Message, Record
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.wire import STALE
 from pathfleet.errors import LockBusy, Malformed, PathfleetError, StoreError
 from pathfleet.store import Store, keep_aside
 from pathfleet.system.state_file import StateFile
@@ -42,6 +45,14 @@ _FAILING_WORK_SECONDS: Final = 5.0
 
 async def _alone() -> Elsewhere:
     return Elsewhere()
+
+
+def _reports_no_daemon(column: Column, now: float) -> bool:
+    is_heard = bool(column.online) and not (column.is_unheard or column.has_stopped)
+    is_current = (info := column.published.info) is not None and abs(now - info.time) <= STALE
+    return (
+        is_heard and is_current and column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
+    )
 
 
 class Alerts:
@@ -216,6 +227,8 @@ class Alerts:
             self._live.name or f"cluster of {min(columns, default=self._store.node)}",
             self.conditions.harm,
             self.conditions.expected,
+            frozenset(node for node, each in columns.items() if _reports_no_daemon(each, self._wall_clock())),
+            lambda node: node not in columns,
         )
 
     def _page(self) -> str | None:

@@ -312,3 +312,22 @@ def test_the_replaced_alert_of_a_node_ends_when_only_others_have_its_problem() -
     story.at(0, one)
     assert story.at(1, all_, heir=lambda _: all_.id) == ["all"]
     assert [story.at(OVER_SECONDS, each) for each in (all_, others, others)] == [[], [], ["Closed: a"]]
+
+
+SILENT = Condition("node-not-reporting:b", "node-not-reporting", "warning", "b does not report", "", "", nodes=("b",))
+
+
+def test_a_node_that_returns_without_multipathd_ends_only_the_alert_about_its_silence() -> None:
+    story, b = Story(), frozenset("b")
+    story.at(0, SILENT, replace(PORT, nodes=("b",), delay=0))
+    assert story.at(5, unknown=b) == story.at(500, unknown=b) == story.at(5, unknown=b, without_daemon=b) == []
+    assert story.at(OVER_SECONDS, unknown=b, without_daemon=b) == ["Resolved: b does not report"]
+    assert [*story.record.alerts] == [PORT.id]
+
+
+def test_the_alert_about_a_removed_node_is_not_resolved() -> None:
+    story = Story()
+    story.at(0, SILENT)
+    story.at(5)
+    assert story.at(OVER_SECONDS, is_removed=lambda node: node == "b") == ["No longer expected: b does not report"]
+    assert "Removed from the cluster: b.\nClosed at" in story.messages[-1].text

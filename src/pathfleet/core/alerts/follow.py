@@ -20,6 +20,7 @@ from pathfleet.core.doctor.harm import Harm
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.causes import UNSTEADY
+from pathfleet.core.fabric.naming import listed
 from pathfleet.core.typed import natural
 
 #: A problem is over after it was absent for this time, so that one that returns is not reported again.
@@ -38,6 +39,8 @@ _MAY_LEAVE: Final = (
     *("lun", "path", "luns-missing", "luns-failed", "luns-without-map", "luns-below-expected"),
     *("nvme-controller-gone", "login", "etcd-member-down"),
 )
+#: These end when the agent reports again, even if it cannot tell the state of LUNs.
+_OF_SILENCE: Final = ("report", "node-not-reporting", "report-stale", "node-unknown")
 _SHOWN: Final = 20
 _LUNS_SHOWN: Final = 50
 _EASED: Final = "No longer an error: "
@@ -51,7 +54,8 @@ class Now(Struct, frozen=True):
 
     `heir` returns the id of the condition that includes a former one, the former id if its end is unknown, or None if
     it ended. `page`: the address of the web UI. `cluster`: its name. `harm` returns that of some conditions.
-    `expected` returns what is expected of the LUNs of an alert.
+    `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
+    multipathd does not work. `is_removed` returns whether a node is no longer in the cluster.
     """
 
     time: int
@@ -64,6 +68,8 @@ class Now(Struct, frozen=True):
     cluster: str = ""
     harm: Callable[[Collection[Condition]], Sequence[Harm]] = lambda _: ()
     expected: Callable[[Item], Expected] = lambda _: ()
+    without_daemon: frozenset[str] = frozenset()
+    is_removed: Callable[[str], bool] = lambda _: False
 
 
 def follow(record: Record, now: Now) -> Record:
@@ -119,7 +125,9 @@ def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
     for name, alert in known.items():
         waits = name.startswith(UNSTEADY) and now.time - (alert.over or now.time) < UNSTEADY_SECONDS
         if (alert.message or waits) and name not in named:
-            is_unknown = alert.kind != IO_FAILED and bool(alert.nodes) and now.unknown.issuperset(alert.nodes)
+            is_unknown = (
+                alert.kind != IO_FAILED and bool(alert.nodes) and _unknown(alert.kind, now).issuperset(alert.nodes)
+            )
             heir = None if is_unknown else now.heir(name)
             # a part whose paths were accepted as gone is still down, but no problem
             is_given_up = heir == name and {*_given_up(alert, now)} == {True}
@@ -128,6 +136,11 @@ def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
             over = alert.over or (now.time if is_eased or not goes_on else None)
             found[name] = replace(alert, over=over, eased=over if is_eased else None)
     return found
+
+
+def _unknown(kind: str, now: Now) -> frozenset[str]:
+    """Return the nodes on which the end of such a problem cannot be seen."""
+    return now.unknown - now.without_daemon if kind in _OF_SILENCE else now.unknown
 
 
 def _may_harm(alert: Alert, now: Now) -> bool:
@@ -286,7 +299,7 @@ def _outlived(alerts: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
         wider = after[name]
         if item.kind == wider.kind and item.nodes and not (item.luns or item.cause or item.id in after):
             having = (node for each in now.conditions if each.kind == item.kind for node in each.nodes)
-            if now.unknown.union(having).isdisjoint(item.nodes):
+            if _unknown(item.kind, now).union(having).isdisjoint(item.nodes):
                 own = Alert(item.title, item.kind, item.severity, wider.since, item.nodes, wider.message, wider.to)
                 after[item.id] = replace(own, over=now.time, items=(item,))
                 after[name] = replace(wider, items=tuple(each for each in wider.items if each != item))
@@ -475,10 +488,18 @@ def _given_up(alert: Alert, now: Now) -> list[bool]:
     ]
 
 
+def _removed(alert: Alert, now: Now) -> tuple[str, ...]:
+    """Return the nodes of an alert about their agents or multipathd that were removed from the cluster."""
+    is_of_nodes = alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in _LOCAL
+    return tuple(filter(now.is_removed, alert.nodes)) if is_of_nodes else ()
+
+
 def _ending(alert: Alert, now: Now) -> str:
     """Return the start of the subject for an alert that is over."""
     if alert.kind == IO_FAILED:
         return failed_io.PREFIX
+    if removed := _removed(alert, now):
+        return _GIVEN_UP if removed == alert.nodes else _CLOSED
     fell = _given_up(alert, now)
     if fell and all(fell):
         return _GIVEN_UP
@@ -495,6 +516,8 @@ def _end(alert: Alert, now: Now) -> str:
     text = f"{part} works again" if part != alert.title else f"This is over: {alert.title}"
     if ending == _GIVEN_UP:
         text = f"{alert.title}.\nWhat was missing is no longer expected: it was accepted, retired or released"
+    if ending == _GIVEN_UP and (removed := _removed(alert, now)):
+        text = f"{alert.title}.\nRemoved from the cluster: {listed(removed, _SHOWN)}"
     if ending == _CLOSED:
         text = f"This is no longer a problem: {alert.title}.\nWhat was missing is back, or is no longer expected"
     if alert.kind == "last-report-failed":
