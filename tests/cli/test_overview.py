@@ -195,7 +195,7 @@ class TestNodes:
         assert row(page(document(nodes=[row_])), "a")[1:][: len(words)] == words
 
     def test_are_missing_until_one_reports(self) -> None:
-        assert page(document()) == ["no node has reported yet; run `pathfleet agent` on each node"]
+        assert page(document()) == ["no node has reported yet; start the service pathfleet-agent on each node"]
 
     def test_without_problems_are_only_counted_if_there_are_many(self) -> None:
         nodes = [node(f"n{place:02}") for place in range(64)] + [node("z", online=False, reason="the node is offline")]

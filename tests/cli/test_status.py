@@ -77,7 +77,7 @@ async def test_an_empty_store_has_no_nodes(tmp_path: Path) -> None:
     async with SQLiteStore(tmp_path / "cluster.db", node="a"):
         pass
     ran = await run_beside("status", state_directory=str(tmp_path))
-    assert (ran.code, ran.out) == (0, "no node has reported yet; run `pathfleet agent` on each node\n")
+    assert (ran.code, ran.out) == (0, "no node has reported yet; start the service pathfleet-agent on each node\n")
 
 
 def test_a_missing_store_is_an_error(tmp_path: Path) -> None:

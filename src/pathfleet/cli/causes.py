@@ -64,7 +64,7 @@ async def fabric(current: Settings, *, with_guests: bool = False) -> Fabric:
 
 def _fabric(found: live.Live) -> Fabric:
     if not found.columns:
-        raise StoreError("no node has reported yet; start `pathfleet agent` on each node")
+        raise StoreError("no node has reported yet; start the service pathfleet-agent on each node")
     return found.fabric
 
 

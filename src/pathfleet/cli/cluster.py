@@ -149,7 +149,7 @@ def leave_(ctx: click.Context, member: str | None, force: bool, *, dry_run: bool
     for path in asyncio.run(etcd_leave.leave(MACHINE, _progress, force=force)):
         _progress(f"kept: {path}")
         if (path / "ca.key").exists():
-            _progress(f"new tokens need {path / 'ca.key'}; move it to {MACHINE.directory} on another member")
+            _progress(f"new tokens need {path / 'ca.key'}; move it to {MACHINE.directory} on another member, if any")
     file = ctx.find_root().params["config_file"] or DEFAULT_FILE
     _progress(f"delete `store` from {file}, or set another URL, then run: systemctl restart {' '.join(_SERVICES)}")
 

@@ -171,7 +171,7 @@ def _print_status(found: ClusterDrift) -> None:
     if found.nodes:
         render.print_table(None, ("NODE", "STATE", "DIGEST", "AGE", "REMARK"), map(_row, found.nodes))
     else:
-        render.print_line("no node has reported yet; run `pathfleet agent` on each node")
+        render.print_line("no node has reported yet; start the service pathfleet-agent on each node")
 
 
 def _row(node: NodeDrift) -> tuple[str, ...]:

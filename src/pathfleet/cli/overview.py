@@ -38,7 +38,7 @@ class Choice(Struct, frozen=True):
 def overview(document: Document, choice: Choice, width: int | None) -> Iterator[Line]:
     """Yield the lines of the page. Without a `width`, lines can have any length."""
     if not document.nodes:
-        yield _plain("no node has reported yet; run `pathfleet agent` on each node")
+        yield _plain("no node has reported yet; start the service pathfleet-agent on each node")
         return
     document = status_of(document)
     yield _headline(document)

@@ -9,6 +9,7 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cluster import store_files
 from pathfleet.cluster.etcd_upkeep import own_record
@@ -41,6 +42,7 @@ _NOTICE_SECONDS = 5.0
 #: A node writes its values every minute, and a retention of one hour keeps up to two hours.
 _VERSIONS_KEPT = 180
 _WORKING = ("up", "connected")
+_NO_NODES = "0 of 0 nodes are online; start the service pathfleet-agent on each node"
 _NOT_ONLINE = {False: "offline", None: "unknown"}
 
 
@@ -65,6 +67,8 @@ async def check(store: Store) -> list[Step]:
     if isinstance(store, EtcdStore):
         found += await _compaction(store) if all(step.outcome == "ok" for step in found) else []
         found += await _servers(store)
+        if own_record(store.address):  # its members are nodes
+            found = [replace(each, outcome="warning") if each.says == _NO_NODES else each for each in found]
         if soon := expiry(certificate_end(store.address), int(time.time())):
             found.append(Step("certificate", "warning", f"{store.address.cert} {soon}; {RENEW}"))
     await store.__aexit__(None, None, None)
@@ -148,6 +152,8 @@ async def _members(store: Store) -> str:
             "no node sent a heartbeat lately, so it is unknown which nodes are online; start pathfleet-agent, or run"
             " `pathfleet store check --write` to find out why the store rejects heartbeats"
         )
+    if not members.nodes:
+        return _NO_NODES
     others = [f"; {word}: {', '.join(by_state[state])}" for state, word in _NOT_ONLINE.items() if by_state[state]]
     if seats := await extras(store).seats():
         others.append(f"; holders of the view: {', '.join(seat.node for seat in seats if seat.is_held) or 'none'}")

@@ -79,7 +79,7 @@ async def _members(store: Store) -> tuple[list[str], list[str]]:
     members = (await store.members()).nodes
     offline = {name for name, member in members.items() if member.online is False}
     if offline == members.keys():
-        raise Refused("nothing was scanned, because no node is online; start `pathfleet agent` on each node")
+        raise Refused("nothing was scanned, because no node is online; start the service pathfleet-agent on each node")
     return sorted(members.keys() - offline), sorted(offline)
 
 

@@ -40,7 +40,7 @@ log = logging.getLogger(__name__)
 Ask = Callable[[str], Awaitable[NodeFacts]]
 
 _UNEXAMINED_LIMIT = 50
-_NO_NODES = "no node has reported yet; start `pathfleet agent` on each, or run `pathfleet doctor --node`"
+_NO_NODES = "no node has reported yet; start the service pathfleet-agent on each, or run `pathfleet doctor --node`"
 REASON_LIMIT = 400
 
 

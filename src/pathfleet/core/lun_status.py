@@ -125,7 +125,7 @@ def _wwid(view: View, name: str) -> str:
 def _not_found(view: View, name: str) -> str:
     text, columns = name.strip()[:127], view.matrix.columns
     if not columns:
-        return "no node has reported yet; start `pathfleet agent` on each node"
+        return "no node has reported yet; start the service pathfleet-agent on each node"
     if (node := typed.node(text, columns)) in columns:
         return f"{text} is a node, not a LUN: `pathfleet node {shlex.quote(node)}` shows it"
     with suppress(NotFound):

@@ -71,7 +71,11 @@ def _by_apprise(letter: Letter) -> str | None:
     ) as log:
         service = apprise.Apprise.instantiate(url)
         if service is None:
-            return f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}"
+            is_web = url.lower().startswith(("http://", "https://"))
+            hint = (
+                "; for a webhook, write json:// instead of http://, or jsons:// instead of https://" if is_web else ""
+            )
+            return f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}{hint}"
         if isinstance(service, NotifyEmail) and message:
             return _by_mail(message, service)
         if message and not send(url, service, message):

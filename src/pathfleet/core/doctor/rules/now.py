@@ -531,7 +531,8 @@ luns_read_only = _luns(
     "node-not-reporting",
     "warning",
     "The node is offline or has never reported. The state of its LUNs is unknown.",
-    "Start the node and its pathfleet-agent. If one of them is gone for good, run `pathfleet store forget NODE`.",
+    "Start the node and its pathfleet-agent. If the node is gone for good, run `pathfleet store forget NODE`. If it "
+    "is a member of etcd, remove it from etcd first.",
     title="{nodes} does not report",
     action="check the node and its agent",
     plugin="UNKNOWN",
