@@ -51,7 +51,7 @@ _DISKS: Final = ("/dev/sd", "/dev/nvme", "/dev/dasd", "/dev/disk/")
 _WORKING: Final = ("running", "live")
 _HOLDING: Final = ("blocked", "quiesce")
 _TURNED_OFF: Final = "storage tasks are turned off on this node (`storage-tasks`)"
-_NEEDS_ROOT: Final = "asking the disks requires root; run this as root, or start `pathfleet executor`"
+_NEEDS_ROOT: Final = "asking the disks requires root, or a running pathfleet-executor on that node"
 #: One for the process, because it knows which threads are blocked.
 _INQUIRER: Final = inquiry.Inquirer(Sysfs(SYSFS))
 

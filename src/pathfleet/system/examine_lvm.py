@@ -38,7 +38,7 @@ async def view(run: Runner, lvm: Path | None = None, *, etc: Path = Path("/etc/l
     if program is None:
         return None, None
     if os.geteuid() != 0 and lvm is None:
-        return None, "reading LVM requires root; run this as root, or start `pathfleet executor`"
+        return None, "reading LVM requires root, or a running pathfleet-executor on that node"
     if is_blocked(program):
         return None, "an earlier LVM command still waits for a disk; see `ps -C lvm -o pid,stat,wchan`"
     try:  # one at a time, since each takes several MiB
