@@ -49,7 +49,8 @@ def test_paths_that_fail_one_after_the_other_are_one_change_for_ten_seconds() ->
     four, three, two, none = (
         of_cell(cell(State.DEGRADED if active else State.FAILED, active)) for active in (4, 3, 2, 0)
     )
-    assert steps(four, [(1, three), (5, two), (11, none)]) == [(1, none)]
+    assert steps(four, [(1, three), (5, two), (11, none)]) == [(11, none)], "it had a path until then"
+    assert steps(four, [(1, three), (11, two)]) == [(1, two)]
     assert steps(four, [(1, three), (5, two), (12, none)]) == [(1, two), (12, none)]
 
 

@@ -235,7 +235,7 @@ def steps(before: bytes | None, seen: Sequence[Point]) -> list[Point]:
     """Return the times at which a LUN on a node began to lose paths, or to get them back, each with the outcome.
 
     Path checkers find the paths of one failure one after the other, which is one change if it is soon. A short time
-    without any report does not count.
+    without any report does not count. The loss of the last path keeps its own time, because it can have a later cause.
     """
     found: list[Point] = []
     level, way = _level(before), 0
@@ -246,7 +246,7 @@ def steps(before: bytes | None, seen: Sequence[Point]) -> list[Point]:
         turn = 0 if now is None or level is None else (now > level) - (now < level)
         is_same = turn == 0 or (turn == way and time - found[-1][0] <= _SOON_SECONDS)
         if found and is_same and now is not None:
-            found[-1] = found[-1][0], facts
+            found[-1] = time if now <= 0 < (level or 0) else found[-1][0], facts
         else:
             found.append((time, facts))
         level, way = now, turn or way
