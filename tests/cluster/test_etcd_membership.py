@@ -78,7 +78,7 @@ async def test_three_nodes_join_and_one_leaves(nodes: list[Node]) -> None:
     assert not c.runs
     assert c.asked[-2:] == ["systemctl disable --now etcd", "systemctl daemon-reload"]
     assert [".left-" in path.name and path.is_dir() for path in kept] == [True, True]
-    assert sorted(str(member.name) for member in await etcd_join.members(a.machine)) == ["a", "b"]
+    assert [member.name for member in await etcd_join.members(a.machine)] == ["a", "b"]
     await _let_in(a, c)
     assert len(await etcd_join.members(c.machine)) == 3
 

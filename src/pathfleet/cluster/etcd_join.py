@@ -26,6 +26,7 @@ from pathfleet.cluster.etcd_members import Cluster, Member, at, check_ports
 from pathfleet.cluster.etcd_node import Machine, Record, file_errors
 from pathfleet.cluster.join_token import CLIENT, Token
 from pathfleet.core.cluster_size import MOST_VOTERS
+from pathfleet.core.typed import natural
 from pathfleet.errors import SettingsError, StoreError, StoreUnavailable
 from pathfleet.store.etcd_errors import EtcdRefused
 from pathfleet.store.etcd_url import Address
@@ -207,7 +208,7 @@ async def _enter(machine: Machine, record: Record, members: tuple[Member, ...], 
 
 
 async def members(machine: Machine) -> list[MemberStatus]:
-    """Return all members with their status. Raises StoreError."""
+    """Return all members with their status, by name. Those that have not started come last. Raises StoreError."""
     cluster = machine.cluster(machine.member())
     found = await cluster.members()
     conditions = await cluster.conditions(found)
@@ -221,7 +222,7 @@ async def members(machine: Machine) -> list[MemberStatus]:
             peer_urls=member.peers,
             client_urls=member.clients,
         )
-        for member in found
+        for member in sorted(found, key=lambda each: (not each.name, natural(each.label)))
     ]
 
 
