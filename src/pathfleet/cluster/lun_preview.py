@@ -69,10 +69,9 @@ async def of_retiring(
         await refuse(store, wwid, uses, force=force, scope=scope)
     except PathfleetError as error:
         against.append(str(error))
-    by_proxmox = (await config.read(store)).by_proxmox
-    return await _outlook(
-        store, wwid, seen, _retiring(scope, uses, by_proxmox=by_proxmox), against, warnings=await cautions(store)
-    )
+    current = await config.read(store)
+    steps = _retiring(scope, uses, by_proxmox=current.by_proxmox, has_entry=wwid in current.configuration.wwids)
+    return await _outlook(store, wwid, seen, steps, against, warnings=await cautions(store))
 
 
 async def _outlook(
@@ -105,8 +104,8 @@ def _growing(having: Mapping[str, MapUse], leader: str | None) -> Iterator[Step]
                 yield Step(node, "reread the group and check its new size")
 
 
-def _retiring(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool) -> Iterator[Step]:
-    if by_proxmox and not (scope.keeping or scope.leaves_entry):
+def _retiring(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool, has_entry: bool) -> Iterator[Step]:
+    if by_proxmox and has_entry and not (scope.keeping or scope.leaves_entry):
         yield Step(None, "remove the entry of Proxmox VE, and wait until all nodes have applied that")
     for node, use in uses.items():
         if use.device is not None:
@@ -115,7 +114,7 @@ def _retiring(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool) -> 
         yield Step(node, "delete the path devices of the LUN")
     if scope.keeping and not scope.leaves_entry:
         yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
-    elif not scope.leaves_entry:
+    elif not scope.leaves_entry and (has_entry or by_proxmox):  # there each node has a list of its own
         yield Step(None, "remove the LUN from the allowlist")
     yield Step(None, f"stop expecting the LUN on {', '.join(scope.where) if scope.keeping else 'all nodes'}")
     for node in scope.where:
