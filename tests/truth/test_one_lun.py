@@ -209,8 +209,10 @@ async def _commands(demo):
         assert [each["paths"] for each in told["nodes"]] == [each["paths"] for each in read["nodes"]]
         api = Client(demo.settings_file("pve1").with_name("pve1.api"))
         assert (await api.get(("nodes", "pve2", "disks", "multipath", "fast"), dict))["name"] == "fast"
-        for line in "status", "node pve2", "impact pve2":
+        for line in "status", "node pve2", "impact pve2", "maps":
             assert "fast" in await output(line), line
+        if not wwid.startswith(("uuid.", "eui.")):
+            assert "fast" in await output("config lun list")
         assert "port" in await output("history --lun fast")
         assert (await output("maps fast")).startswith(f"fast: optimal, 4/4 paths usable\n  {wwid}")
         assert "pathfleet status fast" in " ".join((await output("impact fast", 69)).split())

@@ -8,6 +8,7 @@ from typing import Annotated, Final
 from weakref import WeakKeyDictionary
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
@@ -23,6 +24,7 @@ from pathfleet.cluster.scaled_live import READ_SECONDS
 from pathfleet.core.answers import Summary
 from pathfleet.core.fabric.impact_text import WordedImpact, worded
 from pathfleet.core.fabric.maintenance import STEADY_SECONDS
+from pathfleet.core.path_names import named_map
 from pathfleet.core.paths.listing import Answer
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.summary import summary_of
@@ -166,9 +168,10 @@ async def current_maps(call: Call, query: CurrentQuery) -> Answer:
         raise Unfit({"sources": f"the agent of node {service.node} has another multipathd, sysfs or state directory"})
     try:
         async with asyncio.timeout(_PROBE_SECONDS):
-            return await service.read_maps()
+            found = await service.read_maps()
     except TimeoutError:
         raise CannotTell(f"reading the maps takes more than {_PROBE_SECONDS:g} s") from None
+    return replace(found, maps=[named_map(row, service.node, service.live.notes) for row in found.maps])
 
 
 def _followed(live: Live) -> Live:

@@ -54,7 +54,7 @@ class NodeDiagnosis(Diagnosis, frozen=True, kw_only=True, rename="kebab"):
 
 
 class NewMute(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Findings to mute in the whole cluster. `doctor.mute` checks the values."""
+    """Problems or advice to mute in the whole cluster. `doctor.mute` checks the values."""
 
     code: Code
     until: Annotated[Time, Meta(description="End of the mute (epoch seconds).")]

@@ -30,11 +30,18 @@ def list_(ctx: click.Context, output: str) -> None:
     """
     disks = Peers(local.settings(ctx)).disks
     found = local.in_store(ctx, lambda store: luns.seen(store, disks), writing=False)
-    render.show(found, output, lambda: render.print_table(None, _COLUMNS, (_row(lun, found) for lun in found.luns)))
+    render.show(found, output, lambda: _print(found))
     for reason, nodes in _by_word(found.silent).items():
         warn(f"the disks of {', '.join(nodes)} are unknown: {reason}")
     if found.unreported:
         warn(f"not all maps of {', '.join(found.unreported)} are known, because there is no complete report")
+
+
+def _print(found: LunsSeen) -> None:
+    if any(lun.name for lun in found.luns):
+        render.print_table(None, (*_COLUMNS, "NAME"), ((*_row(lun, found), lun.name or "-") for lun in found.luns))
+    else:
+        render.print_table(None, _COLUMNS, (_row(lun, found) for lun in found.luns))
 
 
 def _row(lun: LunSeen, found: LunsSeen) -> tuple[str, ...]:

@@ -78,7 +78,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     Reads multipathd and the kernel now, and needs no root. Only an agent knows whether a path leads to another LUN.
 
     `below-expected` compares with the paths that this node had. `paths-expected` in the cluster configuration
-    counts only in `pathfleet status` and `pathfleet node`. The latter also shows given names.
+    counts only in `pathfleet status` and `pathfleet node`. Given names appear while the agent runs.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
@@ -111,9 +111,9 @@ def warn_unchecked(found: Answer) -> None:
 
 def _named(found: Answer, name: str, current: Settings) -> MapRow:
     names = [(row.wwid, each) for row in found.maps for each in (row.alias, row.device)]
-    given: dict[str, str] = {}
+    given = {row.wwid: row.name for row in found.maps if row.name}
     if name not in (each for _, each in names) and typed.lun(name, names) not in dict(names):
-        given = _given_names(current)
+        given = given or _given_names(current)
         names += [(row.wwid, given.get(row.wwid)) for row in found.maps]
     # a map can lack its WWID, so the name itself comes first
     for wanted in (name, typed.lun(name, names)):

@@ -45,14 +45,14 @@ REASON_LIMIT = 400
 
 
 class Muted(Struct, frozen=True, rename="kebab"):
-    """A muted finding, with the mute that ends last."""
+    """A muted problem or piece of advice, with the mute that ends last."""
 
     finding: Finding
     mute: Mute
 
 
 class Diagnosis(Struct, frozen=True, rename="kebab"):
-    """All findings: current failures, then errors, warnings and infos. `examined`: the nodes that responded.
+    """All problems and advice: current failures, then errors, warnings and infos. `examined`: the nodes that responded.
 
     In a large cluster, it also has those whose published examination is current. `age`: of the oldest, in seconds.
 

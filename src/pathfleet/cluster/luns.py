@@ -15,6 +15,7 @@ from pathfleet.cluster import config, live
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
 from pathfleet.core.config.properties import check_wwid
+from pathfleet.core.fabric import notes
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.reason import shortened
@@ -44,7 +45,10 @@ class LunThere(Struct, frozen=True, rename="kebab"):
 
 
 class LunSeen(Struct, frozen=True, rename="kebab"):
-    """A LUN with the `nodes` that have a map or a disk of it. `size` in bytes, of its largest disk."""
+    """A LUN with the `nodes` that have a map or a disk of it. `size` in bytes, of its largest disk.
+
+    `name`: what an admin called the LUN.
+    """
 
     wwid: str
     allowed: bool
@@ -54,6 +58,7 @@ class LunSeen(Struct, frozen=True, rename="kebab"):
     product: str | None
     storages: list[str]
     nodes: dict[str, LunThere]
+    name: str | None = None
 
 
 class LunsSeen(Struct, frozen=True, rename="kebab"):
@@ -122,10 +127,19 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
     return LunsSeen(
         nodes,
         # in a thread: with 64 nodes of 1,000 LUNs it would block the event loop for 30 to 70 ms
-        await asyncio.to_thread(_merged, nodes, allowed, storages, maps, answers),
+        await asyncio.to_thread(_merged, nodes, allowed, storages, maps, answers, names=await _given_names(store)),
         {node: shortened(str(error), 400) for node, error in errors.items()},
         [node for node in nodes if not maps.get(node, _NOTHING).all],
     )
+
+
+async def _given_names(store: Store) -> dict[str, str]:
+    """Return the names that admins gave to LUNs, none if their file is damaged, which is a problem of its own."""
+    file = await store.read(notes.FILE)
+    try:
+        return notes.decode(file.content if file else None).lun_names
+    except Malformed:
+        return {}
 
 
 def _merged(
@@ -134,6 +148,8 @@ def _merged(
     storages: Mapping[str, list[str]],
     maps: Mapping[str, _Maps],
     disks: Mapping[str, Mapping[str, _Disks]],
+    *,
+    names: Mapping[str, str],
 ) -> list[LunSeen]:
     there: defaultdict[str, dict[str, LunThere]] = defaultdict(dict)
     found: defaultdict[str, list[_Disks]] = defaultdict(list)
@@ -141,9 +157,9 @@ def _merged(
         reported, answer = maps.get(node, _NOTHING), disks.get(node)
         for wwid in reported.wwids.union(answer or ()):
             each = (answer or {}).get(wwid)
-            names = None if answer is None else each.names if each else ()
+            devices = None if answer is None else each.names if each else ()
             has_map = wwid in reported.wwids or (False if reported.all else None)
-            there[wwid][node] = LunThere(has_map, names, each.holds if each else ())
+            there[wwid][node] = LunThere(has_map, devices, each.holds if each else ())
             found[wwid] += [each] if each else []
     elsewhere = {*storages, *there} - {*allowed}
     return [
@@ -156,6 +172,7 @@ def _merged(
             next((each.product for each in found[wwid] if each.product), None),
             storages.get(wwid, []),
             there[wwid],
+            names.get(wwid),
         )
         for wwid in (*allowed, *sorted(elsewhere))
     ]

@@ -22,7 +22,7 @@ Severity = Literal["error", "warning"]
 
 
 class Diagnostic(Struct, frozen=True, rename="kebab"):
-    """A finding in a text. An error rejects the text, a warning does not.
+    """An error or warning in a text. An error rejects the text, a warning does not.
 
     `code` never changes. Lines and columns count characters from 1. The message has the effect and the correction.
     """

@@ -56,10 +56,10 @@ def grouped(places: Places, paths: int = 0) -> tuple[Affected, ...]:
 
 
 class Mute(Struct, frozen=True, rename="kebab"):
-    """Findings of `code` about `subject` (None: any subject) that are muted until `until` (epoch seconds).
+    """Problems of `code` about `subject` (None: any subject) that are muted until `until` (epoch seconds).
 
-    `affected`: a finding about LUNs is muted only for the LUNs and nodes that it had at that time. A LUN that fails
-    later is reported. A finding about a cause is muted only for this cause, which is the subject.
+    `affected`: a problem about LUNs is muted only for the LUNs and nodes that it had at that time. A LUN that fails
+    later is reported. A problem about a cause is muted only for this cause, which is the subject.
 
     `author` is the token or user that muted it, None if unknown.
 

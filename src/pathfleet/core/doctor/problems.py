@@ -58,7 +58,7 @@ class Concerned(Struct, frozen=True):
 
 
 class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
-    """A finding as all outputs show it. Its `id` stays while it lasts. All LUNs with one code are one problem.
+    """A problem as all outputs show it. Its `id` stays while it lasts. All LUNs with one code are one problem.
 
     `detail` continues the `title`. `plugin`: what `status --one-line` makes of it. `cause`: the id of the cause that
     it is. `since`: epoch seconds, null if unknown. `settled`: only a further failure can change it.

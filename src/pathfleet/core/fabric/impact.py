@@ -62,7 +62,7 @@ class Doubt(Struct, frozen=True):
 class AfterReboot(Struct, frozen=True):
     """Something that a node lacks after its next boot. `text` says what, and `remedy` why and the lasting change.
 
-    `codes`: those of the doctor's findings about it. Of the `paths` of each of its `luns`, at most `returning` return.
+    `codes`: those of the doctor's advice about it. Of the `paths` of each of its `luns`, at most `returning` return.
     """
 
     node: str
