@@ -87,6 +87,9 @@ async def tables_fit(admin) -> None:
         lines = in_tables((await seen(admin, command)).out)
         assert lines[1:], command
         assert [line for line in lines if len(line) > 80 and line.split()[1:]] == [], command
+    lines = (await seen(admin, "doctor")).out.splitlines()
+    assert 60 < max(map(len, lines)) <= 80
+    assert not any("the node: the node is" in line for line in lines)
     stalls = (await admin.types("top --stalls", on=NODE, code=None)).out
     assert f"{LUN}, oracle-production-2  " in stalls
 

@@ -90,7 +90,7 @@ def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = F
         found = asyncio.run(
             _of_named(current, node) if node and is_other else _diagnosis(current, here=node is not None, fresh=fresh)
         )
-        render.show(found, output, lambda: render.print_lines(_lines(found)))
+        render.show(found, output, lambda: render.print_lines(_fitted(_lines(found))))
         ctx.exit(exit_code(found))
 
 
@@ -111,7 +111,7 @@ def explain_(code: str | None, output: str) -> None:
     explained = [{key: getattr(rule, key) for key in ("code", "severity", "meaning", "remedy")} for rule in rules]
     if code:
         lines = [_title(rules[0].severity, code), *_advice(rules[0].meaning, rules[0].remedy)]
-        render.show(explained[0], output, lambda: render.print_lines(lines))
+        render.show(explained[0], output, lambda: render.print_lines(_fitted(lines)))
     else:
         rows = [(rule.severity, rule.code, rule.meaning) for rule in rules]
         render.show(explained, output, lambda: render.print_table(None, ("SEVERITY", "CODE", "MEANING"), rows))
@@ -232,11 +232,23 @@ def _lines(found: Diagnosis) -> Iterator[Line]:
             yield [("", "")]
     for (what, why), nodes in _not_examined(found.unexamined):
         where = f"on {listed(typed.in_order(nodes))}: " if nodes else ""
-        yield [("not examined", "magenta"), (f"  {where}{what}: {why}", "")]
+        text = why if why.startswith(f"{what} is ") else f"{what}: {why}"
+        yield [("not examined  ", "magenta"), (f"{where}{text}", "")]
     for each in found.muted:
         about = f"{each.finding.code} {each.finding.subject}"
-        yield [(mute_word(each.mute), "cyan"), (f"  {about}, {mute_text(each.mute)}", "")]
+        yield [(f"{mute_word(each.mute)}  ", "cyan"), (f"{about}, {mute_text(each.mute)}", "")]
     yield [(_summary(found), "")]
+
+
+def _fitted(lines: Iterable[Line]) -> Iterator[Line]:
+    """Yield lines that fit a terminal. The last text of a line continues below its own beginning."""
+    width = render.terminal_width()
+    for line in lines:
+        *label, (text, style) = line
+        indent = sum(len(each) for each, _ in label)
+        first, *more = render.wrapped(text, width, indent)
+        yield [*label, (first, style)] if more else line
+        yield from ([(" " * indent + each, style)] for each in more)
 
 
 def _with_silent_nodes_together(found: Diagnosis) -> tuple[list[Finding], dict[tuple[object, ...], Problem]]:
