@@ -16,9 +16,10 @@ from msgspec.structs import asdict
 from pathfleet.api.client import Client
 from pathfleet.cluster import fabric_notes
 from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.lookup import find_lun
-from pathfleet.core.lun_status import lun_status
+from pathfleet.core.lun_status import is_of_other_protocol, lun_status
 from pathfleet.core.report import node, report, users
 from pathfleet.errors import BadRequest, NotFound
 from pathfleet.lab.demo import Demo
@@ -57,6 +58,13 @@ def test_a_text_that_fits_several_luns_gets_the_candidates():
         find_lun("aaaabbbb", KNOWN, GIVEN, by_piece=True)
     with pytest.raises(BadRequest, match=f"{KNOWN[0][0]}, {UUID}"):  # the alias came after the name
         find_lun("db", KNOWN, notes.Notes(names={f"lun:{UUID}": "db"}))
+
+
+def test_a_lun_does_not_show_the_problems_of_another_protocol():
+    of_nvme = {code for code in BY_CODE if is_of_other_protocol(code, KNOWN[0][0])}
+    assert "nvme-controller-gone" in of_nvme
+    assert "part-down" not in of_nvme
+    assert [code for code in BY_CODE if is_of_other_protocol(code, UUID)] == ["recheck-wwid-off"]
 
 
 async def named(site, part, name):

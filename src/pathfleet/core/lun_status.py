@@ -168,9 +168,16 @@ def _concerns(problem: Problem, lun: Lun, nodes: Collection[str], examined: Exam
         return any(lun.wwid in (*each.luns, *(disk.wwid for disk in each.disks)) for each in causes)
     if problem.kind == "storage":
         return problem.subject in lun.storages or not lun.storages
-    if problem.kind == "lun" or (problem.cells and not problem.cause):
+    if problem.kind == "lun" or (problem.cells and not problem.cause) or is_of_other_protocol(problem.code, lun.wwid):
         return False
     return not problem.nodes or any(node in nodes for node in problem.nodes)
+
+
+def is_of_other_protocol(code: str, wwid: str) -> bool:
+    """Return whether a problem of a node is only about NVMe and the LUN is certainly SCSI, or the reverse."""
+    if code.startswith("nvme-"):
+        return wwid.startswith("3")
+    return code == "recheck-wwid-off" and wwid.startswith(("uuid.", "eui.", "nvme."))
 
 
 def _unknown(nodes: Sequence[LunOnNode], known: Mapping[str, Users], examined: Examined) -> Iterator[str]:
