@@ -23,7 +23,7 @@ async def test_a_new_lun_is_listed_with_the_nodes_that_do_not_see_it() -> None:
         Found(WWID, GIB, ("a", "b"), ("c",), allowed=True),
         Found("3600b", GIB, ("a", "b"), ("c",), allowed=False),
     )
-    assert Step("c", "found no new LUN") in told.steps
+    assert Step("c", "found no LUN that it had not seen before") in told.steps
 
 
 async def test_a_repeated_scan_still_lists_the_luns_that_several_nodes_do_not_use() -> None:

@@ -64,7 +64,7 @@ async def discover(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
         if found.remarks:
             errors[node] = Refused("; ".join(found.remarks))
         elif not new:
-            tell(Step(node, "found no new LUN"))
+            tell(Step(node, "found no LUN that it had not seen before"))
     for node in offline:
         tell(Step(node, _NOT_SCANNED))
     if errors:

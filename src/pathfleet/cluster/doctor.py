@@ -52,7 +52,7 @@ class Muted(Struct, frozen=True, rename="kebab"):
 
 
 class Diagnosis(Struct, frozen=True, rename="kebab"):
-    """All problems and advice: current failures, then errors, warnings and infos. `examined`: the nodes that responded.
+    """Problems and advice: current failures, then errors, warnings and infos. `examined`: the nodes that responded.
 
     In a large cluster, it also has those whose published examination is current. `age`: of the oldest, in seconds.
 
