@@ -337,7 +337,7 @@ def _daemon(published: Published) -> str:
 
 def _unreachable(online: bool | None) -> str | None:
     if online is None:
-        return "online state unknown, because the store fails, or the node has not reported since it did"
+        return "online state unknown, because the store has no quorum or does not respond, or has just recovered"
     return None if online else "the node is offline, or its agent does not run"
 
 
