@@ -160,7 +160,7 @@ def _access(cause: Cause) -> str:
 
 def effect(cause: Cause, found: Affected, names: Names) -> str:
     """Return the effect of a cause on LUNs, the worst first."""
-    nothing = "Its LUNs have no path for another reason." if found.luns else "No LUN uses it."
+    nothing = "Its LUNs have no path for another reason." if found.luns else "No LUN is known to use it."
     return " ".join(_effects(cause, found, names)) or nothing
 
 
