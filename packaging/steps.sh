@@ -70,3 +70,16 @@ Without it, maps can change their names and stop queueing I/O. To remove it, run
 TEXT
     fi
 }
+
+# It can be the last copy of the store, so no package deletes it.
+mention_etcd_data() {
+    set -- /var/lib/etcd/pathfleet-*
+    [ -e "$1" ] || return 0
+    echo "etcd's data stays on this node. It has the passwords of alert routes."
+    if [ -e /etc/pathfleet/etcd/node.json ]; then
+        echo 'After this node has left the etcd cluster, stop etcd and run:'
+    else
+        echo 'If you no longer need it, run:'
+    fi
+    echo '    rm -r /var/lib/etcd/pathfleet-*'
+}
