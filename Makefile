@@ -4,6 +4,8 @@ UV := $(shell command -v uv || echo .uv/bin/uv)
 RUN := .venv/bin/
 # One more than processors, since some tests wait, such as those in the virtual machine.
 PYTEST_WORKERS ?= $(shell expr $$(nproc) + 1)
+# A test that takes this long fails with the place where it hangs. The slowest one builds a virtual machine.
+HUNG_SECONDS ?= 900
 FUZZ_EXAMPLES ?= 20000
 FAULT_SECONDS ?= 240
 IMPORT_CASES ?= 1000
@@ -63,7 +65,7 @@ lint: .venv/ready
 test: lint
 	tools/system_deps
 	$(MAKE) --no-print-directory .venv/bin/promtool
-	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup
+	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --timeout $(HUNG_SECONDS)
 
 # One program of the package `prometheus`, which as a whole would start a server. Without it, its tests are skipped.
 .venv/bin/promtool: | .venv/ready
@@ -102,7 +104,7 @@ test-proofs: .venv/ready
 SLOW := $(wildcard tests/vm*) tests/ui tests/packaging tests/meaning tests/upgrade tests/fault tests/truth
 
 check: .venv/ready
-	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup -m 'not slow' $(addprefix --ignore=,$(SLOW))
+	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --timeout $(HUNG_SECONDS) -m 'not slow' $(addprefix --ignore=,$(SLOW))
 
 screenshots: .venv/ready
 	tools/system_deps

@@ -1,7 +1,6 @@
 from __future__ import annotations
 
 import asyncio
-import itertools
 import socket
 import ssl
 import time
@@ -159,9 +158,10 @@ async def trickles(_: StreamReader, writer: StreamWriter) -> None:
 
 async def never_ends(_: StreamReader, writer: StreamWriter) -> None:
     writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
-    for _number in itertools.count():
+    while True:
         writer.write(b" " * 65536)
         await writer.drain()
+        await asyncio.sleep(0)  # under TLS, `drain` neither waits nor fails until the loop has handled a reset
 
 
 @asynccontextmanager
