@@ -1,6 +1,8 @@
 from __future__ import annotations
 
 import json
+import re
+import sys
 
 import pytest
 import yaml
@@ -100,3 +102,45 @@ def test_wide_columns_move_below_their_rows_and_a_pipe_keeps_them() -> None:
         "      iqn.2001-04.com.example:storage",
     ]
     assert [line.split() for line in drawn(heads, rows, None)] == [" ".join(row).split() for row in (heads, *rows)]
+
+
+COMMAND = "pathfleet config lun add 3600a098038314c6c6e3f4b6f4c6c5a30 --alias oracle-production-1"
+ADVICE = f"the LUN is not on the allowlist, so it loses its map; run `{COMMAND}`, then `pathfleet config status`"
+
+
+@pytest.mark.parametrize("err", [False, True])
+@pytest.mark.parametrize("terminal", ["stdout", "stderr"])
+def test_a_sentence_wraps_only_on_a_terminal(
+    terminal: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, *, err: bool
+) -> None:
+    monkeypatch.setenv("COLUMNS", "40")
+    monkeypatch.setattr(getattr(sys, terminal), "isatty", lambda: True)
+    text = "cluster: cannot restart the services; run: systemctl restart pathfleet-agent pathfleet-executor"
+    render.say(text, err=err)
+    lines = [
+        "cluster: cannot restart the services;",
+        "  run:",
+        "  systemctl restart pathfleet-agent pathfleet-executor",
+    ]
+    assert capsys.readouterr()[err].splitlines() == (lines if err == (terminal == "stderr") else [text])
+
+
+@pytest.mark.parametrize("width", [40, 80, 100])
+def test_no_command_is_wrapped(width: int) -> None:
+    table = render.table(("NODE", "REMARK"), [[("a", ""), (ADVICE, "")]], width)
+    for parts in (
+        table,
+        render.hanging([(ADVICE, "")], width, 4),
+        [[(each, "")] for each in render.wrapped(ADVICE, width, 4)],
+    ):
+        lines = ["".join(text for text, _ in part).strip() for part in parts]
+        assert re.findall(r"`(.*?)`", "\n".join(lines)) == [COMMAND, "pathfleet config status"]
+        assert all(len(line) <= width or line == f"`{COMMAND}`," for line in lines)
+
+
+def test_a_wrapped_line_keeps_its_styles() -> None:
+    line = [("12:00  a LUN with a long name  ", ""), ("optimal", "green"), (" -> ", ""), ("failed", "red")]
+    first, second = map(render.text_of, render.hanging(line, 42, 7))
+    assert (first.plain, second.plain) == ("12:00  a LUN with a long name  optimal ->", "       failed")
+    styled = [(each.plain[span.start : span.end], span.style) for each in (first, second) for span in each.spans]
+    assert styled == [("optimal", "green"), ("failed", "red")]

@@ -63,11 +63,11 @@ TABLES = (
 HEAD = re.compile(r" *[A-Z][A-Z:/ ]*  +[A-Z].*")
 
 
-async def seen(admin, line: str) -> Ran:
+async def seen(admin, line: str, streams: tuple[str, ...] = ("<stdout>",)) -> Ran:
     """Run a command on the terminal, and return its output without colors."""
     arguments = "--config", str(admin.demo.settings_file(NODE)), *shlex.split(line)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(click.testing._NamedTextIOWrapper, "isatty", lambda own: own.name == "<stdout>", raising=False)
+        patch.setattr(click.testing._NamedTextIOWrapper, "isatty", lambda own: own.name in streams, raising=False)
         patch.setenv("COLUMNS", "80")
         ran = await timelapse.beside(functools.partial(run, *arguments))
     return Ran(ran.code, click.unstyle(ran.out), ran.err)
@@ -92,6 +92,13 @@ async def tables_fit(admin) -> None:
     assert not any("the node: the node is" in line for line in lines)
     stalls = (await admin.types("top --stalls", on=NODE, code=None)).out
     assert f"{LUN}, oracle-production-2  " in stalls
+
+
+async def sentences_fit(admin) -> None:
+    for command in ("history", "storage rescan", f"config lun remove {LUN} --dry-run"):
+        shown, piped = await seen(admin, command, ("<stdout>", "<stderr>")), await seen(admin, command, ())
+        assert max(map(len, (shown.out + shown.err).splitlines())) <= 80, command
+        assert max(map(len, (piped.out + piped.err).splitlines())) > 80, command
 
 
 async def groups_show_their_state_only_to_people(admin) -> None:
@@ -131,6 +138,7 @@ def test_tables_groups_and_the_doctor_of_another_node() -> None:
         await admin.breaks(SILENT, "agent", wait=0)
         await asyncio.sleep(60)
         await tables_fit(admin)
+        await sentences_fit(admin)
         await groups_show_their_state_only_to_people(admin)
         await the_doctor_takes_the_name_of_a_node(admin)
 

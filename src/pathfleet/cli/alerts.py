@@ -83,11 +83,11 @@ def test_(ctx: click.Context, name: str | None) -> None:
             _name_waiting(ctx, each)
         except PathfleetError as error:
             failed = True
-            click.echo(f"{each}: {render.clean(str(error))}", err=True)
+            render.say(f"{each}: {error}", err=True)
     if names and local.settings(ctx).store_url.startswith("pmxcfs:"):
         _name_matcher(ctx, names)
     if not names:
-        click.echo("there are no routes; add one with `pathfleet alerts routes add NAME`", err=True)
+        render.say("there are no routes; add one with `pathfleet alerts routes add NAME`", err=True)
     ctx.exit(69 if failed else 0)
 
 
@@ -95,7 +95,7 @@ def _name_waiting(ctx: click.Context, name: str) -> None:
     """Say that a route which accepted the test has not accepted its earlier messages yet."""
     with suppress(PathfleetError):  # the test has succeeded
         if waiting := next((each.waiting for each in _overview(ctx).routes if each.name == name), 0):
-            click.echo(
+            render.say(
                 f"{name}: earlier messages that still wait: {waiting}. They are tried again now; to see whether they"
                 " arrive, run `pathfleet alerts list`",
                 err=True,
@@ -106,11 +106,12 @@ def _name_matcher(ctx: click.Context, names: Sequence[str]) -> None:
     """Say what mail to root needs on Proxmox VE, where the mail server accepts it even if no target gets it."""
     with suppress(PathfleetError):
         if any(each.name in names and each.target == LOCAL_ROOT for each in _overview(ctx).routes):
-            click.echo(
+            render.say(
                 "Check that the message arrived. Proxmox VE gives mail to root the severity `unknown`, so a matcher "
-                f"for errors or warnings drops it. To pass it on to a target, run:\n  {MATCHER}",
+                "for errors or warnings drops it. To pass it on to a target, run:",
                 err=True,
             )
+            click.echo(f"  {MATCHER}", err=True)
 
 
 @alerts.group("routes", invoke_without_command=True)
@@ -143,7 +144,7 @@ def add_(ctx: click.Context, name: str, url: str | None, *, only_errors: bool, r
         url = click.prompt("URL", hide_input=True) if sys.stdin.isatty() else saved.read_line()
     route = Route(url, int(time.time()), only_errors, remind or 0)
     local.in_store(ctx, lambda store: alert_routes.add(store, name, route, deliver))
-    click.echo(f"alerts go to {route.target}; send a test message with `pathfleet alerts test {name}`", err=True)
+    render.say(f"alerts go to {route.target}; send a test message with `pathfleet alerts test {name}`", err=True)
 
 
 @routes_.command("remove")
@@ -155,7 +156,7 @@ def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool =
     """Remove a route and the messages that wait for it."""
     if dry_run or confirm.asks(yes=yes):
         route = local.in_store(ctx, lambda store: alert_routes.named(store, name), writing=False)
-        render.print_line(f"alerts would no longer go to {route.target}")
+        render.say(f"alerts would no longer go to {route.target}")
     if not dry_run:
         confirm.ask(f"Remove route {name}?", yes=yes)
         local.in_store(ctx, lambda store: alert_routes.remove(store, name))
@@ -171,7 +172,7 @@ def _routes(ctx: click.Context) -> Sequence[RouteEntry]:
     if not found.routes and _is_unread(found):
         raise StoreError(found.trouble or "")
     if found.trouble:
-        click.echo(f"warning: the routes may be out of date: {render.clean(found.trouble)}", err=True)
+        render.say(f"warning: the routes may be out of date: {found.trouble}", err=True)
     return found.routes
 
 
@@ -192,6 +193,11 @@ def _lines(found: Overview, problems: Sequence[Problem], width: int | None) -> I
     by_id = {f"{each.code}:{name}": each for each in reversed(problems) for name in (*each.luns, "cluster")}
     by_id |= {each.id: each for each in problems}
     yield from problem_lines([_as_problem(each, by_id.get(each.id)) for each in found.alerts], (), width)
+    for line in _remarks(found):
+        yield from render.hanging(line, width, 2)
+
+
+def _remarks(found: Overview) -> Iterator[Line]:
     if not found.alerts:
         yield [("no alerts" + (" as far as is known" if found.trouble else ""), "")]
     if found.rollout:

@@ -64,7 +64,7 @@ def show(ctx: click.Context, node: str | None, output: str) -> None:
     paths = {lun.wwid: lun.paths_expected for lun in found}
     render.show({"luns": found, "paths": paths}, output, lambda: _print(found))
     for text in asyncio.run(_unread(local.settings(ctx), node)):
-        click.echo(f"pathfleet: {render.clean(text)}", err=True)
+        render.say(f"pathfleet: {text}", err=True)
 
 
 async def _unread(current: Settings, node: str | None) -> list[str]:
@@ -116,15 +116,15 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
 
     def print_end() -> None:
         if accepts:
-            render.print_line(f"accepted: {len(chosen)} LUN{'' if len(chosen) == 1 else 's'}")
+            render.say(f"accepted: {len(chosen)} LUN{'' if len(chosen) == 1 else 's'}")
             if any(lun.is_thinned for lun in chosen):
-                click.echo(f"also accepted: {FOLLOWS}", err=True)
+                render.say(f"also accepted: {FOLLOWS}", err=True)
         elif not chosen:
             unread = "; ".join(asyncio.run(_unread(local.settings(ctx), node)))
             why = f", but {unread}" if unread else ": no expected LUN or path is gone"
-            click.echo(f"nothing to accept{render.clean(why)}", err=True)
+            render.say(f"nothing to accept{why}", err=True)
         else:
-            click.echo("nothing changed; to accept LUNs, name them or use --all", err=True)
+            render.say("nothing changed; to accept LUNs, name them or use --all", err=True)
 
     render.show(_Answer(accepts, chosen), output, print_end)
 
@@ -174,7 +174,7 @@ def _record(ctx: click.Context, accepted: Sequence[ExpectedLun]) -> None:
         try:
             local.in_store(ctx, record)
         except PathfleetError as error:
-            click.echo(f"warning: accepted, but not recorded: {render.clean(str(error))}", err=True)
+            render.say(f"warning: accepted, but not recorded: {error}", err=True)
 
 
 def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedLun]:

@@ -66,12 +66,12 @@ def captures_of(ctx: click.Context) -> list[Capture]:
 
 
 def _origin(node: str, source: str) -> None:
-    click.echo(render.clean(f"{node} is from {source}"), err=True)
+    render.say(f"{node} is from {source}", err=True)
 
 
 def _progress(done: int, total: int, capture: Capture) -> None:
     result = capture.trouble or number(len(capture.luns), "LUN")
-    click.echo(render.clean(f"[{done}/{total}] {capture.node}: {result}"), err=True)
+    render.say(f"[{done}/{total}] {capture.node}: {result}", err=True)
 
 
 def refuse_unwritable(file: Path, *, may_exist: bool = False) -> None:
@@ -102,5 +102,5 @@ def bundle(ctx: click.Context, /, save: Path, *, anonymize: bool, **_: object) -
     bundles.write([*map(Anonymizer().capture, captures)] if anonymize else captures, save)
     for capture in captures:
         if capture.trouble:
-            render.print_line(f"{capture.node} is unknown: {capture.trouble}")
-    render.print_line(f"saved {number(len(captures), 'node')} in {save}")
+            render.say(f"{capture.node} is unknown: {capture.trouble}")
+    render.say(f"saved {number(len(captures), 'node')} in {save}")

@@ -102,7 +102,7 @@ def import_(
         _print(found)
     if not plan.changes:
         rest = " that can be imported" if found.left else ""
-        render.show(found, output, lambda: render.print_line(f"nothing to import: the cluster has all settings{rest}"))
+        render.show(found, output, lambda: render.say(f"nothing to import: the cluster has all settings{rest}"))
         return
     if dry_run:
         render.show(found, output, lambda: render.print_line("nothing was changed"))
@@ -179,6 +179,6 @@ def _print(found: Imported) -> None:
                 f"{node.node}: effective values that change", ("SECTION", "KEYWORD", "NOW", "THEN"), rows
             )
         elif node.differences is not None:
-            render.print_line(f"{node.node}: no effective value changes")
+            render.say(f"{node.node}: no effective value changes")
         else:
-            render.print_line(f"{node.node}: the effective values are unknown: {node.reason}")
+            render.say(f"{node.node}: the effective values are unknown: {node.reason}")

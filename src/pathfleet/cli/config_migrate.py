@@ -67,7 +67,7 @@ def migrate(ctx: click.Context, *, dry_run: bool, yes: bool, output: str) -> Non
     sentence = "Proxmox VE has the whole configuration" if found.done or not (found.diff or found.nodes) else ""
     if sentence and found.staying:
         sentence += f", but files of pathfleet may still override it on {', '.join(found.staying)}"
-    render.show(found, output, lambda: render.print_line(sentence or "nothing was changed"))
+    render.show(found, output, lambda: render.say(sentence or "nothing was changed"))
 
 
 def _print(planned: Planned, diff: list[str]) -> None:
@@ -82,8 +82,8 @@ def _print(planned: Planned, diff: list[str]) -> None:
             warn(f"on {node}, map {each.name} gets the name {each.wanted}, because {why}")
     if planned.renames:
         print_review(Review(renames=planned.renames))
-        render.print_line("to keep a name, first set it as `alias` of the LUN in /etc/multipath.conf of the node")
+        render.say("to keep a name, first set it as `alias` of the LUN in /etc/multipath.conf of the node")
     if planned.nodes:
-        render.print_line(f"remove the files of pathfleet on {', '.join(planned.nodes)}")
+        render.say(f"remove the files of pathfleet on {', '.join(planned.nodes)}")
     for node, why in planned.staying.items():
         warn(f"{node} keeps its files of pathfleet, if it has any: {why}")

@@ -34,7 +34,7 @@ def show(current: Settings, name: str, output: str) -> None:
     render.show(found, output, lambda: _print(found, node, notes, is_current=doubt is None))
     if doubt:
         text = f"this is the last report of {node}, whose state is unknown now: {doubt}"
-        click.echo(f"pathfleet: {render.clean(text)}", err=True)
+        render.say(f"pathfleet: {text}", err=True)
 
 
 async def _published(current: Settings, name: str) -> tuple[FabricReport, str, Notes, str | None]:
@@ -85,11 +85,11 @@ def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) ->
     )
     render.print_table(None, heads, rows)
     for line in _further(found):
-        render.print_line(line)
+        render.say(line)
     transports = {port.transport.partition("-")[0] for port in found.initiators}
     render.put("\nread from:")
     for text in (*(text for transport, text in _SOURCES.items() if transport in transports), _GROUP_SOURCE):
-        render.print_line(f"  {text}")
+        render.say(f"  {text}")
 
 
 def _further(found: FabricReport) -> Iterator[str]:

@@ -50,7 +50,7 @@ async def _follow(store: Store, output: str, *, since_now: bool) -> None:
                 continue
             news, last = followed.live.journal.since(last), followed.live.journal.latest
             if news is None:
-                click.echo("pathfleet: too many changes at once; some are not shown", err=True)
+                render.say("pathfleet: too many changes at once; some are not shown", err=True)
                 printer.learn(followed.document)
             for event in news or ():
                 printer.show(event.change)

@@ -92,10 +92,10 @@ def replaced(ctx: click.Context, component: str) -> None:
     The part no longer "comes and goes", and counts as a spare again. The history keeps its losses.
     """
     after = change(ctx, lambda graph: edits.replaced(graph, component, int(time.time())))
-    render.print_line(f"the past losses of {component} no longer count")
+    render.say(f"the past losses of {component} no longer count")
     for cause in after.causes(time.time()).causes:
         if cause.state == "unsteady":
-            render.print_line(f"still reported: {cause.title}")
+            render.say(f"still reported: {cause.title}")
     warn_unknown(after)
 
 
@@ -110,7 +110,7 @@ def on_demand(ctx: click.Context, component: str, *, undo: bool) -> None:
     expects stay expected.
     """
     found = change(ctx, lambda graph: edits.on_demand(graph, component, undo=undo)).document()
-    render.print_line(_on_demand(found))
+    render.say(_on_demand(found))
 
 
 def _on_demand(found: FabricDocument) -> str:
@@ -136,4 +136,4 @@ def _print(found: FabricDocument) -> None:
             rows.append((each.id, each.state, ", ".join(others)))
     render.print_table(None, ("PART", "STATE", "KNOWN AS"), rows)
     if found.on_demand:
-        render.print_line(_on_demand(found))
+        render.say(_on_demand(found))

@@ -22,6 +22,8 @@ from pathfleet.core.history import Entry, History
 from pathfleet.errors import BadValue, NotFound
 
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")
+#: A long change continues beside the times.
+_INDENT = 21
 
 
 class Moment(click.ParamType[int]):
@@ -87,9 +89,14 @@ def history(
     if output == "csv":
         render.put(_csv(found, (*_COLUMNS, "seconds") if incidents else _COLUMNS).rstrip("\n"))
     else:
-        render.show(found, output, lambda: render.print_lines(lines(found, since)))
+        render.show(found, output, lambda: _print(found, since))
     for text in filter(None, (found.trouble, *found.unseen)):
-        click.echo(f"warning: {render.clean(text)}", err=True)
+        render.say(f"warning: {text}", err=True)
+
+
+def _print(found: History, since: int) -> None:
+    width = render.terminal_width()
+    render.print_lines(part for line in lines(found, since) for part in render.hanging(line, width, _INDENT))
 
 
 def lines(found: History, since: int) -> Iterator[Line]:

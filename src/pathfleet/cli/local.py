@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, TypeVar
 import click
 
 from pathfleet._released import names_of
-from pathfleet.cli.render import clean
+from pathfleet.cli.render import say
 from pathfleet.errors import SettingsError
 from pathfleet.settings import Settings, load
 
@@ -34,7 +34,7 @@ def patient_store(current: Settings, *, writing: bool = True) -> Store:
     from pathfleet.store import open_store
 
     def waits(what: str) -> None:
-        click.echo(clean(what), err=True)
+        say(what, err=True)
 
     return open_store(current.store_url, node=current.node if writing else None, waits=waits)
 

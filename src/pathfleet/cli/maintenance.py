@@ -76,7 +76,7 @@ class _Waiting:
         if found.why is None or found.is_final or not self.goes_on:
             return True
         if found.why != told:
-            click.echo(render.clean(f"waiting: {found.why}"), err=True)
+            render.say(f"waiting: {found.why}", err=True)
         return False
 
 
@@ -182,7 +182,7 @@ def _say(*texts: str) -> None:
 
 def _warn(*texts: str) -> None:
     for text in texts:
-        click.echo(render.clean(f"warning: {text}"), err=True)
+        render.say(f"warning: {text}", err=True)
 
 
 @maintenance.command("list")
@@ -206,7 +206,7 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
     ]
     heads = ("WINDOW", "STATE", "PARTS", "UNTIL", "PATHS", "REASON")
     nothing = "no maintenance window is open"
-    render.show(found, output, lambda: render.print_table(None, heads, rows) if rows else render.print_line(nothing))
+    render.show(found, output, lambda: render.print_table(None, heads, rows) if rows else render.say(nothing))
 
 
 def _paths(found: MaintenanceWindow) -> str:
@@ -228,9 +228,7 @@ def extend(ctx: click.Context, window: str | None, length: str, output: str) -> 
         return await windows.extend(store, seen, windows.find(seen.fabric, window).id, seconds)
 
     found = local.in_store(ctx, work)
-    render.show(
-        found, output, lambda: render.print_line(f"window {found.id} lasts until {render.moment(found.until)}")
-    )
+    render.show(found, output, lambda: render.say(f"window {found.id} lasts until {render.moment(found.until)}"))
 
 
 @maintenance.command()

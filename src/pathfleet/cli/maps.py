@@ -106,7 +106,7 @@ def _current(current: Settings) -> Answer:
 def warn_unchecked(found: Answer) -> None:
     """Print what can be wrong although no map shows it."""
     for text in found.unchecked:
-        click.echo(f"pathfleet: {render.clean(text)}", err=True)
+        render.say(f"pathfleet: {text}", err=True)
 
 
 def _named(found: Answer, name: str, current: Settings) -> MapRow:
@@ -168,7 +168,7 @@ def _other_lun() -> str:
 def print_maps(found: Answer) -> None:
     """Print a table of all maps."""
     if found.answer != "maps":
-        render.print_line(f"{found.answer}: {found.reason}")
+        render.say(f"{found.answer}: {found.reason}")
     if not found.maps:
         return
     render.print_table(
@@ -191,7 +191,7 @@ def print_maps(found: Answer) -> None:
 
 def print_map(row: MapRow, node: str | None = None) -> None:
     """Print one map with its path groups, its paths, and what to do. `node`: another node that has it."""
-    render.print_line(f"{row.name or row.alias or row.wwid}: {row.health.value}, {_paths(row)} paths usable")
+    render.say(f"{row.name or row.alias or row.wwid}: {row.health.value}, {_paths(row)} paths usable")
     facts = (
         row.name and row.alias,
         row.wwid,
@@ -213,9 +213,9 @@ def print_map(row: MapRow, node: str | None = None) -> None:
         )
     if advice := list(_advice(row)):
         render.put("")
-        render.print_line(f"what to do on {node}:" if node else "what to do:")
+        render.say(f"what to do on {node}:" if node else "what to do:")
         for line in advice:
-            render.print_line(f"  - {line}")
+            render.say(f"  - {line}")
 
 
 def _cell(path: PathRow, field: str) -> str:

@@ -135,11 +135,11 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
         render.put("")
         render.print_lines(cause_lines(found.causes, render.terminal_width(), details=False))
     if found.remark is not None:
-        click.echo(f"pathfleet: {render.clean(found.remark)}", err=True)
+        render.say(f"pathfleet: {found.remark}", err=True)
     render.put("")
     if found.answer is None:
         by_proxmox = found.node is not None and found.node.by_proxmox
-        render.print_line("reported by Proxmox VE:" if by_proxmox else "last report of the node:")
+        render.say("reported by Proxmox VE:" if by_proxmox else "last report of the node:")
         _print_reported(found.reported or [], found.node)
         _print_failed(found.failed_connections or [], name, notes)
         return
@@ -148,7 +148,7 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
     if found.reported:
         render.put("")
         is_known = found.answer.answer in ("maps", "no-maps")
-        render.print_line("expected on this node, but without a map:" if is_known else "expected on this node:")
+        render.say("expected on this node, but without a map:" if is_known else "expected on this node:")
         _print_reported(found.reported, found.node)
     troubled = [row for row in found.answer.maps if row.health is not Health.OPTIMAL or row.flags]
     for row in found.answer.maps if paths else troubled[:_MAPS]:
@@ -156,7 +156,7 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
         print_map(row, name)
     if not paths and (more := len(troubled) - _MAPS) > 0:
         render.put("")
-        render.print_line(
+        render.say(
             f"{number(more, 'more map')} with problems; to show the paths:"
             f" `pathfleet node {shlex.quote(name)} --paths`"
         )
@@ -165,11 +165,11 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
 def _print_head(name: str, found: NodeAnswer) -> None:
     row = found.node
     if row is None:
-        render.print_line(f"{name}: {'the store cannot be read' if found.remark else _NO_REPORT}")
+        render.say(f"{name}: {'the store cannot be read' if found.remark else _NO_REPORT}")
         return
     online = {True: "online", False: "offline", None: "online state unknown"}[row.online]
     age = "no report" if row.age is None else f"reported {row.age} s ago"
-    render.print_line(f"{name}: {online}, multipathd {daemon_of(row)}, {age}")
+    render.say(f"{name}: {online}, multipathd {daemon_of(row)}, {age}")
     versions = row.versions
     known = f"pathfleet {versions.pathfleet or '?'}, multipath-tools {versions.multipath_tools or '?'}"
     lines = [] if row.by_proxmox else [known]
@@ -179,7 +179,7 @@ def _print_head(name: str, found: NodeAnswer) -> None:
         lines += [f"left out: {applied.left_out}"] if applied.left_out else []
         lines += map(str, applied.kept)
     for line in filter(None, (*lines, row.reason, *row.warnings)):
-        render.print_line(f"  {line}")
+        render.say(f"  {line}")
 
 
 def _why(row: ReportedMap, node: NodeRow | None) -> str:

@@ -24,6 +24,11 @@ F = TypeVar("F", bound=Callable[..., object])
 
 _PLAIN_WORD = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+=@-]*")
 
+#: A command that users copy: in backticks, or at the end after `run: `. It is never wrapped.
+_COMMAND = re.compile(r"`[^`]+`|(?<=: )(?:pathfleet cluster|systemctl) .*")
+#: Stands for its blanks meanwhile. `clean` leaves no such character.
+_GLUE = "\0"
+
 FORMATS = ("table", "json", "yaml")
 
 #: Texts with their styles. They may contain control characters of a device or another node; see `clean`.
@@ -180,7 +185,7 @@ def _narrowest(column: Sequence[str]) -> int:
 
 def _least_width(cell: str) -> int:
     """Return the width below which a cell is hard to read: that of a short text, or of the longest word."""
-    return width_of(cell) if len(cell) <= _SHORT else max(_SHORT, *map(width_of, cell.split()), 0)
+    return width_of(cell) if len(cell) <= _SHORT else max(_SHORT, *map(width_of, _words(cell)), 0)
 
 
 def _row(row: Line, widths: Mapping[int, int], right: Collection[int]) -> Iterator[Line]:
@@ -219,11 +224,11 @@ def _below(start: str, cells: Iterable[tuple[str, tuple[str, str]]], width: int)
 
 
 def _folded(text: str, room: int) -> list[str]:
-    """Return text in lines of this width. Only a single word can be wider."""
+    """Return text in lines of this width. Only a single word or command can be wider."""
     if width_of(text) <= room:
         return [text]
     lines: list[str] = []
-    for word in text.split():
+    for word in _words(text):
         if lines and width_of(f"{lines[-1]} {word}") <= room:
             lines[-1] += f" {word}"
         else:
@@ -231,11 +236,45 @@ def _folded(text: str, room: int) -> list[str]:
     return lines
 
 
+def _glued(text: str) -> str:
+    return _COMMAND.sub(lambda command: command[0].replace(" ", _GLUE), text)
+
+
+def _words(text: str) -> list[str]:
+    return [word.replace(_GLUE, " ") for word in _glued(text).split()]
+
+
+def _wrap(text: str, room: int, hanging: int = 0) -> list[str]:
+    lines = textwrap.wrap(
+        _glued(text), max(room, 30), subsequent_indent=" " * hanging, break_on_hyphens=False, break_long_words=False
+    )
+    return [line.replace(_GLUE, " ") for line in lines] or [""]
+
+
 def wrapped(text: str, width: int | None, indent: int) -> list[str]:
-    """Return text as lines that fit beside an indent. Without a width, it is one line."""
-    if width is None:
-        return [clean(text)]
-    return textwrap.wrap(clean(text), max(width - indent, 30), break_on_hyphens=False) or [""]
+    """Return text as lines that fit beside an indent, except for a long word or command. Without a width, one line."""
+    return [clean(text)] if width is None else _wrap(clean(text), width - indent)
+
+
+def hanging(line: Line, width: int | None, indent: int) -> Iterator[Line]:
+    """Yield a line in parts that fit the width and keep their styles. All but the first have an indent."""
+    whole = clean("".join(text for text, _ in line))
+    if width is None or len(whole) <= width:
+        yield line
+        return
+    styles, end = [style for text, style in line for _ in text], 0
+    for part in _wrap(whole, width, indent):
+        text = part.lstrip(" ")
+        start = whole.index(text, end)
+        end = start + len(text)
+        yield [(part.removesuffix(text), ""), *zip(text, styles[start:end], strict=True)]
+
+
+def say(text: str, *, err: bool = False) -> None:
+    """Print a sentence without control characters. Only on a terminal, it wraps."""
+    text, width = clean(text), terminal_width(err=err)
+    for line in [text] if width is None else _wrap(text, width, len(text) - len(text.lstrip(" ")) + _GAP):
+        click.echo(line, err=True) if err else put(line)
 
 
 def print_line(text: str) -> None:
@@ -267,9 +306,9 @@ def text_of(line: Line) -> Any:  # noqa: ANN401 - rich.text.Text, imported late
     return Text.assemble(*joined)
 
 
-def terminal_width() -> int | None:
-    """Return the width of the terminal, None if the output is not a terminal."""
-    if not sys.stdout.isatty():
+def terminal_width(*, err: bool = False) -> int | None:
+    """Return the width of the terminal, None if the output, or with `err` the error output, is not a terminal."""
+    if not (stream := sys.stderr if err else sys.stdout) or not stream.isatty():
         return None
     import shutil  # noqa: PLC0415 - it loads three kinds of compression
 

@@ -76,7 +76,7 @@ def _row(each: Storage) -> StorageRow:
 
 def _print(shown: Storages) -> None:
     if not shown.storages:
-        render.print_line("no storages; add the LUNs as a storage with `pathfleet storage add multipath ID`")
+        render.say("no storages; add the LUNs as a storage with `pathfleet storage add multipath ID`")
     else:
         rows = [
             (
@@ -88,7 +88,7 @@ def _print(shown: Storages) -> None:
         ]  # fmt: skip
         render.print_table(None, ("STORAGE", "TYPE", "ENABLED", "NODES", "BASE", "GROUP", "CONTENT"), rows)
     for problem in shown.problems:
-        render.print_line(f"ignored in storage.cfg: {problem}")
+        render.say(f"ignored in storage.cfg: {problem}")
 
 
 @storage.group()
@@ -152,7 +152,7 @@ def lvm(
         f"{word} group {made.group.name} of {render.size(made.group.size)}, added storage {name}; create a volume with"
         f" `pathfleet storage allocate {quote(name)} SIZE`"
     )
-    render.show(made, output, lambda: render.print_line(sentence))
+    render.show(made, output, lambda: render.say(sentence))
 
 
 @storage.command("set")
@@ -237,4 +237,4 @@ class Written(Struct, frozen=True):
 
 
 def _written(after: Current, name: str, output: str, sentence: str) -> None:
-    render.show(Written(name, after.digest), output, lambda: render.print_line(sentence))
+    render.show(Written(name, after.digest), output, lambda: render.say(sentence))

@@ -63,7 +63,7 @@ class Follower:
         if self._prints and steps:
             render.print_line("planned steps:")
             for step in _together(steps):
-                render.print_line(f"  {step}")
+                render.say(f"  {step}")
 
     def tell(self, step: Step) -> None:
         """Add a step."""
@@ -78,7 +78,7 @@ class Follower:
     def _print(self) -> None:
         steps, self._unprinted = self._unprinted, []
         for step in _together(steps):
-            render.print_line(str(step))
+            render.say(str(step))
 
 
 def _together(steps: Iterable[Step]) -> Iterator[Step]:
@@ -297,7 +297,7 @@ def _follow(
 
     def print_result() -> None:
         for line in sentences(result) if result else ():
-            render.print_line(line)
+            render.say(line)
 
     render.show(Course(follower.steps, result, None, tuple(warnings)), output, print_result)
     return result

@@ -80,7 +80,7 @@ def backup_(ctx: click.Context, file: Path, *, force: bool) -> None:
         if os.path.lexists(file):
             _refuse_replacing(file, taken, force=force)
         saved.write(file, backup.encode(taken), private=True)
-        render.print_line(f"saved to {file}: {', '.join(taken.subjects) or 'nothing is configured in this store'}")
+        render.say(f"saved to {file}: {', '.join(taken.subjects) or 'nothing is configured in this store'}")
     for name in taken.damaged:
         warn(f"{name} in the store is damaged, so this backup cannot restore it; keep your earlier backups")
     ctx.exit(1 if taken.damaged else 0)
@@ -120,7 +120,7 @@ def restore_(
         nodes = Peers(local.settings(ctx))
         planned = await restore.plan(opened, nodes, found, force=force)
         if output == "table":
-            render.print_line(f"backup of {render.moment(found.time)}, made by pathfleet {found.release}")
+            render.say(f"backup of {render.moment(found.time)}, made by pathfleet {found.release}")
             print_changes(planned.shown)
         if dry_run or not planned.changes:
             return planned.shown, "nothing was changed" if planned.changes else "nothing to restore"
@@ -132,7 +132,7 @@ def restore_(
         return replace(planned.shown, written=True), f"restored{rollout}"
 
     outcome, end = local.in_store(ctx, work, writing=not dry_run)
-    render.show(outcome, output, lambda: render.print_line(end))
+    render.show(outcome, output, lambda: render.say(end))
 
 
 @store.command("repair")
@@ -144,7 +144,7 @@ def repair_(ctx: click.Context) -> None:
     """
     moved = local.in_store(ctx, store_files.repair)
     for name, copy in moved.items():
-        render.print_line(f"moved {name} aside; `pathfleet store show {copy}` prints it")
+        render.say(f"moved {name} aside; `pathfleet store show {copy}` prints it")
         if name in _AFTER_REPAIR:
             warn(_AFTER_REPAIR[name])
     if moved.keys() & store_files.LASTING:
@@ -200,7 +200,7 @@ def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool) -> None:
             await forgotten.remove(opened, name, int(time.time()))
         return f"removed node {name}; it returns if its agent starts again"
 
-    render.print_line(local.in_store(ctx, work, writing=not dry_run))
+    render.say(local.in_store(ctx, work, writing=not dry_run))
 
 
 async def _forget_agent(

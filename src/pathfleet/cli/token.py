@@ -96,7 +96,7 @@ def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool =
         known = local.in_store(ctx, lambda store: Access(store).tokens(), writing=False)
         if name not in known:
             raise NotFound(f"no token {name[:64]!r}{typed.hint(name, known)}; see `pathfleet token list`")
-        render.print_line(f"clients with token {name} ({known[name].role}) would lose their access")
+        render.say(f"clients with token {name} ({known[name].role}) would lose their access")
     if not dry_run:
         confirm.ask(f"Remove token {name}?", yes=yes)
         local.in_store(ctx, remove)

@@ -68,7 +68,7 @@ async def _in_place(followed: Followed, choice: Choice, starts: _Starts) -> None
             page = fitted(starts.added_to(followed.document), choice, console.width, console.height - len(head) - 1)
             lines = [render.text_of(line) for line in [*head, *page]]
             for line in lines:
-                line.truncate(console.width)
+                line.truncate(console.width, overflow="ellipsis")
             screen.update(Group(*lines), refresh=True)
             await asyncio.sleep(_SPACING_SECONDS)
             await followed.wait(last, _REDRAW_SECONDS - _SPACING_SECONDS)
