@@ -34,6 +34,7 @@ class Cluster:
             "node": "a",
             "sysfs": str(directory / "sys"),
             "multipathd_socket": str(directory / "multipathd"),
+            "executor_socket": str(directory / "executor"),
         }
 
     def run(self, *arguments: str, stdin: str = "") -> Ran:
@@ -217,6 +218,25 @@ def test_clear_without_yes_writes_nothing(cluster: Cluster) -> None:
 def test_clear_removes_the_whole_configuration(cluster: Cluster) -> None:
     assert cluster.run("clear", "--yes").code == 0
     assert cluster.run("show").out.startswith("nothing is configured")
+
+
+async def test_without_a_configuration_nothing_is_applied_and_nothing_removed(tmp_path: Path) -> None:
+    cluster = Cluster(tmp_path)
+    await apply(cluster, "a", None)
+    ran = await cluster.run_beside("status")
+    assert (ran.code, ran.out.splitlines()[2].split()[:2]) == (0, ["a", "unconfigured"])
+    assert json.loads((await cluster.run_beside("status", "-o", "json")).out)["nodes"][0]["state"] == "applied"
+    for options in ((), ("--yes",), ()):
+        ran = await cluster.run_beside("clear", *options)
+        assert (ran.out, "--yes" in ran.err) == ("nothing to remove: the store has no configuration\n", False)
+
+
+async def test_clear_names_the_nodes_that_keep_a_configuration_which_the_store_lost(tmp_path: Path) -> None:
+    cluster = Cluster(tmp_path)
+    await apply(cluster, "b", "old")
+    ran = await cluster.run_beside("clear")
+    assert ("is left on b" in ran.err, "--yes" in ran.err) == (True, True)
+    assert "written" in (await cluster.run_beside("clear", "--yes")).out
 
 
 async def test_clear_removes_luns_in_use_only_with_force(cluster: Cluster) -> None:

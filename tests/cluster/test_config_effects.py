@@ -16,6 +16,7 @@ from pathfleet.core.config import configuration, renames
 from pathfleet.core.config.effects import Setup
 from pathfleet.core.config.names import Seen
 from pathfleet.core.config.renames import Rename
+from pathfleet.core.fabric import notes
 from pathfleet.core.report import examination
 from pathfleet.core.report import node as node_key
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -98,6 +99,16 @@ async def test_renames_are_listed_with_node_and_users() -> None:
             ),
             OnNodes(["c"], "luns", f"gets a map of {LUN} when it sees the LUN"),
         )
+
+
+async def test_effects_call_a_lun_by_its_name_unless_they_are_about_its_map() -> None:
+    async with store_of("a") as store:
+        await store.swap(notes.FILE, notes.encode(notes.Notes(names={f"lun:{OTHER}": "gold"})), None)
+        _, seen = await reviewed(Nodes({"a": maps(lun="db", other="mpathy")}), ALIAS, store)
+    assert [each.what.partition(",")[0] for each in seen.effects] == [
+        "maps keep their names: mpathy",
+        "the new allowlist leaves out gold",
+    ]
 
 
 async def test_the_preview_names_a_local_line_that_stops_multipathd() -> None:

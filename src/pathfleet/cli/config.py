@@ -92,7 +92,7 @@ def show(ctx: click.Context, output: str) -> None:
 
 def _print(shown: Shown) -> None:
     if not (shown.defaults or shown.wwids or shown.overrides):
-        render.print_line(
+        render.say(
             "nothing is configured, so nodes use only their own files; see `pathfleet config import` and `config set`"
         )
     if shown.defaults:
@@ -102,9 +102,9 @@ def _print(shown: Shown) -> None:
         render.print_table(None, ("WWID", "ALIAS", "PROPERTIES"), rows)
     print_text(shown.overrides.splitlines())
     for problem in shown.problems:
-        render.print_line(f"invalid, so nodes do not apply the file: multipath.cfg, {problem}")
+        render.say(f"invalid, so nodes do not apply the file: multipath.cfg, {problem}")
     for problem in shown.skipped:
-        render.print_line(f"left out: multipath.cfg, {problem}")
+        render.say(f"left out: multipath.cfg, {problem}")
     digests = (("multipath.cfg", shown.digest), ("overrides", shown.overrides_digest))
     render.print_table(None, ("FILE", "DIGEST"), digests)
 
@@ -158,7 +158,7 @@ def status(ctx: click.Context, output: str) -> None:
         _print_status(found)
         is_unchecked = any(node.state is Standing.APPLIED and node.outranked is None for node in found.nodes)
         if (found.digest or found.by_proxmox) and is_unchecked:
-            render.print_line("a device entry can outrank an applied setting; `pathfleet config diff` checks that")
+            render.say("a device entry can outrank an applied setting; `pathfleet config diff` checks that")
 
     render.show(found, output, print_it)
     ctx.exit(_exit_code(found))
@@ -167,18 +167,21 @@ def status(ctx: click.Context, output: str) -> None:
 def _print_status(found: ClusterDrift) -> None:
     nothing = "none" if found.by_proxmox else "none, so nodes have no files of pathfleet"
     by_proxmox = ", applied by Proxmox VE" if found.by_proxmox else ""
-    render.print_line(f"configuration: {found.digest or nothing}{by_proxmox}")
+    render.say(f"configuration: {found.digest or nothing}{by_proxmox}")
     if found.nodes:
-        render.print_table(None, ("NODE", "STATE", "DIGEST", "AGE", "REMARK"), map(_row, found.nodes))
+        render.print_table(
+            None, ("NODE", "STATE", "DIGEST", "AGE", "REMARK"), (_row(node, found) for node in found.nodes)
+        )
     else:
-        render.print_line("no node has reported yet; start the service pathfleet-agent on each node")
+        render.say("no node has reported yet; start the service pathfleet-agent on each node")
 
 
-def _row(node: NodeDrift) -> tuple[str, ...]:
+def _row(node: NodeDrift, found: ClusterDrift) -> tuple[str, ...]:
+    state = "unconfigured" if node.state is Standing.APPLIED and found.digest is None else node.state
     age = f"{node.age} s" if node.age is not None else "-"
     left_out = node.left_out and f"left out: {node.left_out}"
     remark = "; ".join(filter(None, (node.error, node.reason, left_out, some(list(map(str, node.kept))))))
-    return node.node, node.state, node.digest or "-", age, remark
+    return node.node, state, node.digest or "-", age, remark
 
 
 def _print_diff(found: ClusterDrift) -> None:
@@ -189,17 +192,17 @@ def _print_diff(found: ClusterDrift) -> None:
             columns = ("SECTION", "KEYWORD", "CONFIGURED", "EFFECTIVE")
             render.print_table(f"{node.node}: effective values that differ", columns, rows)
         elif node.differences is None:
-            render.print_line(f"{node.node}: the effective values are unknown")
+            render.say(f"{node.node}: the effective values are unknown")
         elif node.outranked == []:
-            render.print_line(f"{node.node}: no effective value differs")
+            render.say(f"{node.node}: no effective value differs")
         if node.differences is not None and node.outranked is None:
-            render.print_line(f"{node.node}: device entries may outrank the defaults; upgrade it to see on which LUNs")
+            render.say(f"{node.node}: device entries may outrank the defaults; upgrade it to see on which LUNs")
     nodes: dict[str, list[str]] = {}
     for node in found.nodes:
         for setting in node.outranked or ():
             nodes.setdefault(str(setting), []).append(node.node)
     for text, names in nodes.items():
-        render.print_line(f"{', '.join(names)}: {text}")
+        render.say(f"{', '.join(names)}: {text}")
 
 
 def _exit_code(found: ClusterDrift) -> int:

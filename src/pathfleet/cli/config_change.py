@@ -8,13 +8,14 @@ from functools import partial, wraps
 import click
 from click.shell_completion import CompletionItem
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cli import confirm, local, render
 from pathfleet.cli.arguments import Comment
 from pathfleet.cli.confirm import confirmed as confirmed  # noqa: PLC0414 - a released name
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster import config, config_write
+from pathfleet.cluster import config, config_write, drift
 from pathfleet.cluster.allowlist import plan_addition
 from pathfleet.cluster.author import written_by
 from pathfleet.cluster.config import Edit
@@ -92,7 +93,11 @@ def carry_out(ctx: click.Context, prepare: Prepare, how: How, *, naming: str | N
 
     `naming` is the LUN that the change names. Raises what `prepare` does; Refused for renames without confirmation.
     """
+    outcome = _carried_out(ctx, prepare, how, naming)
+    render.show(outcome, how.output, lambda: _print_outcome(outcome, how))
 
+
+def _carried_out(ctx: click.Context, prepare: Prepare, how: How, naming: str | None = None) -> Changed:
     async def work(store: Store) -> Changed:
         plan, nodes = await prepare(store), Peers(local.settings(ctx))
         return await config_write.carry_out(
@@ -101,8 +106,7 @@ def carry_out(ctx: click.Context, prepare: Prepare, how: How, *, naming: str | N
         )  # fmt: skip
 
     # a dry run needs no right to write
-    outcome = local.in_store(ctx, work, writing=not how.dry_run)
-    render.show(outcome, how.output, lambda: _print_outcome(outcome, how))
+    return local.in_store(ctx, work, writing=not how.dry_run)
 
 
 def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
@@ -142,7 +146,7 @@ def print_review(seen: Review) -> None:
     for effect in seen.effects:
         is_everywhere = effect.everywhere and len(effect.nodes) > 1 and not seen.unknown
         where = "all nodes" if is_everywhere else ", ".join(typed.in_order(effect.nodes))
-        render.print_line(f"{where}: {effect.what}")
+        render.say(f"{where}: {effect.what}")
     if seen.renames:
         rows = [
             (each.node, each.wwid, each.before, each.after, "; ".join(each.used_by) or "-") for each in seen.renames
@@ -155,12 +159,12 @@ def print_review(seen: Review) -> None:
 
 def print_step(step: Step) -> None:
     """Print a completed step on standard error."""
-    click.echo(render.clean(str(step)), err=True)
+    render.say(str(step), err=True)
 
 
 def warn(text: str) -> None:
     """Print a warning on standard error."""
-    click.echo(f"warning: {render.clean(text)}", err=True)
+    render.say(f"warning: {text}", err=True)
 
 
 def heed(cautions: tuple[str, ...], question: str | None, *, yes: bool = False, output: str = "table") -> None:
@@ -186,12 +190,12 @@ def _print_outcome(outcome: Changed, how: How) -> None:
         order = "all nodes apply it now" if how.no_canary else "one node applies it first, then the others"
         if outcome.review.renames and not outcome.diff:
             order = "each node renames its maps now"
-        render.print_line(f"written, digest {outcome.combined_digest}; {order}: see `pathfleet config status`")
+        render.say(f"written, digest {outcome.combined_digest}; {order}: see `pathfleet config status`")
     else:
-        render.print_line("nothing was changed" if how.dry_run else "nothing to change")
+        render.say("nothing was changed" if how.dry_run else "nothing to change")
     kept = {lun for each in outcome.review.outranked if each.setting.is_sure for lun in each.setting.luns}
     if outcome.written and kept:
-        render.print_line(f"the change has no effect on {some(typed.in_order(kept))}; see the warnings above")
+        render.say(f"the change has no effect on {some(typed.in_order(kept))}; see the warnings above")
 
 
 def complete_property(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -386,6 +390,22 @@ def clear(ctx: click.Context, *, yes: bool, force: bool, no_canary: bool, output
     until they are closed.
     """
     how = How(None, no_canary, dry_run or not yes, output, yes)
-    carry_out(ctx, lambda store: config.plan_clear(store, force=force), how)
-    if not yes:
-        click.echo("run the command with --yes to write this", err=True)
+    is_empty = False
+
+    async def prepare(store: Store) -> Plan:
+        nonlocal is_empty
+        plan = await config.plan_clear(store, force=force)
+        if plan.before.files == plan.after.files:
+            # nodes keep their files if the store loses its own, until it has an empty one
+            keeping = [node.node for node in (await drift.look(store)).nodes if node.digest] if plan.changes else []
+            if keeping:
+                warning = f"the store has no configuration, and this removes the one that is left on {some(keeping)}"
+                return replace(plan, warnings=(warning,))
+            is_empty = True
+        return plan
+
+    outcome = _carried_out(ctx, prepare, how)
+    nothing = "nothing to remove: the store has no configuration"
+    render.show(outcome, output, lambda: render.say(nothing) if is_empty else _print_outcome(outcome, how))
+    if not (yes or is_empty):
+        render.say("run the command with --yes to write this", err=True)

@@ -155,7 +155,29 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     against = await cautions(store) if plan.changes or new else ()
     against += await guests.without_maps(store, await asyncio.to_thread(_going, plan, answers))
     implied, stale = _implied(plan, new, errors), await _with_initramfs(store, plan, answers)
-    return Review(_together(found), new, unknown, _outranked(found), alone, dangers, against, implied, stale)
+    told = found | await asyncio.to_thread(_by_name, plan, answers, found, await luns.given_names(store))
+    return Review(_together(told), new, unknown, _outranked(found), alone, dangers, against, implied, stale)
+
+
+def _by_name(
+    plan: Plan, answers: Mapping[str, Setup], found: Mapping[str, Effects], given: Mapping[str, str]
+) -> dict[str, Effects]:
+    """Return the effects on nodes with named LUNs, which use these names unless they are about the names of maps."""
+    named = {}
+    for node, setup in answers.items():
+        maps = {wwid: given.get(wwid, name) for wwid, name in setup.names.maps.items()}
+        if maps != setup.names.maps and found[node].effects:
+            named[node] = replace(setup, names=replace(setup.names, maps=maps))
+    return {
+        node: replace(
+            found[node],
+            effects=(
+                *(each for each in found[node].effects if each.about == "names"),
+                *(each for each in again.effects if each.about != "names"),
+            ),
+        )
+        for node, again in _effects(plan, named, {}, None).items()
+    }
 
 
 async def _with_initramfs(store: Store, plan: Plan, answers: Mapping[str, Setup]) -> tuple[str, ...]:

@@ -127,13 +127,13 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
     return LunsSeen(
         nodes,
         # in a thread: with 64 nodes of 1,000 LUNs it would block the event loop for 30 to 70 ms
-        await asyncio.to_thread(_merged, nodes, allowed, storages, maps, answers, names=await _given_names(store)),
+        await asyncio.to_thread(_merged, nodes, allowed, storages, maps, answers, names=await given_names(store)),
         {node: shortened(str(error), 400) for node, error in errors.items()},
         [node for node in nodes if not maps.get(node, _NOTHING).all],
     )
 
 
-async def _given_names(store: Store) -> dict[str, str]:
+async def given_names(store: Store) -> dict[str, str]:
     """Return the names that admins gave to LUNs, none if their file is damaged, which is a problem of its own."""
     file = await store.read(notes.FILE)
     try:
