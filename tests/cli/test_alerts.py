@@ -64,12 +64,17 @@ async def test_a_test_message_is_sent_by_the_agent(tmp_path: Path) -> None:
         ran = await run_beside("alerts", "test", **place)
         assert (ran.code, "there are no routes" in ran.err) == (69, True)
         both = {"good": Route("json://x"), "bad": Route("refuse://x")}
-        await here.store.swap(routes.FILE, routes.encode(both), None)
+        revision = await here.store.swap(routes.FILE, routes.encode(both), None)
         await here.service.alerts.step()
         ran = await run_beside("alerts", "test", **place)
         assert (ran.code, ran.out, ran.err) == (69, "good: accepted\n", "bad: the service refused it\n")
         _, bad, good = (await run_beside("alerts", "routes", **place)).out.splitlines()
-        assert ("no alert sent yet" in bad, "accepted a message at" in good) == (True, True)
+        assert ("failing since" in bad, "the service refused it" in bad, "accepted a message at" in good) == (
+            True,
+        ) * 3
+        await here.store.swap(routes.FILE, routes.encode({"bad": both["good"]}), revision)
+        assert (await run_beside("alerts", "test", **place)).code == 0
+        assert "accepted a message at" in (await run_beside("alerts", "routes", **place)).out
 
 
 async def test_a_test_of_mail_to_root_on_proxmox_names_the_matcher(tmp_path: Path) -> None:

@@ -6,7 +6,8 @@ from pathlib import Path
 
 from pathfleet.cluster.alert_outage import OUTAGE_SECONDS, TURN_SECONDS, Elsewhere, Outage
 from pathfleet.core.alerts.follow import OVER_SECONDS, Now, follow
-from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.overview import entries
+from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.system.state_file import StateFile
 
@@ -123,3 +124,17 @@ async def test_a_short_failure_or_one_of_this_node_alone_is_not_reported(tmp_pat
     for now in range(0, 3 * FIRST_TURN, 5):
         await alone.step("no quorum", Now(1000 + now, (), ROUTES), NODES, Record())
     assert (san.sent, alone.into(Record())) == ([], Record())
+
+
+async def test_the_routes_show_what_they_did_with_the_report(tmp_path: Path) -> None:
+    san = San(tmp_path)
+    san.down = "json"
+    await san.until(FIRST_TURN + TURN_SECONDS)
+    before = Record(routes={name: RouteState(accepted=500) for name in ROUTES})
+    for name in ("a", "b"):  # b has only heard of the mail
+        for known in (san.nodes[name].with_results(before), san.nodes[name].into(before)):
+            hook, mail = entries(known, ROUTES)
+            assert (hook.accepted, hook.error, mail.failing) == (500, "down", None)
+            assert 1000 + OUTAGE_SECONDS <= mail.accepted <= 1000 + FIRST_TURN <= hook.failing
+    later = Record(routes={name: RouteState(accepted=5000) for name in ROUTES})
+    assert san.nodes["a"].with_results(later) == later

@@ -143,3 +143,19 @@ def test_the_silence_of_a_node_without_multipathd_ends(returns: bool, end: str, 
             return [title.partition("] ")[2] for _, title in here.hooks]
 
     assert timelapse.run(story()) == ["warning: bare does not report", f"{end}: bare does not report"]
+
+
+def test_alerts_do_not_recover_while_the_store_is_lost(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    async def story() -> tuple[bool, bool]:
+        async with cluster(tmp_path) as here:
+            here.is_store_lost = True
+            here.live.file_changes += 1
+            await here.nodes["node1"].alerts.step()  # before the agent has noticed
+            assert "alerts-fail" in caplog.text
+            await here.pass_time(1, step=5)
+            meanwhile, here.is_store_lost = "alerts-recovered" in caplog.text, False
+            await here.pass_time(1, step=5)
+            return meanwhile, "alerts-recovered" in caplog.text
+
+    with caplog.at_level("INFO", "pathfleet.cluster.alerts"):
+        assert timelapse.run(story()) == (False, True)

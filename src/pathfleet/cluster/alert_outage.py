@@ -15,10 +15,11 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster.alert_routes import failing
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import Now, follow, message_id
-from pathfleet.core.alerts.record import Message, Record
+from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.fabric.document import STORE_TITLE
 from pathfleet.errors import PathfleetError
@@ -117,9 +118,10 @@ class Outage:
         )
 
     def _learn(self, accepted: Iterable[str], now: int) -> None:
+        """Note what other nodes sent. They do not tell when, so the time of the message counts."""
         for message in self._report.messages:
-            for route in accepted:
-                self._report = record.accepted(self._report, route, message.id, now)
+            for route in {*accepted}.intersection(message.to):
+                self._report = record.accepted(self._report, route, message.id, min(message.time, now))
 
     async def _keep(self, report: Record) -> None:
         self._report = report
@@ -134,11 +136,21 @@ class Outage:
         if not self._report.alerts or known.outages != self._report.outages:
             return known
         return replace(
-            known,
+            self.with_results(known),
             alerts={**known.alerts, **self._report.alerts},
             messages=(*known.messages, *self._report.messages),
             outages=known.outages + 1,
         )
+
+    def with_results(self, known: Record) -> Record:
+        """Return the record with what the routes did with the message, unless it has a later success."""
+        for name, state in self._report.routes.items():
+            last = known.routes.get(name, RouteState()).accepted or 0
+            if state.accepted and state.accepted > last:
+                known = record.accepted(known, name, "", state.accepted)
+            elif state.failing and state.failing > last:
+                known = failing(known, name, state.error, state.failing)
+        return known
 
     async def back(self, known: Record) -> None:
         """Forget the failure after the store works again, unless the record still needs the report."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 from typing import Final
 
 from msgspec import Struct
@@ -13,9 +14,9 @@ from pathfleet.cluster.config_record import noted
 from pathfleet.core import typed
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.follow import message_id
-from pathfleet.core.alerts.record import Message, RouteState
+from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
-from pathfleet.errors import BadRequest, Busy, NotFound, Refused, StoreError
+from pathfleet.errors import BadRequest, Busy, NotFound, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
 
@@ -84,20 +85,34 @@ async def _notify(store: Store, name: str, state: RouteState | None) -> None:
 async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
     """Send a test message to a route. Return after the server accepted it. Raises NotFound, PathfleetError.
 
-    The route then gets the messages that wait for it, and those that it lost no longer count.
+    The route then gets the messages that wait for it, and those that it lost no longer count. After a refusal, it
+    is failing until it accepts a message.
     """
     route = await named(store, name)
     text = f"Node {store.node} sent this message to test the route {name}.\n"
     title = "Test message from pathfleet"
     message = Message(message_id("test", name, str(now)), "test", "info", now, title, text, (name,))
-    await deliver(route, message)
-
-    def change(content: bytes | None) -> bytes | None:
-        return record.encode(record.tested(record.decode(content), name, now))
-
-    with suppress(StoreError):  # the message was sent, and the problem of the route stays visible
-        await change_file(store, record.FILE, change, form=record.FORM)
+    try:
+        await deliver(route, message)
+    except PathfleetError as error:
+        await _keep_result(store, partial(failing, name=name, error=str(error), since=now))
+        raise
+    await _keep_result(store, partial(record.tested, route=name, now=now))
     return Sent(message.id)
+
+
+async def _keep_result(store: Store, result: Callable[[Record], Record]) -> None:
+    def change(content: bytes | None) -> bytes:
+        return record.encode(result(record.decode(content)))
+
+    with suppress(StoreError):  # the caller gets the result of the test anyway
+        await change_file(store, record.FILE, change, form=record.FORM)
+
+
+def failing(known: Record, name: str, error: str | None, since: int) -> Record:
+    """Return the record after a route refused a message that is not in it. The others keep their tries."""
+    before = known.routes.get(name, RouteState())
+    return replace(known, routes={**known.routes, name: replace(before, failing=before.failing or since, error=error)})
 
 
 async def named(store: Store, name: str) -> Route:

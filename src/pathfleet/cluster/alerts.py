@@ -114,8 +114,9 @@ class Alerts:
                     await self._read()
                 nodes = sorted({*(self._senders() or self._live.columns), self._store.node or ""})
                 await self.outage.step(why, self._now(()), nodes, self.record)
-            elif self._live.ready:
-                await self._follow()
+            if why or not self._live.ready:  # an earlier error is not over
+                return
+            await self._follow()
         except LockBusy:  # another node sends
             return
         except (StoreError, Malformed) as error:
@@ -143,7 +144,7 @@ class Alerts:
         if why := self._live.outage:
             trouble = "the cluster store does not work"
             conditions = (self.outage.condition(why), *conditions)
-            known = self.outage.into(known) if self.outage.accepted else known
+            known = self.outage.into(known) if self.outage.accepted else self.outage.with_results(known)
         rollout = (each.seen for each in self._live.view.problems(self._wall_clock()) if each.code == "rollout")
         return replace(overview(conditions, known, chosen, trouble), rollout=next(rollout, None))
 
