@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
@@ -67,6 +68,7 @@ async def test_two_nodes_form_a_cluster_with_a_token(shells: list[Shell]) -> Non
     assert (token.code, token.out.count("\n")) == (0, 1), token.err
     assert "which is secret" in token.err
 
+    b.node.stopped = {"pathfleet-executor"}
     joined = await b.run("join", "-", stdin=token.out.encode())
     assert (joined.code, joined.out) == (0, ""), joined.err
     assert "replaced by those of the cluster: configuration\n" in joined.err
@@ -74,7 +76,9 @@ async def test_two_nodes_form_a_cluster_with_a_token(shells: list[Shell]) -> Non
     found = load(b.settings, {})
     assert found.store.startswith(f"etcd://{b.node.address}:2379,{a.node.address}:2379/pathfleet?")
     assert found.api_listen == f"{b.node.address}:8440"
-    assert b.node.asked[-2:] == [f"systemctl try-restart pathfleet-{name}" for name in ("agent", "executor")]
+    assert b.node.asked[-4:-2] == [f"systemctl try-restart pathfleet-{name}" for name in ("agent", "executor")]
+    assert "not running: pathfleet-executor; run: systemctl start pathfleet-executor\n" in joined.err
+    assert ("with two members" in founded.err, "with two members" in joined.err) == (False, True)
 
     assert (await b.run("members")).out.splitlines()[0].split()[:4] == ["NAME", "STATE", "LEADER", "HEALTHY"]
     listed = json.loads((await b.run("members", "-o", "json")).out)
@@ -85,7 +89,8 @@ async def test_two_nodes_form_a_cluster_with_a_token(shells: list[Shell]) -> Non
     }
     shown = await a.run("settings", "--print")
     assert shown.out.startswith(f'store = "etcd://{a.node.address}:2379,{b.node.address}:2379/pathfleet?')
-    assert (await a.run("settings")).code == 0
+    written = await a.run("settings")
+    assert (written.code, "not running" in written.err) == (0, False)
     assert a.settings.read_text() == f"{shown.out}{a.lines}"
 
     assert (await b.run("leave", "--dry-run")).out.startswith("would remove b from")
@@ -96,9 +101,22 @@ async def test_two_nodes_form_a_cluster_with_a_token(shells: list[Shell]) -> Non
     assert (left.code, left.out) == (0, ""), left.err
     assert left.err.count("kept: ") == 2
     assert "new tokens need" not in left.err
+    assert "`pathfleet store forget b`" in left.err
     again = await b.run("members")
     assert (again.code, again.out) == (69, "")
     assert "is not a member of an etcd cluster" in again.err
+
+
+@needs_etcd
+async def test_without_a_quorum_the_members_show_which_one_to_start(shells: list[Shell]) -> None:
+    a, b = shells
+    await a.run("init", a.node.address)
+    await b.run("join", (await a.run("token", "b", b.node.address)).out.strip())
+    b.node.end()
+    ran = await a.run("members")
+    _, running, stopped = ran.out.splitlines()
+    assert (ran.code, running.endswith("runs, but no quorum"), stopped.endswith("does not respond")) == (0, True, True)
+    assert "with two members" in ran.err
 
 
 @needs_etcd
@@ -106,8 +124,12 @@ async def test_a_new_cluster_has_the_configuration_of_its_first_node(shells: lis
     a = shells[0]
     files = {"multipath.cfg": b"", "storage.cfg": b"lvm: vms\n", "multipath-changes.json": b"[]"}
     await a.configure(**files)
+    a.node.stopped = {"pathfleet-agent", "pathfleet-executor"}
     created = await a.run("init", a.node.address)
     assert created.code == 0, created.err
+    assert "run: systemctl start pathfleet-agent pathfleet-executor\n" in created.err
+    checked = await run_beside("--config", str(a.settings), "store", "check")
+    assert re.search(r"^warning +members .* 0 of 0 nodes are online; start", checked.out, re.MULTILINE), checked.out
     assert "copied from this node: storages\n" in created.err
     assert not (a.node.directory / "cluster.db").exists(), "it would apply again after the node left"
     async with a.store() as store:

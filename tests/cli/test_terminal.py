@@ -95,7 +95,7 @@ async def tables_fit(admin) -> None:
 
 
 async def sentences_fit(admin) -> None:
-    for command in ("history", "storage rescan", f"config lun remove {LUN} --dry-run"):
+    for command in ("history", "storage rescan", f"config lun remove {LUN} --force --dry-run"):
         shown, piped = await seen(admin, command, ("<stdout>", "<stderr>")), await seen(admin, command, ())
         assert max(map(len, (shown.out + shown.err).splitlines())) <= 80, command
         assert max(map(len, (piped.out + piped.err).splitlines())) > 80, command

@@ -28,6 +28,7 @@ class Node:
         self.drop_in = self.directory / "default/etcd.service.d/50-pathfleet.conf"
         self.asked: list[str] = []
         self.breaks = False
+        self.stopped: set[str] = set()
         (self.directory / "data").mkdir(parents=True)
         me = pwd.getpwuid(os.geteuid()).pw_name
         self.machine = Machine(
@@ -49,6 +50,8 @@ class Node:
             self.start()
         elif arguments[0] == "disable":
             self.end()
+        elif arguments[0] == "is-active" and arguments[-1] in self.stopped:
+            raise StoreError(f"`systemctl is-active {arguments[-1]}` failed with exit code 3")
 
     def start(self) -> None:
         """Start etcd, and wait until it listens."""

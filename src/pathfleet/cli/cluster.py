@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+import shlex
 import sys
 from collections.abc import Awaitable
 from pathlib import Path
@@ -138,7 +139,7 @@ def leave_(ctx: click.Context, member: str | None, force: bool, *, dry_run: bool
     """
     name = asyncio.run(etcd_leave.leaving(MACHINE, member, force=force))
     if dry_run:
-        render.print_line(f"would remove {name} from the etcd cluster; nothing was changed")
+        render.say(f"would remove {name} from the etcd cluster; nothing was changed")
         return
     confirm.ask(f"Remove {render.clean(name)} from the etcd cluster? It needs a new token to return.", yes=yes)
     if member is not None:
@@ -152,6 +153,7 @@ def leave_(ctx: click.Context, member: str | None, force: bool, *, dry_run: bool
             _progress(f"new tokens need {path / 'ca.key'}; move it to {MACHINE.directory} on another member, if any")
     file = ctx.find_root().params["config_file"] or DEFAULT_FILE
     _progress(f"delete `store` from {file}, or set another URL, then run: systemctl restart {' '.join(_SERVICES)}")
+    _progress(f"then, on a node that stays, run `pathfleet store forget {shlex.quote(name)}`")
 
 
 def _record(ctx: click.Context, text: str) -> None:
@@ -186,8 +188,17 @@ def settings_(ctx: click.Context, *, prints: bool) -> None:
 def members_(output: str) -> None:
     """Show the members of the cluster with their state and health."""
     found = asyncio.run(etcd_join.members(MACHINE))
+    render.show(found, output, lambda: _print_members(found))
+
+
+def _print_members(found: list[MemberStatus]) -> None:
     columns = ("NAME", "STATE", "LEADER", "HEALTHY", "PEER URL", "CLIENT URL", "ID")
-    render.show(found, output, lambda: render.print_table(None, columns, map(_row, found)))
+    if any(member.reason for member in found):
+        render.print_table(None, (*columns, "REASON"), ((*_row(member), member.reason or "-") for member in found))
+    else:
+        render.print_table(None, columns, map(_row, found))
+    if sum(member.state == "started" for member in found) == 2:
+        render.say(etcd_join.TWO_MEMBERS, err=True)
 
 
 def _row(member: MemberStatus) -> tuple[str, ...]:
@@ -204,7 +215,7 @@ def _row(member: MemberStatus) -> tuple[str, ...]:
 
 
 def _progress(text: str) -> None:
-    click.echo(f"cluster: {render.clean(text)}", err=True)
+    render.say(f"cluster: {text}", err=True)
 
 
 async def _configure(ctx: click.Context, joined: Awaitable[Record], *, prints: bool, copies: bool = False) -> None:
@@ -239,6 +250,16 @@ async def _write(ctx: click.Context, changes: dict[str, str]) -> bool:
             await MACHINE.service.run("systemctl", "try-restart", service)
     except StoreError:
         _progress(f"cannot restart the services; run: systemctl restart {' '.join(_SERVICES)}")
+        return False
+    if stopped := [service for service in _SERVICES if not await _runs(service)]:
+        _progress(f"warning: not running: {', '.join(stopped)}; run: systemctl start {' '.join(stopped)}")
+    return True
+
+
+async def _runs(service: str) -> bool:
+    try:
+        await MACHINE.service.run("systemctl", "is-active", "--quiet", service)
+    except StoreError:
         return False
     return True
 

@@ -38,6 +38,7 @@ from pathfleet.system.etcd_service import PEER_PORT, endpoint, set_aside, url
 TOKEN_SECONDS: Final = 24 * 3600
 #: Further nodes join as clients.
 VOTERS: Final = 5
+TWO_MEMBERS: Final = "warning: with two members, the loss of either stops the store; add a third"
 
 #: The deadline for etcd to start. A new member copies the whole database first.
 _READY_SECONDS: Final = 60.0
@@ -49,7 +50,10 @@ Progress = Callable[[str], None]
 
 
 class MemberStatus(Struct, frozen=True, rename="kebab"):
-    """A member and its status. `healthy` is None if it has not started, `leader` is None if it does not respond."""
+    """A member and its status. `reason` tells why it is not healthy.
+
+    `healthy` and `responds` are None if it has not started, `leader` also without a quorum or a response.
+    """
 
     name: str | None
     ident: str
@@ -58,6 +62,8 @@ class MemberStatus(Struct, frozen=True, rename="kebab"):
     healthy: bool | None
     peer_urls: tuple[str, ...]
     client_urls: tuple[str, ...]
+    responds: bool | None = None
+    reason: str | None = None
 
 
 async def init(machine: Machine, node: str, address: str, progress: Progress) -> Record:
@@ -204,6 +210,8 @@ async def _enter(machine: Machine, record: Record, members: tuple[Member, ...], 
     progress("waiting until it has all data")
     members = await _wait_voting(Cluster(at(machine.address, record.endpoints)), record.ident)
     await _wait_healthy(Cluster(at(machine.address, (endpoint(record.address),))))
+    if sum(not member.learner for member in members) == 2:
+        progress(TWO_MEMBERS)
     return machine.remember(record, members)
 
 
@@ -221,6 +229,8 @@ async def members(machine: Machine) -> list[MemberStatus]:
             healthy=conditions[member.ident].healthy,
             peer_urls=member.peers,
             client_urls=member.clients,
+            responds=conditions[member.ident].responds,
+            reason=conditions[member.ident].reason,
         )
         for member in sorted(found, key=lambda each: (not each.name, natural(each.label)))
     ]

@@ -31,6 +31,7 @@ _NAME: Final = re.compile(r"[A-Za-z0-9._-]*")
 _IDENT: Final = re.compile(r"[0-9]{1,20}")
 _URL: Final = re.compile(r"https://[A-Za-z0-9.:\[\]-]+:[0-9]{1,5}/?")
 _UNKNOWN: Final = "member not found"
+_NO_QUORUM: Final = "runs, but no quorum"
 
 
 class Member(Struct, frozen=True):
@@ -54,10 +55,13 @@ class Member(Struct, frozen=True):
 
 
 class Condition(Struct, frozen=True):
-    """The condition of a member. `healthy` is None before it starts, `leader` is None if it does not respond."""
+    """The condition of a member. `healthy` is None before it starts, and `leader` without a quorum or a response."""
 
     healthy: bool | None
     leader: bool | None = None
+    responds: bool | None = None
+    #: Why it is not healthy.
+    reason: str | None = None
 
 
 class _Members(Struct):
@@ -133,13 +137,18 @@ class Cluster:
         alone = Cluster(at(self._address, (member.endpoint,)))
         try:
             status = await alone._ask("maintenance/status", {}, _Status, _MEMBER_SECONDS)
-            leader = status.leader == status.header.member_id
-            if member.learner:  # learners reject reads
-                return Condition(status.leader != "0" and not status.errors, leader)
-            await alone._ask("kv/range", _READ, Nothing, _MEMBER_SECONDS)
         except StoreUnavailable:
-            return Condition(healthy=False)
-        return Condition(not status.errors, leader)
+            return Condition(healthy=False, responds=False, reason="does not respond")
+        leader: bool | None = status.leader == status.header.member_id
+        reason = f"runs, but reports: {'; '.join(status.errors)[:200]}" if status.errors else None
+        try:
+            if not member.learner:  # learners reject reads
+                await alone._ask("kv/range", _READ, Nothing, _MEMBER_SECONDS)
+            elif status.leader == "0":
+                reason = _NO_QUORUM
+        except StoreUnavailable:  # a member notices only after an election that it has no leader
+            leader, reason = None, reason if reason and status.leader != "0" else _NO_QUORUM
+        return Condition(reason is None, leader, responds=True, reason=reason)
 
     async def _ask(self, path: str, body: dict[str, Any], kind: type[T], seconds: float = _DEADLINE_SECONDS) -> T:
         gateway = Gateway(self._address, deadline_seconds=seconds)
