@@ -22,7 +22,9 @@ def removal(root: Path, script: str, action: str) -> str:
 
 
 @LAST_SCRIPTS
-def test_the_data_of_a_former_member_stays_with_the_command_to_delete_it(tmp_path: Path, script: str, action: str) -> None:
+def test_the_data_of_a_former_member_stays_with_the_command_to_delete_it(
+    tmp_path: Path, script: str, action: str
+) -> None:
     foreign, ours = tmp_path / "var/lib/etcd/default", tmp_path / "var/lib/etcd/pathfleet-1f.left-20270101T000000-7"
     foreign.mkdir(parents=True)
     assert removal(tmp_path, script, action) == ""

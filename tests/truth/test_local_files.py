@@ -18,7 +18,7 @@ def test_a_terminal_asks_about_a_line_that_stops_multipathd():
         add_file(admin, "pve2", "defaults {\n polling_interval 0\n}\n")
         ran = await admin.types("config set failback=immediate", answers="n", code=69)
         assert "warning: on pve2: " in ran.err
-        assert "local.conf, line 2: polling_interval '0' stops multipathd" in ran.err
+        assert "local.conf, line 2: polling_interval '0' stops multipathd" in " ".join(ran.err.split())
 
     rehearse(site(hosts=2).replace('name = "pve"', 'name = "pve"\nversions = ["0.11.1"]'), work)
 

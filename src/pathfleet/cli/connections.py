@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Collection, Iterator
 
-import click
-
 from pathfleet.cli import render
 from pathfleet.cluster import live
 from pathfleet.core import typed
