@@ -8,10 +8,11 @@ from pathfleet.agent.traffic import Traffic
 from pathfleet.core.fabric import document, report, watch
 from pathfleet.core.fabric import graph as graphs
 from pathfleet.core.fabric.impact import impact
-from pathfleet.core.fabric.naming import Names
+from pathfleet.core.fabric.naming import UNPLACED, Names
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.traffic.document import combined
 from pathfleet.core.wire import stamp
+from pathfleet.errors import CannotTell
 from pathfleet.lab import san_file
 from pathfleet.lab.connections import LabConnections
 from pathfleet.lab.traffic import LabCounters
@@ -23,7 +24,7 @@ class Host:
         def now():
             return bench.san.clock.now
 
-        self.bench, self.name = bench, node.name
+        self.bench, self.name, self.hangs = bench, node.name, False
         self.traffic = Traffic(LabCounters(node, now), clock=now, wall_clock=now)
         connections = Connections(LabConnections(node.kernel), clock=now)
         self.collector = Collector(
@@ -31,6 +32,8 @@ class Host:
         )
 
     async def maps(self):
+        if self.hangs:
+            raise CannotTell("multipathd hangs")
         return self.bench.maps(self.name)
 
     async def version(self):
@@ -39,7 +42,8 @@ class Host:
     async def testimony(self):
         found = await self.collector.collect()
         wwids = tuple(sorted(each.map.uuid for each in found.luns.verdicts))
-        return graphs.Testimony(self.name, report.decode(stamp(found.connections, 1)), wwids)
+        lacks = UNPLACED if found.failing else None
+        return graphs.Testimony(self.name, report.decode(stamp(found.connections, 1)), wwids, lacks=lacks)
 
 
 class Cluster(Bench):
@@ -98,6 +102,43 @@ async def test_a_slow_switch_is_no_spare_but_can_be_taken_out():
     cluster.inflict("break", "switch-a")
     assert [each.id for each in await cluster.after(10)] == ["switch:A/1"]
     assert successor("slow:switch:A/1", cluster.seen.causes, cluster.graph) == "switch:A/1"
+
+
+@pytest.mark.parametrize("is_repaired", [False, True])
+async def test_a_slow_part_is_unknown_while_multipathd_hangs_and_the_next_sample_decides(is_repaired):
+    cluster = Cluster()
+    cluster.inflict("lag", "pve1-hba0")
+    (slow,) = await cluster.after(80)
+    cluster.hosts[0].hangs = True
+    if is_repaired:
+        cluster.relieve("lag", "pve1-hba0")
+    for seconds in (0, 1000, 1000):
+        cluster.passes(seconds)
+        assert await cluster.after(10) == ()
+        assert successor(slow.id, cluster.seen.causes, cluster.graph) == slow.id
+    cluster.hosts[0].hangs = False
+    assert [each.id for each in await cluster.after(20)] == ([] if is_repaired else [slow.id])
+    assert successor(slow.id, cluster.seen.causes, cluster.graph) is None
+
+
+async def test_a_repaired_port_does_not_stay_slow_for_the_node_whose_multipathd_hangs():
+    cluster = Cluster()
+    cluster.inflict("lag", "array1-ct0-p0")
+    (slow,) = await cluster.after(80)
+    cluster.hosts[0].hangs = True
+    cluster.relieve("lag", "array1-ct0-p0")
+    assert await cluster.after(80) == ()
+    assert successor(slow.id, cluster.seen.causes, cluster.graph) is None
+
+
+async def test_errors_of_a_port_are_counted_while_multipathd_hangs():
+    cluster = Cluster()
+    cluster.inflict("errors", "pve1-hba0")
+    (before,) = await cluster.after(130)
+    cluster.hosts[0].hangs = True
+    (cause,) = await cluster.after(40)
+    assert (cause.id, cause.severity) == (before.id, "warning")
+    assert cause.effect.endswith("On pve1, LUNs whose paths are not reported now may depend on it.")
 
 
 async def test_a_changing_load_and_a_busy_array_cause_no_write():

@@ -147,8 +147,8 @@ class Collector:
         """Sample the I/O of the last known paths. Return whether the verdicts to publish changed."""
         if self.traffic is None or self._connections is None or self._whole is None:
             return False
-        before = self.traffic.measured
-        await asyncio.to_thread(self.traffic.sample, self._luns, self._connections.initiators)
+        before, complete = self.traffic.measured, not self._whole.failing
+        await asyncio.to_thread(self.traffic.sample, self._luns, self._connections.initiators, complete=complete)
         return self.traffic.measured is not before
 
     def stall_lasts(self) -> bool:

@@ -73,8 +73,11 @@ class Traffic:
         self.totals: Mapping[Pair, Stat] = {}
         self.errors: Mapping[str, Errors] = {}
 
-    def sample(self, luns: Snapshot, ports: Iterable[Initiator]) -> None:
-        """Read the counters of these LUNs and ports. Blocks, so call it in a thread."""
+    def sample(self, luns: Snapshot, ports: Iterable[Initiator], *, complete: bool = True) -> None:
+        """Read the counters of these LUNs and ports. Blocks, so call it in a thread.
+
+        Unless `complete`, the node may have further LUNs, so the lack of a path ends no verdict.
+        """
         now, paths = self._clock(), self._paths
         if abs((offset := self._wall_clock() - now) - self._offset) > INTERVAL:
             self._offset = offset
@@ -84,20 +87,22 @@ class Traffic:
             self._sessions = {each.session: each.pair for lun in paths.luns.values() for each in lun.paths}
         if is_due := now - self._ports_at >= _PORTS_SECONDS:
             self._ports_at, self._speeds = now, self._reader.speeds(ports)
-            self._read_errors(now)
+            self._read_errors(now, complete=complete)
         if is_new or is_due:
             self._read_timers()
         load = {pair: rates for pair, of in paths.over.items() if (rates := together([each.rates for each in of]))}
         self._series = {pair: (*self._series.get(pair, ()), load.get(pair))[-POINTS:] for pair in paths.over}
         totals = {pair: added((self.totals.get(pair, NOTHING), *moved.get(pair, ()))) for pair in load}
         self.totals = {**self.totals, **totals}  # the sum of a port must not fall when a connection goes
-        self._records = siblings.follow(self._records, siblings.compare(groups, load, self._speeds), now)
+        before = self._records if complete else siblings.suspended(self._records, paths.over, now)
+        self._records = siblings.follow(before, siblings.compare(groups, load, self._speeds), now)
         self._at, self._found = now, self._verdicts()
         self._publish(now)
 
-    def _read_errors(self, now: float) -> None:
+    def _read_errors(self, now: float, *, complete: bool) -> None:
         read = self._reader.errors()
         used = {port for pair in self._paths.over for port in pair} & {*read, *self.errors}
+        used.update(() if complete else self.errors)
         self.errors = {
             port: link_errors.after(self.errors.get(port, Errors()), read.get(port, {}), now) for port in sorted(used)
         }

@@ -230,6 +230,7 @@ class Alerts:
             self.conditions.expected,
             frozenset(node for node, each in columns.items() if _reports_no_daemon(each, self._wall_clock())),
             lambda node: node not in columns,
+            self._live.fabric.is_unmeasured,
         )
 
     def _page(self) -> str | None:

@@ -331,3 +331,13 @@ def test_the_alert_about_a_removed_node_is_not_resolved() -> None:
     story.at(5)
     assert story.at(OVER_SECONDS, is_removed=lambda node: node == "b") == ["No longer expected: b does not report"]
     assert "Removed from the cluster: b.\nClosed at" in story.messages[-1].text
+
+
+def test_a_slow_part_is_only_resolved_by_a_measurement() -> None:
+    slow = replace(PORT, id=f"slow:{PORT.id}", title="Port 1 is slow", delay=0)
+    for unmeasured, word in (([], "Resolved"), ([slow.id], "Closed")):
+        story = Story()
+        story.at(0, slow)
+        story.at(5)
+        assert story.at(OVER_SECONDS, is_unmeasured=unmeasured.__contains__) == [f"{word}: Port 1 is slow"]
+        assert ("may still be slow" in story.messages[-1].text) == bool(unmeasured)

@@ -55,7 +55,8 @@ class Now(Struct, frozen=True):
     `heir` returns the id of the condition that includes a former one, the former id if its end is unknown, or None if
     it ended. `page`: the address of the web UI. `cluster`: its name. `harm` returns that of some conditions.
     `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
-    multipathd does not work. `is_removed` returns whether a node is no longer in the cluster.
+    multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
+    returns whether a former condition is a slow part that no I/O has shown to be fast again.
     """
 
     time: int
@@ -70,6 +71,7 @@ class Now(Struct, frozen=True):
     expected: Callable[[Item], Expected] = lambda _: ()
     without_daemon: frozenset[str] = frozenset()
     is_removed: Callable[[str], bool] = lambda _: False
+    is_unmeasured: Callable[[str], bool] = lambda _: False
 
 
 def follow(record: Record, now: Now) -> Record:
@@ -494,12 +496,19 @@ def _removed(alert: Alert, now: Now) -> tuple[str, ...]:
     return tuple(filter(now.is_removed, alert.nodes)) if is_of_nodes else ()
 
 
+def _is_unmeasured(alert: Alert, now: Now) -> bool:
+    """Return whether an alert about latency ends only for lack of samples. Error counters need no I/O."""
+    return alert.title.endswith(" is slow") and any(now.is_unmeasured(each.id) for each in alert.items[:1])
+
+
 def _ending(alert: Alert, now: Now) -> str:
     """Return the start of the subject for an alert that is over."""
     if alert.kind == IO_FAILED:
         return failed_io.PREFIX
     if removed := _removed(alert, now):
         return _GIVEN_UP if removed == alert.nodes else _CLOSED
+    if _is_unmeasured(alert, now):
+        return _CLOSED
     fell = _given_up(alert, now)
     if fell and all(fell):
         return _GIVEN_UP
@@ -520,6 +529,8 @@ def _end(alert: Alert, now: Now) -> str:
         text = f"{alert.title}.\nRemoved from the cluster: {listed(removed, _SHOWN)}"
     if ending == _CLOSED:
         text = f"This is no longer a problem: {alert.title}.\nWhat was missing is back, or is no longer expected"
+    if _is_unmeasured(alert, now):
+        text = f"{alert.title}.\nIt has too little I/O to be measured, so it may still be slow"
     if alert.kind == "last-report-failed":
         text += ".\nI/O that failed while no agent ran is not noted. Check the guests and mounts on these LUNs"
     word = "Resolved" if ending == _RESOLVED else "Closed"

@@ -153,6 +153,8 @@ class Graph(Struct, frozen=True, dict=True):
     last_luns: tuple[LunGroup, ...] = ()
     #: By node, the logins that its boot left out.
     left_out: Mapping[str, NotLoggedIn] = {}
+    #: The connections that were slow when they were last measured, and whose paths are unknown now.
+    last_slow: int = 0
 
     def of_node(self, node: str) -> int:
         """Return the connections of a node."""
@@ -253,11 +255,16 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         if f"{each.node}/{port.name}" in ports.fabric_of
     }
     parts = parts_of(connections, initiators, ports.targets, ports.fabric_of, ports.array_of)
+    luns = tuple(group for each in current for group in _luns(*each))
+    verdicts = [replace(one, over=start + one.over) for each, start in placed for one in each.report.impaired]
+    heard = _of_nodes(current)
+    # latency is measured on paths, but error counters need none
+    measured = _of_nodes(each for each in current if not each[0].lacks) | union(group.paths for group in luns)
     return Graph(
         connections=tuple(connections),
         parts=parts | _joined(parts, notes.controllers, ports.aliases),
-        luns=tuple(group for each in current for group in _luns(*each)),
-        current=union((1 << len(each.report.nexuses)) - 1 << start for each, start in current),
+        luns=luns,
+        current=heard,
         unsteady=union(_set(each.report.unsteady) << start for each, start in current if each.report.watched is None),
         initiators=initiators,
         targets=ports.targets,
@@ -277,12 +284,18 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         },
         aliases=ports.aliases,
         notes=ports.notes,
-        impaired=tuple(replace(one, over=start + one.over) for each, start in current for one in each.report.impaired),
-        even=union(_set(each.report.even) << start for each, start in current),
+        impaired=tuple(one for one in verdicts if (heard if one.counter else measured) >> one.over & 1),
+        even=union(_set(each.report.even) << start for each, start in current) & measured,
         pauses={number: pause for each, start in current for number, pause in enumerate(each.report.pauses, start)},
         last_luns=tuple(group for each in placed if not each[0].current for group in _luns(*each)),
         left_out={each.node: each.left_out for each, _ in current if each.left_out},
+        last_slow=_set(one.over for one in verdicts if not one.counter) & ~measured,
     )
+
+
+def _of_nodes(placed: Iterable[tuple[Testimony, int]]) -> int:
+    """Return all connections of these nodes, each given with the number of its first."""
+    return union((1 << len(each.report.nexuses)) - 1 << start for each, start in placed)
 
 
 def controller_id(former: str, aliases: Mapping[str, str]) -> str:

@@ -28,6 +28,7 @@ from pathfleet.core.fabric.reboot import Rebooting, Standing, with_reboots
 from pathfleet.core.fabric.redundancy import Weakness, weaknesses
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
 from pathfleet.core.fabric.residents import Silent, guests_on, runs_guests
+from pathfleet.core.fabric.slow import SLOW
 from pathfleet.core.fabric.successor import successor
 from pathfleet.core.fabric.untried import with_luns
 from pathfleet.core.fabric.users import Blocking
@@ -295,6 +296,11 @@ class Fabric:
     def successor(self, former: str) -> str | None:
         """Return the successor of a former cause, as `core.fabric.successor` does."""
         return successor(former, self._seen.causes if self._seen else (), self._graph)
+
+    def is_unmeasured(self, former: str) -> bool:
+        """Return whether a former cause is a slow part that has not been measured to be as fast as its siblings."""
+        part = self._graph.parts.get(former.removeprefix(SLOW))
+        return former.startswith(SLOW) and not (part and part.through & self._graph.even)
 
     def document(self, *, with_answers: bool = False) -> FabricDocument:
         """Return all parts with their states, and on request whether each can be taken out alone."""

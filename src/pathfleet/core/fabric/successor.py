@@ -30,8 +30,14 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
         return _wider(former, UNSTEADY, through & graph.current, causes)
     fails = _of_lun(wwid, through, graph) if wwid else _of_part(through, graph)
     if not fails:
-        return _wider(former, SLOW, through & graph.current, causes) if former.startswith(SLOW) else None
+        return _of_slow(former, through, causes, graph) if former.startswith(SLOW) else None
     return next((cause.id for cause in causes if cause.state != "unsteady" and not fails & ~cause.through), former)
+
+
+def _of_slow(former: str, through: int, causes: Iterable[Cause], graph: Graph) -> str | None:
+    """Return what became of a slow part that works. It stays if only nodes that cannot measure now could tell."""
+    is_unknown = through & graph.last_slow and not through & graph.even
+    return _wider(former, SLOW, through & graph.current, causes) or (former if is_unknown else None)
 
 
 def _of_login(former: str, own: int, causes: Iterable[Cause], graph: Graph) -> str | None:

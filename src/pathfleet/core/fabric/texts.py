@@ -169,6 +169,7 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
         if found.luns:
             yield _sentence(dict.fromkeys(found.nodes, found.luns), ("uses it", "use it"))
         yield from (f"Without a map, {disk_use(disk)}." for disk in found.disks[:_DISKS_NAMED])
+        yield from _of_gaps(found, names)
         return
     if found.lost:
         luns = count(len(found.lost), "LUN") if len(found.lost) > 1 else f"LUN {names.lun(found.lost[0])}"
@@ -182,6 +183,10 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
     for left, ends in _LEFT.items():
         if left in found.left:
             yield _sentence(found.left[left], _HALVED if left == "fewer" and found.halved else ends)
+    yield from _of_gaps(found, names)
+
+
+def _of_gaps(found: Affected, names: Names) -> Iterator[str]:
     for reason in sorted({gap.reason for gap in found.gaps}):
         nodes = listed(in_order({gap.node for gap in found.gaps if gap.reason == reason}))
         if reason == UNREADABLE and not names.has_agents:

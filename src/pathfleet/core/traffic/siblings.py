@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -56,11 +56,20 @@ class Comparison(Struct, frozen=True, gc=False):
 
 
 class Record(Struct, frozen=True):
-    """The last samples of a connection with their times. It is `factor` times slower `since` a time, or not if 0."""
+    """The last samples of a connection with their times. It is `factor` times slower `since` a time, or not if 0.
+
+    `unseen_at`: when its paths were last unknown. It has no samples from before that.
+    """
 
     samples: tuple[tuple[float, Comparison], ...] = ()
     factor: int = 0
     since: float = 0.0
+    unseen_at: float = 0.0
+
+    @property
+    def renewed_at(self) -> float:
+        """The time from which its age counts."""
+        return self.samples[-1][0] if self.samples else self.unseen_at
 
     @property
     def is_even(self) -> bool:
@@ -131,9 +140,21 @@ def follow(before: Mapping[Pair, Record], samples: Mapping[Pair, Comparison], no
     kept = {
         pair: each
         for pair, each in before.items()
-        if now - each.samples[-1][0] < (_HELD_SECONDS if each.factor else _KNOWN_SECONDS)
+        if now - each.renewed_at < (_HELD_SECONDS if each.factor else _KNOWN_SECONDS)
     }
     return kept | {pair: _after(kept.get(pair, Record()), sample, now) for pair, sample in samples.items()}
+
+
+def suspended(before: Mapping[Pair, Record], seen: Container[Pair], now: float) -> dict[Pair, Record]:
+    """Return the records while only the paths of the `seen` connections are known.
+
+    The verdict on another slow one waits without a limit, and its next sample confirms or ends it.
+    """
+    return {
+        pair: each if pair in seen else Record((), each.factor, each.since, now)
+        for pair, each in before.items()
+        if pair in seen or each.factor
+    }
 
 
 def _after(before: Record, sample: Comparison, now: float) -> Record:
