@@ -7,18 +7,21 @@ from pathlib import Path
 
 import click
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.cli import pathfleet
-from pathfleet.cli.doctor import exit_code
-from pathfleet.cluster.doctor import Diagnosis
+from pathfleet.cli.doctor import _lines, exit_code
+from pathfleet.cluster.doctor import Diagnosis, _diagnosis
 from pathfleet.core import wire
-from pathfleet.core.doctor.findings import Finding
-from pathfleet.core.doctor.rules import RULES
+from pathfleet.core.doctor.findings import Examined, Finding, on_node
+from pathfleet.core.doctor.problems import of_matches
+from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts import Unexamined
 from pathfleet.core.report import report as reports
 from pathfleet.core.report.report import MapReport
 from pathfleet.store.sqlite import SQLiteStore
 from tests.cli.commands import Ran, run_beside
+from tests.core.doctor.test_findings import healthy
 from tests.fakes import FakeDaemon
 from tests.replies import group, map_, path, reply
 
@@ -71,7 +74,8 @@ async def test_a_warning_exits_with_1_and_has_its_meaning_and_remedy(node: Node)
         ran = await node.run("--node")
     assert ran.code == 1
     assert ran.out.startswith("Advice: ")
-    assert "\nwarning  single-path\n" in ran.out
+    assert "\nadvice  single-path  counts as warning for the exit code\n" in ran.out
+    assert ran.out.endswith("\n1 suggestion; 1 node examined\n")
     assert f"LUN {LUN}: one path on a" in ran.out
     assert "meaning" in ran.out
     assert "`pathfleet node a --paths`" in ran.out
@@ -206,3 +210,28 @@ def test_the_commands_in_remedies_exist(rule: object) -> None:
                 break
             group = group.get_command(click.Context(group), word)
             assert group is not None, command
+
+
+def printed(examined: Examined) -> list[str]:
+    return ["".join(text for text, _ in line) for line in _lines(_diagnosis(examined, []))]
+
+
+def test_the_doctor_says_why_another_output_rates_a_stopped_multipathd_differently() -> None:
+    stopped = {"a": replace(healthy().facts["a"], daemon="not-running", maps=None)}
+    idle = printed(Examined(0, facts=stopped))
+    assert idle[0] == "info  daemon-not-running"
+    assert idle[2].endswith("a new one would get no map, so `status --one-line` warns.")
+    assert idle[-1].startswith("1 notice; ")
+    needed = printed(healthy(facts=stopped))
+    assert needed[0] == "error  daemon-not-running"
+    assert needed[4] == "  note     In `status`, this is only a warning, because I/O continues on the paths that work."
+
+
+def test_advice_about_several_nodes_has_one_id_and_counts_once() -> None:
+    rule = BY_CODE["recheck-wwid-off"]
+    found = [(rule, replace(on_node(node, "it is off"), key="nodes")) for node in "ab"]
+    (problem,) = of_matches(found, Examined(0), in_doctor=True)
+    diagnosis = Diagnosis([rule.finding(match, {}) for _, match in found], [], [], ["a", "b"], (problem,))
+    lines = ["".join(text for text, _ in line) for line in _lines(diagnosis)]
+    assert lines[2:5] == [f"advice  {rule.code}", *(f"  {problem.short_id}  node {node}: it is off" for node in "ab")]
+    assert lines[-1] == "1 suggestion; 2 nodes examined"

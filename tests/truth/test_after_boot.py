@@ -268,4 +268,4 @@ async def test_a_node_without_multipathd_is_not_called_silent(cluster):
     await planted(cluster, ("dead", "pve2"))
     await cluster.after(30)
     refused = await cluster.command("maintenance", "start", "pve2", "--for", "1h", "--reason", "kernel", "--no-guests")
-    assert "multipathd does not work on pve2, so guests may run there" in refused.out + refused.err
+    assert "multipathd does not run on pve2, so guests may run there" in refused.out + refused.err

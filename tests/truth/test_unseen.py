@@ -52,8 +52,8 @@ async def test_a_map_with_a_path_to_another_lun_is_not_optimal_in_any_list(clust
 async def test_lists_name_a_node_that_does_not_report(cluster):
     said = {
         ("node", "pve2", "--fabric"): "this is the last report of pve2, whose state is unknown now",
-        ("fabric", "list"): "no report of the connections of pve2",
-        ("impact",): "no report of the connections of pve2",
+        ("fabric", "list"): "not all paths are known: pve2 does not report",
+        ("impact",): "not all paths are known: pve2 does not report",
         ("history", "--since", "5s"): "changes are not seen now on pve2",
         ("history", "--since", "5s", "--node", "pve2"): "changes are not seen now on pve2",
         ("config", "lun", "list"): "not all maps of pve2 are known",

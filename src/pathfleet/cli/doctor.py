@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 import time
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import groupby, zip_longest
@@ -20,6 +21,7 @@ from pathfleet.cli.connections import unknown_node
 from pathfleet.cli.node import complete_node
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.problem_lines import STYLES, last_day, mute_text, mute_word, problem_lines
+from pathfleet.cli.remarks import number
 from pathfleet.cli.render import Line
 from pathfleet.cluster import doctor as cluster_doctor
 from pathfleet.cluster.doctor import Diagnosis
@@ -47,6 +49,8 @@ _REASONS = 4
 _HOLDER_SECONDS = 120.0
 _EXIT = {"warning": 1, "error": 2}
 _EXIT_UNEXAMINED = 3
+#: What the summary counts, in the words of `status`.
+_NOUNS = {"error": "error", "warning": "warning", "info": "notice", "advice": "suggestion"}
 #: A short id, or a full id of a problem that is no code.
 _ID = re.compile(r"[a-z][0-9][a-z][a-z0-9]*|store|.+:.+", re.IGNORECASE)
 
@@ -237,7 +241,7 @@ def _lines(found: Diagnosis) -> Iterator[Line]:
     for each in found.muted:
         about = f"{each.finding.code} {each.finding.subject}"
         yield [(f"{mute_word(each.mute)}  ", "cyan"), (f"{about}, {mute_text(each.mute)}", "")]
-    yield [(_summary(found), "")]
+    yield [(_summary(found, problems), "")]
 
 
 def _fitted(lines: Iterable[Line]) -> Iterator[Line]:
@@ -271,6 +275,8 @@ def _problems_by_finding(problems: Iterable[Problem]) -> dict[tuple[object, ...]
         luns = () if silent.is_silent(each) else each.luns
         for key in (*_keys(each), *((each.code, each.advice, wwid) for wwid in luns)):
             found.setdefault(key, each)
+        for node in each.nodes if each.kind == "cluster" else ():  # it can join the findings of nodes
+            found.setdefault((each.code, each.advice, "node", node), each)
         for code in BY_CODE[each.code].muted_with if each.code in BY_CODE else ():  # it stands for their findings
             found |= {(code, wwid, each.nodes): each for wwid in luns}
     return found
@@ -281,14 +287,20 @@ def _keys(finding: Finding) -> tuple[tuple[object, ...], ...]:
     return (*key, finding.seen), key, (finding.code, finding.subject, finding.nodes)
 
 
+def _problem_of(finding: Finding, problems: dict[tuple[object, ...], Problem]) -> Problem | None:
+    keys = *_keys(finding), (finding.code, finding.advice, finding.kind, finding.subject)
+    return next(filter(None, map(problems.get, keys)), None)
+
+
 def _of_code(findings: list[Finding], problems: dict[tuple[object, ...], Problem]) -> Iterator[Line]:
     first = findings[0]
-    yield _title(first.severity, first.code)
+    counts = [(f"  counts as {first.severity} for the exit code", "dim")] if first.severity in _EXIT else []
+    yield [*_title("advice", first.code), *counts] if first.advice else _title(first.severity, first.code)
     for finding in findings[:_SUBJECTS]:
         kind = "LUN" if finding.kind == "lun" else finding.kind
         subject = "" if finding.subject == finding.kind else f" {finding.subject}"
         subject += f" ({name})" if (name := finding.name or finding.alias) else ""
-        problem = next(filter(None, map(problems.get, _keys(finding))), None)
+        problem = _problem_of(finding, problems)
         yield [(f"  {problem.short_id if problem else '-':3}  ", "bold"), (f"{kind}{subject}: {finding.seen}", "")]
         if problem and problem.note:
             yield [("  note     ", "dim"), (problem.note, "")]
@@ -296,10 +308,13 @@ def _of_code(findings: list[Finding], problems: dict[tuple[object, ...], Problem
         yield [(f"  and {len(findings) - _SUBJECTS} more; `pathfleet doctor -o json` lists all", "")]
     remedies = {finding.remedy for finding in findings}
     yield from _advice(first.meaning, first.remedy if len(remedies) == 1 else BY_CODE[first.code].remedy)
+    rule = BY_CODE.get(first.code)
+    if rule and rule.milder and not first.advice and (shown := rule.shown(first.severity)) != first.severity:
+        yield [("  note     ", "dim"), (f"In `status`, this is only a {_NOUNS[shown]}, because {rule.milder}.", "")]
 
 
 def _title(severity: str, code: str) -> Line:
-    return [(severity, STYLES[severity]), (f"  {code}", "bold")]
+    return [(severity, STYLES.get(severity, "cyan")), (f"  {code}", "bold")]
 
 
 def _advice(meaning: str, remedy: str) -> Iterator[Line]:
@@ -320,9 +335,11 @@ def _not_examined(unexamined: Iterable[Unexamined]) -> Iterator[tuple[tuple[str,
         yield from (((what, why), nodes) for why, nodes in found)
 
 
-def _summary(found: Diagnosis) -> str:
-    counts = {severity: sum(each.severity == severity for each in found.findings) for severity in STYLES}
-    total = ", ".join(f"{count} {severity}{'s' if count > 1 else ''}" for severity, count in counts.items() if count)
+def _summary(found: Diagnosis, problems: dict[tuple[object, ...], Problem]) -> str:
+    """Return the last line. Findings with the same id count once."""
+    whole = (_problem_of(each, problems) or each for each in found.findings)
+    counts = Counter({id(each): "advice" if each.advice else each.severity for each in whole}.values())
+    total = ", ".join(number(counts[word], noun) for word, noun in _NOUNS.items() if counts[word])
     nodes = f"{len(found.examined)} node{'' if len(found.examined) == 1 else 's'} examined"
     if all(each.what == asking.SINCE for each in found.unexamined):
         return f"{total or 'no problems found'}; {nodes}"

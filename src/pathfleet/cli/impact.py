@@ -125,11 +125,8 @@ def print_parts(found: Fabric, output: str) -> None:
 
 def warn_unknown(found: Fabric) -> None:
     """Name the nodes that the states of parts do not cover."""
-    from pathfleet.core.evidence import Grounds
-
-    if found.unknown:
-        text = Grounds.of(found.unknown, "no report of the connections of").text()
-        click.echo(f"pathfleet: {render.clean(text)}", err=True)
+    for why in found.why_unknown(found.unknown):
+        click.echo(f"pathfleet: not all paths are known: {render.clean(why)}", err=True)
 
 
 def lines(found: Impact, san: Fabric, *, has_warnings: bool = False) -> Iterator[Line]:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 import msgspec
 import pytest
 
+from pathfleet.core.fabric.impact_text import worded
 from pathfleet.core.fabric.report import KEY
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
@@ -112,6 +113,11 @@ def test_a_node_that_reports_a_stopped_multipathd_is_named_with_it(daemon: Daemo
     fabric = Fabric()
     fabric.follow(columns(published), NOW)
     assert titles(fabric) == [title]
+    found = fabric.impact(["switch:B/2"])
+    assert (found.answer, found.reason) == ("cannot-tell", title)
+    assert f"unknown: {title}" in [each.text for each in worded(found, fabric, NOW).sentences]
+    fabric.follow(columns(published, "pve2", "pve3"), NOW)
+    assert fabric.impact(["switch:B/2"]).reason == f"{title}; pve2 and pve3 do not report"
 
 
 def test_while_the_store_fails_it_is_the_only_new_cause_and_no_other_one_settles() -> None:

@@ -66,7 +66,7 @@ class Match(Struct, frozen=True):
     `detail`: its evidence without their number and nodes. `is_planned`: a maintenance window explains it.
     `luns`: those of a match about something else. Matches with one `key` are one problem. `is_advice`: this match
     is only advice, although its rule is not. `note`: text that a user typed. `is_repeated`: another problem has the
-    same, so only the findings of the doctor list it.
+    same, so only the findings of the doctor list it. `meaning`: its own, if that of its rule does not fit.
     """
 
     kind: Kind
@@ -87,6 +87,7 @@ class Match(Struct, frozen=True):
     is_advice: bool = False
     note: str = ""
     is_repeated: bool = False
+    meaning: str = ""
 
 
 class _Advised(Struct, frozen=True, kw_only=True):
@@ -456,6 +457,8 @@ class Rule(Struct, frozen=True):
     groups: tuple[str, ...] = ()
     #: The codes that are the same alert, so that their mutes cover it.
     muted_with: tuple[str, ...] = ()
+    #: The reason for its `ceiling`.
+    milder: str = ""
 
     def findings(self, examined: Examined, aliases: Mapping[str, str]) -> Iterator[tuple[Finding, Mute | None]]:
         """Yield each finding with its mute. `aliases` are those of `examined`."""
@@ -534,7 +537,7 @@ class Rule(Struct, frozen=True):
             match.subject,
             match.nodes,
             shortened(match.seen, _SEEN_LIMIT),
-            self.meaning,
+            match.meaning or self.meaning,
             match.remedy or filled(self.remedy, match),
             alias and shortened(alias, 128),
             advice=self.is_advice or match.is_advice,
@@ -554,6 +557,7 @@ class RuleOptions(TypedDict, total=False):
     needs: tuple[Need, ...]
     is_local: bool
     ceiling: Severity
+    milder: str
     in_audit: Severity
     plugin: Plugin
     delay: int

@@ -12,6 +12,7 @@ from pathfleet.core.fabric import texts, untried, users
 from pathfleet.core.fabric.causes import LOGIN, Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
 from pathfleet.core.fabric.graph import Graph, Part, UsedDisk
+from pathfleet.core.fabric.host import SILENCE
 from pathfleet.core.fabric.naming import Names, count, place_of, plugged_into
 from pathfleet.core.fabric.slow import Slowness, evidence
 from pathfleet.core.fabric.users import AffectedUser
@@ -102,12 +103,12 @@ class NodeTrouble(Struct, frozen=True):
         return f"{self.kind}:{self.node}"
 
 
-#: The title and the remedy of a NodeTrouble by its `daemon`.
-_NODE_TEXTS = {
-    Daemon.NOT_RUNNING: ("multipathd does not run on {}", "Run `systemctl enable --now multipathd` there."),
-    Daemon.NOT_RESPONDING: ("multipathd does not respond on {}", "Run `systemctl status multipathd` there."),
-    Daemon.NOT_INSTALLED: ("multipathd is not installed on {}", "Install multipath-tools there."),
-    None: ("{} does not report", "Check whether the node is up, and its agent."),
+#: The remedy of a NodeTrouble by its `daemon`.
+_NODE_REMEDIES = {
+    Daemon.NOT_RUNNING: "Run `systemctl enable --now multipathd` there.",
+    Daemon.NOT_RESPONDING: "Run `systemctl status multipathd` there.",
+    Daemon.NOT_INSTALLED: "Install multipath-tools there.",
+    None: "Check whether the node is up, and its agent.",
 }
 _CLOCK_TEXTS = ("The clock of {} differs", "Run `timedatectl` there and on another node.")
 
@@ -141,7 +142,7 @@ def of_store(trouble: StoreTrouble, since: float | None) -> CauseEntry:
 
 def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
     """Return the cause that is a node itself."""
-    title, remedy = _CLOCK_TEXTS if trouble.is_ahead else _NODE_TEXTS[trouble.daemon]
+    title, remedy = _CLOCK_TEXTS if trouble.is_ahead else (SILENCE[trouble.daemon], _NODE_REMEDIES[trouble.daemon])
     return CauseEntry(
         id=trouble.id,
         kind=trouble.kind,

@@ -3,14 +3,25 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.report import BareDisk
+from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.users import Users
+
+#: What all outputs say of a node whose LUNs are unknown, by the state of its multipathd.
+SILENCE: Final[Mapping[Daemon | None, str]] = {
+    Daemon.NOT_RUNNING: "multipathd does not run on {}",
+    Daemon.NOT_RESPONDING: "multipathd does not respond on {}",
+    Daemon.NOT_INSTALLED: "multipathd is not installed on {}",
+    None: "{} does not report",
+}
 
 
 class Host(Struct, frozen=True):
@@ -25,5 +36,20 @@ class Host(Struct, frozen=True):
     users: Users | None
     bare: tuple[BareDisk, ...]
     ctrl_loss_tmo: int | None
-    #: It is silent only because its multipathd does not work.
-    lacks_daemon: bool = False
+    #: The state of its multipathd, if it is silent only because that does not work.
+    broken_daemon: Daemon | None = None
+
+    @property
+    def silence(self) -> str:
+        """Why it is silent, in words."""
+        return silence({self.node: self.broken_daemon})[0]
+
+
+def silence(nodes: Mapping[str, Daemon | None]) -> list[str]:
+    """Return why nothing is known of the LUNs of nodes, each given with its `broken_daemon`."""
+    found = []
+    for daemon in dict.fromkeys(nodes.values()):
+        names = [node for node, each in nodes.items() if each == daemon]
+        text = "{} do not report" if daemon is None and names[1:] else SILENCE[daemon]
+        found.append(text.format(listed(names)))
+    return found

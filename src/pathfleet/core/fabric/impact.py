@@ -39,7 +39,8 @@ _UNSEEN: Final = {
 _UNSEEN_CABLE: Final = (
     "the remaining paths may use the same cable; Open vSwitch, a tunnel or an unknown route hides it"
 )
-
+#: The reason of an answer that only `unknown` nodes leave open.
+SILENT_NODES: Final = "some nodes do not report"
 
 Answer = Literal["yes", "without-spare", "no", "cannot-tell"]
 
@@ -341,7 +342,7 @@ class _Removal:
             (of["unsteady"], "no", "LUNs would keep only paths that are marginal or come and go"),
             (waiting and is_down, "no", "it is already down, and LUNs that need it have no path"),
             (waiting, "no", "LUNs that need it have no path already"),
-            (self.silent, "cannot-tell", "some nodes do not report"),
+            (self.silent, "cannot-tell", SILENT_NODES),
             (self.doubts, "cannot-tell", "not everything that may depend on it is known"),
             (is_down, "without-spare" if of["single"] else "yes", "it is already down; nothing more is lost"),
             (of["single"], "without-spare", "every LUN that loses a path keeps another, but some depend on one part"),

@@ -76,9 +76,7 @@ def _grounds(found: Impact, san: Fabric, now: float) -> Iterator[Sentence]:
     if found.repair_first:
         yield Sentence(f"repair first: {listed(map(names.labeled, found.repair_first))}", "yellow")
         yield from (Sentence(f"  {each.title}") for each in san.causes(now).causes if each.id in found.repair_first)
-    if found.unknown:
-        verb = "do" if len(found.unknown) > 1 else "does"
-        yield Sentence(f"unknown: {listed(found.unknown)} {verb} not report", "magenta")
+    yield from (Sentence(f"unknown: {why}", "magenta") for why in san.why_unknown(found.unknown))
     yield from (Sentence(f"unknown: on {listed(doubt.nodes)}, {doubt.reason}", "magenta") for doubt in found.doubts)
     parts = (san.parts[name] for name in found.components if name in san.parts)
     fabrics = {

@@ -519,7 +519,10 @@ class Maintenance:
     ) -> Iterable[MissingPaths]:
         window = placed.window
         unheard = silent & {*window.nodes, *window.unnamed, *(ends[0] for ends, _ in lost)}
-        found = [MissingPaths(node, f"{node} does not report all its paths") for node in in_order(unheard)]
+        why = {node: hosts[node].silence for node in unheard if node in hosts and hosts[node].broken_daemon}
+        found = [
+            MissingPaths(node, why.get(node, f"{node} does not report all its paths")) for node in in_order(unheard)
+        ]
         bare = defaultdict[str, set[str]](set)
         for group in (each for each in self._graph.luns if not each.paths):
             bare[group.node].update(group.luns)

@@ -29,8 +29,7 @@ def guests_on(host: Host) -> str | None:
     guests = [each.name for each in found or () if each.kind == GUEST]
     if host.is_silent:
         last = f"; its last report has {listed(guests)}" if guests else ""
-        why = f"multipathd does not work on {host.node}" if host.lacks_daemon else f"{host.node} does not report"
-        return f"{why}, so guests may run there{last}"
+        return f"{host.silence}, so guests may run there{last}"
     if guests:
         return f"{listed(guests)} still run{'' if guests[1:] else 's'} on {host.node}"
     return f"{host.node} cannot tell which guests run there" if found is None or (told and told.unseen) else None
@@ -54,6 +53,10 @@ class Silent:
     def __init__(self, graph: Graph, hosts: Iterable[Host], causes: Iterable[Cause]) -> None:
         hosts = [*hosts]
         self._users = {host.node: last_users(host) for host in hosts}
+        self._which = {
+            host.node: "whose multipathd does not work" if host.broken_daemon else "which does not report"
+            for host in hosts
+        }
         disks = tuple(disk for host in hosts for disk in _disks(host, graph))
         failed = union(each.part.through for each in causes if each.part and each.state == "down" and not each.luns)
         groups = tuple(
@@ -81,7 +84,7 @@ class Silent:
             return found
         if (own := impact(self._graph, parts)).is_safe:
             limits = (
-                f"{listed(names)} may still run on {node}, which does not report. Its paths count as last reported."
+                f"{listed(names)} may still run on {node}, {self._which[node]}. Its paths count as last reported."
                 for node in in_order({node for each in own.single + own.reduced for node in each.nodes})
                 if (names := [each.name for each in self._users[node] or () if each.kind == GUEST])
             )
@@ -93,8 +96,8 @@ class Silent:
             luns = {wwid for loss in losses if node in loss.nodes for wwid in loss.luns}
             names = [each.name for each in self._users[node] or () if not luns or each.luns & luns]
             who = listed(names) or "guests"
-            doubts.append(Doubt((node,), f"which does not report, {who} may still run and lose the last path"))
-        doubts += (Doubt((each.node,), f"which does not report, {disk_use(each)}") for each in own.disks)
+            doubts.append(Doubt((node,), f"{self._which[node]}, {who} may still run and lose the last path"))
+        doubts += (Doubt((each.node,), f"{self._which[each.node]}, {disk_use(each)}") for each in own.disks)
         found = replace(found, doubts=(*found.doubts, *doubts))
         reason = "; ".join(f"on {each.nodes[0]}, {each.reason}" for each in doubts)
         return replace(found, answer="cannot-tell", reason=reason) if found.is_safe else found

@@ -17,8 +17,8 @@ from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTrouble, StoreTrouble
 from pathfleet.core.fabric.downtime import Stopwatch
 from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, UsedDisk, build, members, union
-from pathfleet.core.fabric.host import Host
-from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
+from pathfleet.core.fabric.host import Host, silence
+from pathfleet.core.fabric.impact import SILENT_NODES, Impact, answers, impact, with_users
 from pathfleet.core.fabric.lookup import find, find_lun
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
@@ -323,6 +323,8 @@ class Fabric:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self._in_doubt)
+        if found.reason == SILENT_NODES and any(map(self._broken_daemon, found.unknown)):
+            found = replace(found, reason="; ".join(self.why_unknown(found.unknown)))
         names = self.names
         found = self._silent().doubted(with_users(found, names.users, names.blocking), parts)
         nodes = (part.name for part in parts if part.kind == "node")
@@ -404,6 +406,13 @@ class Fabric:
         """The nodes of whose connections nothing is known now."""
         return tuple(in_order(name for name in self._columns if not self._tells(name)))
 
+    def why_unknown(self, nodes: Iterable[str]) -> list[str]:
+        """Return in words why nothing is known now of the LUNs of these nodes."""
+        return silence({node: self._broken_daemon(node) for node in nodes})
+
+    def _broken_daemon(self, node: str) -> Daemon | None:
+        return self._columns[node].broken_daemon if node in self._columns else None
+
     def _tells(self, node: str) -> bool:
         found = self._known.get(node)
         return found is not None and found.current and found.wwids is not None and self._columns[node].doubt is None
@@ -438,9 +447,8 @@ def _host(column: Column) -> Host:
     told = column.published
     start, bare = told.info.start if told.info else None, told.fabric.bare if told.fabric else ()
     known = column.maps, column.details, start, told.boot, _last_users(column), bare
-    lacks_daemon = bool(column.online) and not (column.is_unheard or column.has_stopped) and column.daemon in _STOPPED
     timer = told.examination.ctrl_loss_tmo if told.examination else None
-    return Host(column.node, column.doubt is not None, *known, timer, lacks_daemon)
+    return Host(column.node, column.doubt is not None, *known, timer, column.broken_daemon)
 
 
 def _rebooting(column: Column, graph: Graph) -> Rebooting:

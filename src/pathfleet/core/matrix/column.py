@@ -179,6 +179,13 @@ class Column(Struct, frozen=True, dict=True):
         return is_absent and self.dm.doubt is None and _uses_nvme(self.published)
 
     @property
+    def broken_daemon(self) -> Daemon | None:
+        """The state of multipathd if the node reports now that it does not work."""
+        is_heard = self.online and not (self.is_unheard or self.is_misjudged or self.has_stopped)
+        is_broken = self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
+        return Daemon(self.daemon) if is_heard and is_broken and self.doubt not in (_STALE, _AHEAD) else None
+
+    @property
     def unknown_luns(self) -> tuple[str, ...]:
         """The WWIDs of the LUNs whose source is in doubt."""
         return _wwids(*(source for source in self.sources if source.doubt))

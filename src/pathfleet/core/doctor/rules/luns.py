@@ -96,6 +96,7 @@ def longhorn_volume(examined: Examined) -> Iterator[Match]:
     action="check cables, zones and portals",
     muted_with=("single-point-of-failure",),
     ceiling="info",
+    milder="it warns only if other nodes have more redundancy",
     in_audit="warning",
     without_agent="On NODE, compare the ports of the paths with your cables, zones and portals.",
 )

@@ -48,6 +48,10 @@ from pathfleet.core.wire import STALE
 
 _CAUSES_SHOWN, _COMMANDS_SHOWN = 3, 6
 _SILENT = ("node-not-reporting", "report-stale", "node-unknown")
+_IO_CONTINUES = "I/O continues on the paths that work"
+_NOT_NEEDED = (
+    "multipathd does not run. No LUN is known to need it, but a new one would get no map, so `status --one-line` warns."
+)
 _CAPTURE_AGAIN = "Capture the node with `pathfleet audit --sudo ssh://HOST`."
 
 
@@ -380,6 +384,7 @@ def _unusable(column: Column) -> set[str]:
     title="multipathd does not run on {nodes}",
     action="enable and start multipathd",
     ceiling="warning",
+    milder=_IO_CONTINUES,
     plugin="WARNING",
     cause="node",
     groups=(REBOOT,),
@@ -389,10 +394,11 @@ def daemon_not_running(examined: Examined) -> Iterator[Match]:
     for node in examined.nodes:
         daemon, _ = _daemon(examined, node)
         if daemon == Daemon.NOT_RUNNING and (why := _needed(examined, node)):
-            found = on_node(node, f"multipathd is not running, and {why}")
+            found = on_node(node, f"multipathd does not run, and {why}")
             yield replace(found, is_repeated=_never_started(examined, node))
         elif daemon == Daemon.NOT_RUNNING and not (node in examined.columns and examined.columns[node].is_nvme_only):
-            yield replace(on_node(node, "multipathd is not running, but no LUN is known to need it"), severity="info")
+            found = on_node(node, "multipathd does not run, but no LUN is known to need it")
+            yield replace(found, severity="info", meaning=_NOT_NEEDED)
 
 
 def _never_started(examined: Examined, node: str) -> bool:
@@ -425,12 +431,13 @@ def _needed(examined: Examined, node: str) -> str | None:
 @rule(
     "daemon-cannot-tell",
     "error",
-    "multipathd runs but gives no valid reply. The state of its paths is unknown.",
+    "multipathd does not respond, or its reply is not valid. The state of its paths is unknown.",
     "On NODE, run `systemctl status multipathd` and `ps -C multipathd -o stat,wchan`. If it hangs, run `systemctl "
     "restart multipathd`. I/O continues during the restart.",
     title="multipathd does not respond on {nodes}",
     action="restart multipathd if it hangs",
     ceiling="warning",
+    milder=_IO_CONTINUES,
     plugin="UNKNOWN",
     cause="node",
     groups=(REBOOT,),
