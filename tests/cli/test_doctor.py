@@ -13,6 +13,8 @@ from pathfleet.cli import pathfleet
 from pathfleet.cli.doctor import _lines, exit_code
 from pathfleet.cluster.doctor import Diagnosis, _diagnosis
 from pathfleet.core import wire
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.record import Alert, Record
 from pathfleet.core.doctor.findings import Examined, Finding, on_node
 from pathfleet.core.doctor.problems import of_matches
 from pathfleet.core.doctor.rules import BY_CODE, RULES
@@ -41,9 +43,9 @@ class Node:
         daemon.replies["show config local"] = b"defaults {\n}\n"
         return daemon
 
-    async def run(self, *arguments: str) -> Ran:
+    async def run(self, *arguments: str, command: str = "doctor") -> Ran:
         return await run_beside(
-            "doctor", *arguments, node="a", state_directory=str(self.directory), sysfs=str(self.directory / "sys"),
+            command, *arguments, node="a", state_directory=str(self.directory), sysfs=str(self.directory / "sys"),
             multipathd_socket=str(self.directory / "multipathd"),
         )  # fmt: skip
 
@@ -235,3 +237,18 @@ def test_advice_about_several_nodes_has_one_id_and_counts_once() -> None:
     lines = ["".join(text for text, _ in line) for line in _lines(diagnosis)]
     assert lines[2:5] == [f"advice  {rule.code}", *(f"  {problem.short_id}  node {node}: it is off" for node in "ab")]
     assert lines[-1] == "1 suggestion; 2 nodes examined"
+
+
+async def test_an_alert_without_a_problem_is_explained_and_not_accepted(node: Node) -> None:
+    await node.report("b", {LUN: MapReport("failed", 0, 2)})
+    waits = Alert("Port 1 is down", "host-port", "warning", 1, ("b",), "<sent>")
+    alerts = {"host-port:b/1": waits, "host-port:b/2": replace(waits, over=2), f"luns-failed:{LUN}": waits}
+    async with SQLiteStore(node.directory / "cluster.db", node="a") as store:
+        await store.swap(record.FILE, record.encode(Record(alerts=alerts)), None)
+    said = ("stays until the nodes confirm the end; first repair ", "ends by itself", "a part of the problem ")
+    async with node.daemon():
+        for name, text in zip(alerts, said, strict=True):
+            ran = await node.run("explain", name)
+            assert (ran.code, text in ran.err) == (69, True), ran.err
+        ran = await node.run("host-port:b/1", "--yes", command="accept")
+    assert (ran.code, 'the problem "Port 1 is down" is no longer found' in ran.err) == (69, True)

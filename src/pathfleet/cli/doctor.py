@@ -24,6 +24,7 @@ from pathfleet.cli.problem_lines import STYLES, last_day, mute_text, mute_word, 
 from pathfleet.cli.remarks import number
 from pathfleet.cli.render import Line
 from pathfleet.cluster import doctor as cluster_doctor
+from pathfleet.cluster.accept import refuse_alert
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
@@ -176,7 +177,14 @@ async def _problem(current: Settings, name: str) -> Problem:
     with suppress(NotFound, StoreError):
         status = await library.seen(current, "status", Status, Live.document)
         return named(name, (*status.problems, *status.advice))
-    return named(name, (await _diagnosis(current, here=False)).problems)
+    problems = (await _diagnosis(current, here=False)).problems
+    try:
+        return named(name, problems)
+    except NotFound:
+        with suppress(StoreError):
+            async with open_store(current.store_url) as store:
+                await refuse_alert(store, name, problems)
+        raise
 
 
 async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> Diagnosis:

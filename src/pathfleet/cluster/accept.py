@@ -17,6 +17,8 @@ from pathfleet.cluster.author import author
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
+from pathfleet.core.alerts import record
+from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import How, Plan
 from pathfleet.core.doctor.mutes import FOREVER, Mute, Places
@@ -25,7 +27,7 @@ from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric import edits
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.errors import BadRequest, NotFound, PathfleetError
+from pathfleet.errors import BadRequest, NotFound, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store.large import extras
 
@@ -159,6 +161,7 @@ class Acceptor:
             return _named(name, problems, is_accepted=is_accepted), live
         except NotFound:
             if self._needs_doctor:
+                await refuse_alert(self._store, name, problems)
                 raise
         self._needs_doctor = True
         return await self._find(name, is_accepted=is_accepted)
@@ -169,6 +172,14 @@ class Acceptor:
             return (await doctor.of_cluster(self._store, self._ask, time.time, live)).problems, live
         status = live.view.followed or live.document()  # what `status` prints
         return (*status.problems, *status.advice), live
+
+
+async def refuse_alert(store: Store, name: str, problems: Collection[Problem]) -> None:
+    """Raise NotFound with an explanation if an id that no problem has is that of an alert."""
+    with suppress(StoreError):
+        file = await store.read(record.FILE)
+        if text := without_problem(name, record.decode(file.content if file else None), problems):
+            raise NotFound(text) from None
 
 
 def _named(name: str, problems: Collection[Problem], *, is_accepted: bool) -> Problem:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Literal
 
 from msgspec import Struct
@@ -11,7 +11,8 @@ from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Record, RouteState
 from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.doctor.findings import SEVERITIES, Severity
+from pathfleet.core.doctor.findings import SEVERITIES, Severity, listed
+from pathfleet.core.doctor.problems import Problem, stands_for
 
 AlertState = Literal["waiting", "reported", "ending", "muted"]
 #: The start of the `trouble` of an overview whose routes are unknown or old.
@@ -78,6 +79,22 @@ def overview(
 def entries(record: Record, routes: Mapping[str, Route]) -> tuple[RouteEntry, ...]:
     """Return all routes with their last result."""
     return tuple(_route(name, routes[name], record) for name in sorted(routes))
+
+
+def without_problem(name: str, record: Record, problems: Collection[Problem]) -> str | None:
+    """Return what became of the alert with an id that no problem has, None if there is no such alert."""
+    full = next((each for each in record.alerts if stands_for(name, each)), None)
+    if full is None:
+        return None
+    alert, (code, _, wwid) = record.alerts[full], full.partition(":")
+    if whole := next((each for each in problems if each.code == code and wwid in (*each.luns, "cluster")), None):
+        return f"this alert is about a part of the problem {whole.short_id} ({whole.title}); use that id"
+    gone = f'the problem "{alert.title}" is no longer found, so only its alert is left'
+    if alert.over or not alert.message:
+        return f"{gone}, which ends by itself in about a minute"
+    near = [each.short_id for each in problems if each.severity != "info" and {*each.nodes} & {*alert.nodes}]
+    first = f"; first repair {listed(near)} of `pathfleet status`" if near else ""
+    return f"{gone}, which stays until the nodes confirm the end{first}"
 
 
 def _alerts(conditions: Iterable[Condition], record: Record) -> Iterator[AlertEntry]:

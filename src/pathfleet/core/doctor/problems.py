@@ -182,6 +182,12 @@ def named(text: str, found: Collection[Problem]) -> Problem:
     return fitting[0]
 
 
+def stands_for(text: str, full: str) -> bool:
+    """Return whether a text is this id, or one of its short ids."""
+    typed = text.strip().lower()
+    return typed == full.lower() or (len(typed) >= _SHORT and _digest(full).startswith(typed))
+
+
 def _node_by_node(found: Iterable[Problem]) -> Iterator[Problem]:
     """Yield the share of each node in the lost NVMe controllers of several."""
     for each in (each for each in found if each.code == "nvme-controller-gone"):
