@@ -159,7 +159,7 @@ def fstab_unstable_name(examined: Examined) -> Iterator[Match]:
     "warning",
     "The initramfs has an old copy of /etc/multipath/wwids. At boot, it activates a volume group on one path of a "
     "newer LUN. The map looks healthy, but the volumes do not use it.",
-    "On NODE, run `update-initramfs -u -k all`.",
+    "On NODE, run `update-initramfs -u -k all`, or with dracut `dracut -f`.",
     title="{nodes} will use a volume group on one path after a reboot",
     action="rebuild the initramfs",
     is_advice=True,
