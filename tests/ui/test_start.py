@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from functools import partial
 
 import pytest
 from playwright.async_api import Page, expect
 
-from pathfleet.cluster import config
+from pathfleet.cluster import config, fabric_notes
 from pathfleet.cluster.access import Role
 from pathfleet.core.config import configuration
+from pathfleet.core.fabric.edits import named
 from pathfleet.core.facts import ConfFile, NodeFacts, Unexamined
 from tests.api.site import LUN1, LUN2, Site, site
 from tests.core.fabric.san import Fault, stored
+from tests.patience import until
 from tests.ui.conftest import accessible, accessible_in_both_themes, picture, signed_in
 
 FACTS = NodeFacts(
@@ -61,8 +64,14 @@ async def test_the_steps_show_what_they_found_and_lead_to_their_places(here: Sit
     await page.keyboard.press("Enter")
     await expect(page.get_by_role("heading", name="Switch san-b")).to_be_visible()
     await page.go_back()
-    await states(page, "to do", "done", "to do")
     await expect(page.get_by_role("link", name="Switch")).to_have_text(["Switch 1 of fabric A"])
+    await states(page, "to do", "to do", "to do")
+    parts = [name for name, part in here.live.fabric.parts.items() if part.kind in ("switch", "array", "controller")]
+    for number, part in enumerate(("cluster", *parts)):
+        await fabric_notes.change(here.store, here.live.fabric, partial(named, component=part, text=f"label-{number}"))
+    await until(lambda: len(here.live.fabric.own_names) == len(parts) + 1)
+    await page.reload()
+    await states(page, "to do", "done", "to do")
 
     await page.get_by_role("link", name="Add a route").click()
     await page.get_by_role("button", name="Add route…").click()

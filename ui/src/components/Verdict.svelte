@@ -24,8 +24,7 @@
 {/if}
 {#if open}
   <Dialog bind:open title={status.summary || t.title}>
-    <Harm />
-    <LiveList problems={status.counted} label={t.title} />
+    <Harm problems={status.counted}><LiveList problems={status.counted} label={t.title} /></Harm>
     {#snippet actions()}
       <a class="all" href={link(["problems"])} onclick={() => (open = false)}>{t.page}</a>
       <Button onclick={() => (open = false)}>{texts.close}</Button>

@@ -114,6 +114,11 @@ export class Column {
     return { state: "unknown", "paths-active": null, "paths-total": null, reason, flags: [], since: null };
   }
 
+  /** Whether the node is online, and has reported that its multipathd does not work. */
+  get lacksDaemon(): boolean {
+    return this.head.online === 1 && !this.head["maps-known"] && ["not-running", "not-responding", "not-installed"].includes(this.head.daemon);
+  }
+
   /** Whether the API reports no problem of the node itself. */
   get calm(): boolean {
     return this.head.state === "optimal" && !this.head.apply?.error && !this.head.warnings.length;

@@ -137,7 +137,7 @@ export const texts = {
     table: "Table",
     panel: "Selected parts",
     failedToRead: "The fabric cannot be read",
-    empty: "No node reports its connections. Nodes with an older pathfleet do not.",
+    empty: "No node reports a connection to storage.",
     count: (nodes: number, ports: number, connections: number) =>
       `${counted(nodes, "node")}, ${counted(ports, "port")}, ${counted(connections, "connection")}`,
     nodes: "Nodes and host ports",
@@ -147,6 +147,7 @@ export const texts = {
     behind: "no connection",
     settling: "Not settled yet.",
     noReport: "no report",
+    noDaemon: "multipathd fails",
     noLuns: "no LUNs",
     failed: (count: number) => `${counted(count, "LUN")} failed`,
     missing: (count: number) => `${counted(count, "LUN")} missing`,
@@ -387,7 +388,7 @@ export const texts = {
     daemon: {
       running: "multipathd runs",
       "no-maps": "multipathd runs, no maps",
-      "not-running": "multipathd is not running",
+      "not-running": "multipathd does not run",
       "not-responding": "multipathd does not respond",
       "not-installed": "multipathd is not installed",
       unknown: "multipathd: unknown",
@@ -400,6 +401,8 @@ export const texts = {
       "not-responding": "not responding",
       "not-installed": "not installed",
     } as Record<string, string>,
+    daemonName: "multipathd",
+    daemonOn: (state: string, nodes: string) => `${state} on ${nodes}`,
     applyShort: "config",
     versions: (tools: string | null, own: string | null) =>
       [tools && `multipath-tools ${tools}`, own && `pathfleet ${own}`].filter(Boolean).join(", "),

@@ -44,8 +44,9 @@
   <h1><Glyph state={SIGNS[audit.result]} /> {t.title(audit.result)}</h1>
   <p class="dim">{t.size(counted(status.rows.size, "LUN"), counted(status.columns.size, "node"))}</p>
   <h2>{t.problems}</h2>
-  <Harm />
-  {#if status.problems.length}<List problems={status.problems} label={t.problems} printed />{:else}<p>{t.noProblems}</p>{/if}
+  <Harm problems={status.problems}>
+    {#if status.problems.length}<List problems={status.problems} label={t.problems} printed />{:else}<p>{t.noProblems}</p>{/if}
+  </Harm>
   {#if status.advice.length}
     <h2>{texts.problems.advice}</h2>
     <List problems={status.advice} label={texts.problems.advice} printed />

@@ -1,20 +1,27 @@
-<!-- What all problems together mean for LUNs and their users. -->
+<!-- What all problems together mean for LUNs and their users. It follows their list if that begins with something worse. -->
 <script lang="ts">
-  import { signOf, status } from "../../lib/status.svelte";
+  import type { Snippet } from "svelte";
+  import { signOf, status, type Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import Glyph from "../Glyph.svelte";
 
-  let { harm }: { harm?: typeof status.harm } = $props();
+  let { harm, problems = [], children }: { harm?: typeof status.harm; problems?: Problem[]; children?: Snippet } = $props();
   const lines = $derived(harm ?? status.harm);
+  const hasError = (all: Pick<Problem, "severity">[]) => all.some(({ severity }) => severity === "error");
+  const follows = $derived(hasError(problems) && !hasError(lines));
 </script>
 
-{#if lines.length}
+{#snippet stated()}
   <div role="group" aria-label={texts.problems.harm}>
     {#each lines as line, place (place)}
       <p class={line.severity}><span class="severity"><Glyph state={signOf(line)} />{line.severity}</span> <span>{line.text}</span></p>
     {/each}
   </div>
-{/if}
+{/snippet}
+
+{#if lines.length && !follows}{@render stated()}{/if}
+{@render children?.()}
+{#if lines.length && follows}{@render stated()}{/if}
 
 <style>
   div {

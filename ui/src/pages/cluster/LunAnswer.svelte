@@ -47,8 +47,7 @@
   {:else if found}
     {#each found.unknown as text (text)}<Notice kind="warning">{texts.fabric.reason(text.replace(/\.$/, ""))}</Notice>{/each}
     <h3>{texts.problems.title}</h3>
-    <Harm harm={found.harm} />
-    <LiveList problems={found.problems} label={t.problems} />
+    <Harm harm={found.harm} problems={found.problems}><LiveList problems={found.problems} label={t.problems} /></Harm>
     {#if !found.problems.length}<p>{found.unknown.length || found.unexamined.length ? t.noneKnown : t.noProblems}</p>{/if}
     {#each found.unexamined as gap, place (place)}<p class="dim">{t.unexamined(gap.what, range(gap.nodes), gap.why)}</p>{/each}
     {#if found["other-problems"]}<p><a href={link(["problems"])}>{t.otherProblems}</a></p>{/if}

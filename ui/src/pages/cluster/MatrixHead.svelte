@@ -39,6 +39,7 @@
       {@const column = group.first}
       {@const word = wordOf(column)}
       {@const many = group.nodes.length > 1}
+      {@const ofDaemon = column.lacksDaemon && !many && !group.opens && !column.head.apply?.error}
       <th scope="col" class="node" aria-colindex={from + place + 2} data-column={from + place}>
         {#if many}
           <button type="button" aria-expanded="false">{group.title} <span aria-hidden="true">›</span></button>
@@ -47,11 +48,12 @@
         {/if}
         <span class="line">
           {#if !group.bare}<Glyph state={column.head.state} />{/if}
-          {#if many}{texts.cluster.nodes(group.nodes.length)}{:else if word}{word}{:else}<span class="number">{age(column.spoke === null ? null : (clock.now - column.spoke) / 1000)}</span>{/if}
+          {#if many}{texts.cluster.nodes(group.nodes.length)}{:else if ofDaemon}{texts.node.daemonName}{:else if word}{word}{:else}<span class="number">{age(column.spoke === null ? null : (clock.now - column.spoke) / 1000)}</span>{/if}
         </span>
         <span class="line">
           {#if column.head.apply?.error}<Glyph state="failed" />{texts.node.applyShort}
           {:else if group.opens}<button type="button" aria-expanded="true">{texts.cluster.together}</button>
+          {:else if ofDaemon}{word}
           {:else if !many}<code>{short(column.head.apply?.digest)}</code>{/if}
         </span>
       </th>

@@ -18,16 +18,17 @@
 
 {#if problems.length || muted}
   <section aria-label={t.title}>
-    <Harm />
-    <LiveList problems={problems.slice(0, SHOWN)} label={t.title}>
-      {#snippet extra(problem)}
-        {@const cause = status.causeOf(problem)}
-        {#if cause?.luns.length}
-          <Button kind="quiet" aria-label={t.verbOf(t.only, problem.title)} aria-pressed={chosen === cause.id}
-            onclick={() => route.set({ cause: chosen === cause.id ? undefined : cause.id })}>{t.only}</Button>
-        {/if}
-      {/snippet}
-    </LiveList>
+    <Harm {problems}>
+      <LiveList problems={problems.slice(0, SHOWN)} label={t.title}>
+        {#snippet extra(problem)}
+          {@const cause = status.causeOf(problem)}
+          {#if cause?.luns.length}
+            <Button kind="quiet" aria-label={t.verbOf(t.only, problem.title)} aria-pressed={chosen === cause.id}
+              onclick={() => route.set({ cause: chosen === cause.id ? undefined : cause.id })}>{t.only}</Button>
+          {/if}
+        {/snippet}
+      </LiveList>
+    </Harm>
     {#if problems.length > SHOWN || muted}
       <p><a href={link(["problems"])}>{t.others(Math.max(0, problems.length - SHOWN), muted)}</a></p>
     {/if}

@@ -214,12 +214,17 @@ function health(rows: Iterable<Row>, columns: ReadonlyMap<string, Column>): Read
   return new Map(
     [...columns].map(([node, column]): [string, Health] => {
       const [active, total] = fewest.get(node) ?? [0, 0];
-      if (column.head.state !== "optimal") return [node, { state: "unknown", text: t.noReport }];
+      if (column.head.state !== "optimal") return [node, { state: "unknown", text: column.lacksDaemon ? t.noDaemon : t.noReport }];
       if (failed.has(node)) return [node, { state: "down", text: (withFailed.has(node) ? t.failed : t.missing)(failed.get(node)!) }];
       if (!total) return [node, { state: "up", text: t.noLuns }];
       return [node, { state: active < total ? "partly" : "up", text: t.paths(active, total) }];
     }),
   );
+}
+
+/** Return the ids of the parts that need a name to be found in the rack. */
+export function nameable({ switches, arrays, controllers }: Fabric): string[] {
+  return [...switches, ...arrays, ...controllers].map(({ id }) => id);
 }
 
 /** The sign of each answer to "can this be taken out?". */

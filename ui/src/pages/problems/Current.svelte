@@ -38,7 +38,9 @@
     if (!status.known) return texts.loading;
     if (status.counted.length) return isFiltered ? t.shown(counted.length, status.counted.length) : t.count(counted.length);
     const unknown = [...status.columns.values()].filter(({ head }) => head.state === "unknown" || !head["maps-known"]);
-    if (unknown.length) return t.unknown(range(unknown.map((each) => each.node)));
+    const [names, daemon] = [range(unknown.map((each) => each.node)), unknown[0]?.head.daemon];
+    if (daemon && unknown.every((each) => each.lacksDaemon && each.head.daemon === daemon)) return texts.node.daemonOn(texts.node.daemon[daemon]!, names);
+    if (unknown.length) return t.unknown(names);
     if (!status.columns.size) return texts.configuration.drift.none;
     return status.all.some((each) => each.mute && !each.advice) ? t.onlyMuted : status.gaps.length ? t.noneExamined : t.none;
   });
@@ -69,12 +71,11 @@
   </span>
 </div>
 {#if doctor.why}<Notice kind="error" title={t.failed}>{doctor.why}</Notice>{/if}
-{#each failing as each (each.name)}<Notice kind="warning" title={`${t.alert.route} ${each.name}:`}>{resultOf(each)}</Notice>{/each}
 <section>
   <header aria-live="polite"><h2>{verdict}</h2></header>
-  {#if !isFiltered}<Harm />{/if}
-  <LiveList problems={counted} label={t.title} />
+  <Harm harm={isFiltered ? [] : status.harm} problems={counted}><LiveList problems={counted} label={t.title} /></Harm>
 </section>
+{#each failing as each (each.name)}<Notice kind="warning" title={`${t.alert.route} ${each.name}:`}>{resultOf(each)}</Notice>{/each}
 {#each sections as [label, problems] (label)}
   {#if problems.length}
     <section>

@@ -4,14 +4,14 @@
   import { link } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { NAMED, texts } from "../../lib/texts";
-  import { Model, title, type Fabric } from "../fabric/model";
+  import { Model, nameable, title, type Fabric } from "../fabric/model";
 
   let { fabric }: { fabric: Fabric } = $props();
   const t = texts.start.names;
   const { parts } = $derived(new Model(fabric, [], [], status.columns));
   const all = $derived([
     { id: "cluster", label: t.cluster, href: link(["fabric"]) },
-    ...[...fabric.switches, ...fabric.arrays, ...fabric.controllers].map(({ id }) => ({ id, label: title(parts.get(id)!, parts), href: link(["fabric"], { part: id }) })),
+    ...nameable(fabric).map((id) => ({ id, label: title(parts.get(id)!, parts), href: link(["fabric"], { part: id }) })),
   ]);
   const unnamed = $derived(all.filter(({ id }) => !fabric.names[id]));
 </script>

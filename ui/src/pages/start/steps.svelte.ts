@@ -7,6 +7,7 @@ import { Question } from "../../lib/question.svelte";
 import { status } from "../../lib/status.svelte";
 import { texts } from "../../lib/texts";
 import { current } from "../configuration/current.svelte";
+import { nameable } from "../fabric/model";
 
 export const STEPS = ["alerts", "names", "configuration"] as const;
 export type StepName = (typeof STEPS)[number];
@@ -32,7 +33,7 @@ class Steps {
     return {
       alerts: progress(overview && overview.routes.length > 0, alerts.overview.why || overview?.trouble),
       // The agent answers from its view, which outlasts the store. Only the warnings tell that.
-      names: progress(fabric && status.known ? Object.keys(fabric.names).length > 0 : null, this.fabric.why || status.warnings[0]),
+      names: progress(fabric && status.known ? ["cluster", ...nameable(fabric)].every((id) => fabric.names[id]) : null, this.fabric.why || status.warnings[0]),
       configuration: progress(index && (current.wanted !== null || index.problems.length + index.skipped.length > 0), current.why),
     };
   });
