@@ -23,7 +23,7 @@ from pathfleet.core.report import report as reports
 from pathfleet.core.report.report import MapReport
 from pathfleet.store.sqlite import SQLiteStore
 from tests.cli.commands import Ran, run_beside
-from tests.core.doctor.test_findings import healthy
+from tests.core.examined import healthy
 from tests.fakes import FakeDaemon
 from tests.replies import group, map_, path, reply
 
@@ -187,7 +187,7 @@ async def test_without_a_store_a_node_can_still_be_examined(node: Node) -> None:
             ran = await node.run(*arguments)
             assert ran.code == 2
             assert ran.out.startswith("error  store-unavailable")
-            assert "warning  single-path" in ran.out
+            assert "advice  single-path" in ran.out
             assert "not examined  the cluster configuration" in ran.out
 
 
@@ -223,7 +223,7 @@ def test_the_doctor_says_why_another_output_rates_a_stopped_multipathd_different
     idle = printed(Examined(0, facts=stopped))
     assert idle[0] == "info  daemon-not-running"
     assert idle[2].endswith("a new one would get no map, so `status --one-line` warns.")
-    assert idle[-1].startswith("1 notice; ")
+    assert idle[-1].startswith("1 notice")
     needed = printed(healthy(facts=stopped))
     assert needed[0] == "error  daemon-not-running"
     assert needed[4] == "  note     In `status`, this is only a warning, because I/O continues on the paths that work."
