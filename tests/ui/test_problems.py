@@ -297,11 +297,18 @@ async def test_it_fits_a_phone(page: Page, here: Site) -> None:
 
 
 async def test_an_error_stands_above_the_harm_of_a_stopped_multipathd(page: Page) -> None:
-    speeches = {"pve1": scene.Speech(digest=None, error="refused"), "pve2": scene.Speech(digest=None, daemon="not-running")}
+    speeches = {
+        "pve1": scene.Speech(digest=None, error="refused"),
+        "pve2": scene.Speech(digest=None, daemon="not-running"),
+    }
     async with site(name="pve1", memory=await scene.cluster(speeches)) as here:
         await signed_in(page, here, "#/problems")
         main = page.get_by_role("main")
-        await expect(main).to_contain_text(re.compile("pve1 has not applied.*pve2 has 12 LUNs in an unknown state", re.S))
+        await expect(main).to_contain_text(
+            re.compile("pve1 has not applied.*pve2 has 12 LUNs in an unknown state", re.DOTALL)
+        )
         await page.get_by_role("link", name="Cluster", exact=True).click()
-        await expect(page.get_by_role("columnheader", name="pve2")).to_contain_text(re.compile(r"multipathd\s+not running"))
+        await expect(page.get_by_role("columnheader", name="pve2")).to_contain_text(
+            re.compile(r"multipathd\s+not running")
+        )
         await picture(page, "stopped-multipathd")

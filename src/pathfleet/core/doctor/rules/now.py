@@ -50,7 +50,8 @@ _CAUSES_SHOWN, _COMMANDS_SHOWN = 3, 6
 _SILENT = ("node-not-reporting", "report-stale", "node-unknown")
 _IO_CONTINUES = "I/O continues on the paths that work"
 _NOT_NEEDED = (
-    "multipathd does not run. No LUN is known to need it, but a new one would get no map, so `status --one-line` warns."
+    "multipathd does not run. No LUN is known to need it, but a new one would get no map, so `status --one-line` "
+    "warns."
 )
 _CAPTURE_AGAIN = "Capture the node with `pathfleet audit --sudo ssh://HOST`."
 
