@@ -117,6 +117,7 @@ async def test_a_slow_part_is_unknown_while_multipathd_hangs_and_the_next_sample
         assert await cluster.after(10) == ()
         assert successor(slow.id, cluster.seen.causes, cluster.graph) == slow.id
     cluster.hosts[0].hangs = False
+    assert await cluster.after(0) == ()
     assert [each.id for each in await cluster.after(20)] == ([] if is_repaired else [slow.id])
     assert successor(slow.id, cluster.seen.causes, cluster.graph) is None
 

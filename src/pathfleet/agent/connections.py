@@ -218,7 +218,8 @@ class Connections:
             measured,
         )
         if len(made_of) != len(self._made_of) or any(a is not b for a, b in zip(made_of, self._made_of, strict=True)):
-            found = replace(self._observe(verdicts, facts, gone, complete), measured=measured)
+            told = measured.confirmed() if complete else measured
+            found = replace(self._observe(verdicts, facts, gone, complete), measured=told)
             failing, now = found.failing(), int(self._clock())
             self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)

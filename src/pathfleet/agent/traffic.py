@@ -121,6 +121,7 @@ class Traffic:
             {port: (int(of.since + self._offset), of.lossy) for port, of in self.errors.items() if of.lossy},
             frozenset(pair for pair, of in self._records.items() if of.is_even),
             self._pauses,
+            frozenset(pair for pair, of in self._records.items() if not of.samples),
         )
 
     def _publish(self, now: float) -> None:

@@ -92,4 +92,4 @@ def _end(found: CausesDocument) -> Iterator[Line]:
         yield [("nothing is broken" + (" as far as is known" if found.unknown else ""), "")]
     if found.unknown:
         nodes = listed(found.unknown) if found.unknown[SMALL:] else ", ".join(found.unknown)
-        yield [("unknown ", "magenta"), (f"the state of the paths of {nodes}", "")]
+        yield [("unknown ", "magenta"), (f"state of the paths of {nodes}", "")]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.report import Impaired, Pair, portal_of
 from pathfleet.core.wire import Content
@@ -13,13 +14,19 @@ from pathfleet.core.wire import Content
 class Measured(Struct, frozen=True):
     """Verdicts by connection or port. Target ports are named without an IQN.
 
-    `slow`: since when, and by which factor. `lossy`: since when, and by which counter.
+    `slow`: since when, and by which factor. `lossy`: since when, and by which counter. `unconfirmed`: slow
+    connections without a sample since their paths were unknown.
     """
 
     slow: Mapping[Pair, tuple[int, int]] = {}
     lossy: Mapping[str, tuple[int, str]] = {}
     even: frozenset[Pair] = frozenset()
     pauses: Mapping[Pair, int | None] = {}
+    unconfirmed: frozenset[Pair] = frozenset()
+
+    def confirmed(self) -> Measured:
+        """Return the verdicts for a node whose paths are known again, so that readers count each of them."""
+        return replace(self, slow={pair: of for pair, of in self.slow.items() if pair not in self.unconfirmed})
 
     def content(self, places: Mapping[Pair, int]) -> Content:
         """Return the fields of a report that has its connections at these places."""
