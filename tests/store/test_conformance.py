@@ -120,6 +120,14 @@ class TestExtras:
         assert await read(["a", "b", "nobody"], "multipath") == {"a": {"multipath": b"1"}, "b": {}, "nobody": {}}
         assert await values_with(reader, "multipath.1") == {"a": b"2", "b": b"3"}
 
+    async def test_files_are_read_together_with_revisions_for_a_swap(self, a: Store, b: Store) -> None:
+        for name in ("multipath.cfg", "multipath-overrides.conf"):
+            await a.swap(name, name.encode(), None)
+        names = ("multipath-overrides.conf", "storage.cfg", "multipath.cfg")
+        found = await extras(b).read_each(names)
+        assert [*found.items()] == [(name, await b.read(name)) for name in names[::2]]
+        assert await b.swap("multipath.cfg", b"x", found["multipath.cfg"].revision)
+
     async def test_changes_of_files_arrive(self, a: Store) -> None:
         changes = extras(a).file_changes()
         assert await anext(changes) == Change()

@@ -356,6 +356,27 @@ class TestChangesOfEtcd:
             finally:
                 await watch.stop()
 
+    async def test_check_only_an_endpoint_that_has_read_nothing(self, one: EtcdServers, prefix: str) -> None:
+        async with store(one, prefix) as a:
+            watch, endpoint = Watch(a._gateway, f"{prefix}/", check_seconds=0), a.address.endpoints[0]
+            reads, checks = a._gateway.reads, []
+
+            async def position(only):
+                checks.append(only)
+
+            watch._position = position
+            await a.read("f")
+            assert reads[endpoint] == 2  # with that of the opening
+            checking = asyncio.create_task(watch._check(endpoint, asyncio.Event()))
+            try:
+                for _ in range(5):
+                    await asyncio.sleep(0)
+                    reads[endpoint] += 1
+                assert not checks
+                assert await until(lambda: checks[:1]) == [endpoint]
+            finally:
+                checking.cancel()
+
     async def test_are_not_disturbed_by_a_compaction(self, one: EtcdServers, prefix: str) -> None:
         async with store(one, prefix) as a:
             changes = a.changes()

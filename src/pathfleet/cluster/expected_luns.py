@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING
 from pathfleet._released import names_of
 from pathfleet.core.cluster_files import FILES
 from pathfleet.store import Store
+from pathfleet.store.large import extras
 
 
 async def read_files(store: Store) -> dict[str, bytes]:
     """Return those of FILES that exist. Raises StoreError."""
-    return {name: file.content for name in FILES if (file := await store.read(name))}
+    return {name: file.content for name, file in (await extras(store).read_each(FILES)).items()}
 
 
 if not TYPE_CHECKING:

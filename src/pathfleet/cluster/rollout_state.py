@@ -53,9 +53,11 @@ async def look(store: Store, *, all_nodes: bool = True) -> Cluster:
 
     Without `all_nodes`, a node of a large cluster reads only its own report and that of the canary node.
     """
-    files = [await store.read(name) for name in (configuration.FILE, configuration.OVERRIDES_FILE, renames.FILE)]
-    content, overrides, confirmed = [file.content if file else b"" for file in files]
-    known = await read(store)
+    names = (configuration.FILE, configuration.OVERRIDES_FILE, renames.FILE, rollout.FILE)
+    found = await extras(store).read_each(names)
+    files = [*map(found.get, names)]
+    content, overrides, confirmed, roll = [file.content if file else b"" for file in files]
+    known = rollout.decode(roll or None)
     if is_large := bool(await extras(store).seats()):
         few = filter(None, (store.node, known.first if known else None))
         if all_nodes:

@@ -15,6 +15,7 @@ from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.storage import storagecfg
 from pathfleet.store import File, Store, keep_aside
+from pathfleet.store.large import extras
 from pathfleet.stored import Form
 
 #: What the files that an admin changes are called.
@@ -50,7 +51,7 @@ def is_later(name: str, content: bytes) -> bool:
 
 async def read(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:
     """Return the files that exist. Raises StoreError."""
-    return {name: file for name in names if (file := await store.read(name))}
+    return await extras(store).read_each(names)
 
 
 async def damaged(store: Store) -> dict[str, File]:

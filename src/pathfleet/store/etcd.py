@@ -208,11 +208,8 @@ class EtcdStore(LargeStore):
 
     async def values_of(self, nodes: Iterable[str], key: str | None = None) -> dict[str, dict[str, bytes]]:
         found: dict[str, dict[str, bytes]] = {node: {} for node in nodes}
-        operations = [reading((at if key else below)(self._key("value", node, key or ""))) for node in found]
-        for start in range(0, len(operations), _BATCH):
-            done = (await self._gateway.ask("kv/txn", {"success": operations[start : start + _BATCH]}, Done)).found
-            found |= self._by_node(kv for index in range(_BATCH) for kv in done.found(index))
-        return found
+        ranges = [(at if key else below)(self._key("value", node, key or "")) for node in found]
+        return found | self._by_node(await self._ranges(ranges))
 
     async def is_online(self, node: str) -> bool:
         return bool((await self._range(at(self._key("alive", node)))).kvs)
@@ -296,7 +293,11 @@ class EtcdStore(LargeStore):
 
     async def read(self, name: str) -> File | None:
         found = await self._range(at(self._key("file", checked_file(name))))
-        return next((File(kv.value, str(kv.mod_revision)) for kv in found.kvs), None)
+        return next(map(_file, found.kvs), None)
+
+    async def read_each(self, names: Iterable[str]) -> dict[str, File]:
+        keys = {self._key("file", checked_file(name)): name for name in names}
+        return {keys[kv.key.decode()]: _file(kv) for kv in await self._ranges([*map(at, keys)])}
 
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         self._writer()
@@ -461,6 +462,16 @@ class EtcdStore(LargeStore):
         self._revision = max(self._revision, found.header.revision)
         return found
 
+    async def _ranges(self, ranges: Sequence[dict[str, Any]]) -> list[KeyValue]:
+        """Read many ranges with few requests."""
+        found: list[KeyValue] = []
+        for start in range(0, len(ranges), _BATCH):
+            operations = [reading(keys) for keys in ranges[start : start + _BATCH]]
+            done = (await self._gateway.ask("kv/txn", {"success": operations}, Done)).found
+            self._revision = max(self._revision, done.header.revision)
+            found += (kv for index in range(len(operations)) for kv in done.found(index))
+        return found
+
     def _writer(self) -> str:
         if self.node is None:
             raise StoreError(f"store {self._name}: opened read-only")
@@ -471,6 +482,10 @@ class EtcdStore(LargeStore):
 
     def _key(self, *parts: str) -> str:
         return self._root + "/".join(parts)
+
+
+def _file(kv: KeyValue) -> File:
+    return File(kv.value, str(kv.mod_revision))
 
 
 def _revision(text: str | None) -> int:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, contextmanager, suppress
 from typing import Any, Final, Generic, NamedTuple, TypeVar
@@ -101,6 +102,8 @@ class Gateway:
     ) -> None:
         #: The term of etcd's leader in the last response about keys.
         self.term = 0
+        #: The number of ranges that each endpoint has read, which it can do only with a quorum.
+        self.reads = Counter[str]()
         self._waits = waits
         self._address = address
         self._deadline_seconds = deadline_seconds
@@ -164,6 +167,7 @@ class Gateway:
                         if endpoint in self._address.endpoints:
                             self._first = self._address.endpoints.index(endpoint)
                         self._last_seconds = now() - began
+                        self.reads[endpoint] += kind is Range
                         self.term = found.header.raft_term if isinstance(found, Range | Done) else self.term
                         return Answer(found, certain)
                     except TimeoutError:

@@ -122,10 +122,11 @@ class Watch:
                 self._add(change)
 
     async def _check(self, endpoint: str, told: asyncio.Event) -> None:
-        """Query an endpoint that sends no events, to detect one that hangs or lost the other members."""
+        """Query an endpoint that has sent nothing, to detect one that hangs or lost the other members."""
         while True:
+            reads = self._gateway.reads[endpoint]
             await asyncio.sleep(self._check_seconds)
-            if not told.is_set():
+            if not told.is_set() and reads == self._gateway.reads[endpoint]:
                 await self._position(only=endpoint)
             told.clear()
 

@@ -8,7 +8,7 @@ from typing import cast
 
 from msgspec import Struct
 
-from pathfleet.store import Change, Store
+from pathfleet.store import Change, File, Store
 
 
 class Seat(Struct, frozen=True):
@@ -38,6 +38,10 @@ class Extras:
             return {node: await self._plain.values(node) for node in nodes}
         found = await self._plain.all_values()
         return {node: {key: found[node][key]} if key in found.get(node, ()) else {} for node in nodes}
+
+    async def read_each(self, names: Iterable[str]) -> dict[str, File]:
+        """Return those of these files that exist."""
+        return {name: file for name in names if (file := await self._plain.read(name))}
 
     async def is_online(self, node: str) -> bool:
         """Return whether one node is online."""
