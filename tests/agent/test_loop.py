@@ -297,7 +297,7 @@ async def test_systemd_is_notified_of_start_and_stop(running: Runner, supervisor
     async with running() as store:
         await published(store, b"optimal")
     await supervisor.hears("STOPPING=1")
-    assert supervisor.told == ["READY=1", "WATCHDOG=1", "STATUS=1 optimal", "WATCHDOG=1", "STOPPING=1"]
+    assert supervisor.told == ["READY=1", *["WATCHDOG=1"] * 3, "STATUS=1 optimal", "WATCHDOG=1", "STOPPING=1"]
 
 
 async def test_two_agents_share_a_store(tmp_path: Path) -> None:

@@ -201,6 +201,7 @@ class Agent:
     async def _cycle(self) -> tuple[Snapshot, bool]:
         async with self._looking:
             snapshot = self.snapshot = await self._collector.collect(self._on_demand)
+            self._notifier.watchdog()
             info = self._introduce(snapshot.info(self._start, __version__))
             published = await self._publisher.publish(snapshot, info)
         self._looked.set()
@@ -220,6 +221,7 @@ class Agent:
         streak = 0
         with suppress(Exception):  # `_stay_alive` reports it
             await self._alive()  # a node that reports without a heartbeat looks offline
+        self._notifier.watchdog()
         while True:
             self._wake.clear()
             began = loop.time()
