@@ -27,6 +27,8 @@ LUNS = 4
 SIZE_MIB = 128
 HEALTHY_SECONDS = 180
 ROLL_SECONDS = 180
+#: What the two units allow for their starts.
+START_SECONDS = 600
 #: The network of each card, by its name in every guest.
 LANS = {"fabric-a": "10.77.0", "fabric-b": "10.78.0", "cluster": "10.79.0"}
 ARRAY = 1
@@ -39,9 +41,12 @@ CARD = (
 )
 
 # Emulated members respond late. With etcd's defaults, they would elect new leaders all the time, and log
-# nearly every request as slow.
+# nearly every request as slow. Each request waits for two of them, so they come before the programs that ask. The
+# slack joins the many short sleeps of Go's runtime, each of which makes the emulator drop its caches.
 PATIENCE = """[Service]
 Environment=ETCD_HEARTBEAT_INTERVAL=1000 ETCD_ELECTION_TIMEOUT=5000 ETCD_LOGGER=zap ETCD_LOG_LEVEL=error
+Nice=-15
+TimerSlackNSec=20ms
 """
 
 
@@ -206,7 +211,7 @@ def _join(first: Node, other: Node) -> None:
 
 def start(node: Node) -> None:
     """Start the units now and at every boot."""
-    node.guest.run(f"systemctl enable {UNITS} && systemctl restart {UNITS}", deadline=240)
+    node.guest.run(f"systemctl enable {UNITS} && systemctl restart {UNITS}", deadline=START_SECONDS)
 
 
 def each(things: Iterable[T], do: Callable[[T], object]) -> None:

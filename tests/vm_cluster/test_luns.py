@@ -51,6 +51,8 @@ def going(cluster: Cluster, luns: str) -> Iterator[str]:
     yield allocate(first, GOING)
     cluster.array.run(f"san map {GOING.number}")
     each([node.guest for node in cluster.nodes], lambda guest: guest.run("iscsiadm -m session --rescan"))
+    GOING.allow(first)  # a retired LUN gets no map
+    cluster.wait_applied()
     first.until(cluster.all_optimal(), HEALTHY_SECONDS)
 
 
