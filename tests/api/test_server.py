@@ -8,6 +8,7 @@ import json
 import logging
 import os
 import socket
+import ssl
 import stat
 import sys
 import tempfile
@@ -18,7 +19,7 @@ from pathlib import Path
 import pytest
 from starlette.responses import Response, StreamingResponse
 
-from pathfleet.api import listener
+from pathfleet.api import exchange, listener
 from pathfleet.api.listener import network_socket
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster.access import Role
@@ -257,6 +258,20 @@ async def test_connections_without_a_handshake_count(tmp_path: Path) -> None:
         async with flooded(here, 1000, ""), here.connected(None) as client:
             assert (await client.get("/version", timeout=30)).json() == {"data": "1"}
             assert open_descriptors() - before < 800  # 500, and those accepted a moment ago
+
+
+async def test_a_handshake_may_take_as_long_as_a_node_waits_for_a_connection(tmp_path, monkeypatch):
+    loop, tls = asyncio.get_running_loop(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    async with site(directory=tmp_path, operations=OPERATIONS, api_address="pve7.example.org:8440") as here:
+        reader, writer = await asyncio.open_connection(here.endpoint.host, here.endpoint.port)
+        with contextlib.closing(writer), monkeypatch.context() as patch:
+            async with here.connected(None) as client:
+                await client.get("/version")  # so the first connection is accepted too
+            patch.setattr(loop, "time", lambda: time.monotonic() + exchange._CONNECT_SECONDS)
+            await writer.start_tls(tls)
+            writer.write(GET + b"Connection: close\r\n\r\n")
+            assert (await reader.read()).endswith(b'{"data":"1"}')
 
 
 async def test_shutdown_closes_streams(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

@@ -106,7 +106,7 @@ class Agent(Struct, frozen=True):
                 f"{self.name} did not respond within {deadline_seconds:.3g} s; {self.if_hangs or self.remedy}"
             ) from None
         except transport_errors() as error:
-            why = _NUMBER.sub("", str(error)) or type(error).__name__
+            why = _NUMBER.sub("", str(error)) or "the connection broke"
             remedy = f"{self.remedy}; if it does, {firewall()}" if firewall else self.remedy
             raise Unreachable(f"cannot reach {self.name}: {why}; {remedy}") from error
         try:

@@ -39,7 +39,8 @@ HEAD_SECONDS: Final = 10.0
 BODY_SECONDS: Final = 30.0
 #: An idle connection stays open for this time.
 IDLE_SECONDS: Final = 15
-_HANDSHAKE_SECONDS: Final = 5
+#: It includes the time in which either side is busy, such as with a failure.
+_HANDSHAKE_SECONDS: Final = 30
 #: At shutdown, running requests have this time. Event streams are closed.
 _GRACE_SECONDS: Final = 1.0
 #: A connection closes if the client does not acknowledge data for this time (TCP_USER_TIMEOUT in tcp(7)).
