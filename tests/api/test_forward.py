@@ -16,14 +16,16 @@ import pytest
 from pathfleet.api import forward
 from pathfleet.cluster import doctor
 from pathfleet.cluster.access import secret_for
+from pathfleet.cluster.live import Live
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.paths.listing import Answer
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import NodeInfo
+from pathfleet.errors import Unreachable
 from pathfleet.store import File
 from pathfleet.system import certificates
 from tests.api.site import LUN1, LUN2, SECRET, Site, Speech, answer, info, site
-from tests.fakes import Memory
+from tests.fakes import Memory, MemoryStore
 from tests.patience import until
 from tests.replies import group, map_, path
 
@@ -272,6 +274,12 @@ async def _refused(said: NodeInfo, *, offline: bool = False) -> tuple[int, str]:
     async with site(memory=memory) as here:
         refused = await here.get("/nodes/b/disks/multipath")
         return refused.status_code, refused.json()["message"]
+
+
+async def test_a_node_is_not_absent_before_the_store_was_read() -> None:
+    peers = forward.Peers(Live(MemoryStore("a", Memory())), "a", SECRET)
+    with pytest.raises(Unreachable, match="still reading the store"):
+        await peers.ask("b", ("version",), str)
 
 
 async def test_an_offline_node_gets_no_request() -> None:

@@ -140,6 +140,8 @@ class Peers:
             raise Unreachable(
                 f"node {node} is forgotten, so its paths and guests are not seen; install pathfleet there"
             )
+        if column is None and not self._live.ready:
+            raise Unreachable(f"node {self._name} is still reading the store to find node {node!r}; try again")
         if column is None:
             hint = typed.hint(node, self._live.columns)
             raise NotFound(f"no node {node!r} in this cluster{hint}; GET /nodes lists them")
