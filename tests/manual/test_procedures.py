@@ -72,7 +72,7 @@ async def guide(page, lab):
 async def first_hour(page, lab):
     await page.runs("doctor", 1)
     with pytest.MonkeyPatch.context() as patch:  # only a terminal gets the ports
-        patch.setattr(render, "terminal_width", lambda: 100)
+        patch.setattr(render, "terminal_width", lambda **_: 100)
         await page.runs("impact")
     await page.runs("impact san-a", 1)
     await page.runs("alerts test")

@@ -186,7 +186,7 @@ sys.stdout.buffer.write(notes.encode(edits.unnamed(san, "left")))
 
 @pytest.mark.parametrize("array", [FC, NVME], ids=["fc", "nvme"])
 def test_the_commands_show_a_lun_by_its_name_and_the_ports_of_parts(array, monkeypatch):
-    monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda: 80)
+    monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda err=False: None if err else 80)
     with tempfile.TemporaryDirectory() as directory:
         timelapse.run(_commands(Demo.prepared(topology(array), Path(directory))))
 
