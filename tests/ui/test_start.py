@@ -81,8 +81,10 @@ async def test_the_steps_show_what_they_found_and_lead_to_their_places(here: Sit
     await expect(page.get_by_role("rowheader", name="ops")).to_be_visible()
     await page.get_by_role("link", name="Cluster", exact=True).click()
     await expect(offer.get_by_role("link")).to_have_text("First steps: import the configuration")
+    await offer.get_by_role("link").click()  # the offer disappears with the last step
     await config.write(here.store, await config.plan(here.store, lambda _: configuration.add_wwid("", LUN1, {})))
-    await offer.get_by_role("link").click()
+    await until(lambda: here.live.files.configuration.wwids)
+    await page.reload()
     await states(page, "done", "done", "done")
     await page.get_by_role("link", name="Cluster", exact=True).click()
     await expect(page.get_by_role("grid")).to_be_visible()
