@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from typing import TypeVar
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -81,6 +82,15 @@ async def test_a_new_lun_names_the_nodes_whose_initramfs_lacks_it() -> None:
         assert "`update-initramfs -u -k all` or `dracut -f`" in seen.warnings[-1]
         _, seen = await reviewed(nodes, "defaults: defaults\n\tno-path-retry 12\n", store)
         assert seen.initramfs == ()
+
+
+async def test_a_node_that_a_lun_leaves_out_is_not_promised_a_map(monkeypatch) -> None:
+    monkeypatch.setattr("pathfleet.cluster.old_releases.why_unread", AsyncMock(return_value=None))
+    async with store_of("a", "b") as store:
+        text = configuration.add_wwid("", LUN, {"nodes": "a"})
+        _, seen = await reviewed(Nodes({"a": maps(), "b": maps()}), text, store)
+    told = {each.what.partition("sees the LUN")[2]: each.nodes for each in seen.effects}
+    assert told == {"": ["a"], ", unless it was retired there; `nodes` leaves this node out": ["b"]}
 
 
 async def test_renames_are_listed_with_node_and_users() -> None:

@@ -20,6 +20,7 @@ from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept, Seen
 from pathfleet.core.config.outranking import Outranked
 from pathfleet.core.config.renames import Rename
+from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.matrix import column
 from pathfleet.core.storage import tasks
 from pathfleet.errors import BadRequest, Malformed, PathfleetError
@@ -267,9 +268,19 @@ def _effects(
         }
     versions = {setup.version for setup in answers.values()}
     before, after = ({each: _configured(files, each) for each in versions} for files in (plan.before, plan.after))
+    allowed = plan.after.configuration
+    added = allowed.wwids.keys() - plan.before.configuration.wwids.keys()
+
+    def of_others(node: str) -> frozenset[str]:
+        return frozenset(wwid for wwid in added if not is_allowed(allowed, wwid, node))
+
     return {
         node: effects.of(
-            setup, before[setup.version], after[setup.version], confirmed=confirmed.get(node, {}), naming=naming
+            setup,
+            before[setup.version],
+            replace(after[setup.version], of_others=of_others(node)),
+            confirmed=confirmed.get(node, {}),
+            naming=naming,
         )
         for node, setup in answers.items()
     }

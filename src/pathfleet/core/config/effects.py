@@ -46,10 +46,11 @@ class Setup(Struct, frozen=True, rename="kebab"):
 
 
 class Configured(Struct, frozen=True):
-    """The drop-ins and the allowlist of a node."""
+    """The drop-ins and the allowlist of a node. `of_others`: new LUNs on it whose `nodes` leave this one out."""
 
     drop_ins: DropIns
     wwids: frozenset[str]
+    of_others: frozenset[str] = frozenset()
 
 
 class Effect(Struct, frozen=True):
@@ -199,9 +200,9 @@ def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effec
         seen = [wwid for wwid in fresh if wwid in setup.luns]
         if seen:
             yield Effect("luns", f"gets a map of {some(seen)}")
-        if len(seen) < len(fresh):
-            unseen = [wwid for wwid in fresh if wwid not in seen]
-            yield Effect("luns", f"gets a map of {some(unseen)} when it sees the LUN")
+        for is_of_others, rest in (False, ""), (True, ", unless it was retired there; `nodes` leaves this node out"):
+            if unseen := [wwid for wwid in fresh if wwid not in seen and (wwid in after.of_others) is is_of_others]:
+                yield Effect("luns", f"gets a map of {some(unseen)} when it sees the LUN{rest}")
     returning = "" if then.get(_POLICY, STRICT) == STRICT else ", but return unless a blacklist hides them"
     for word, owned in (
         (f"removed when they are not in use{returning}", True),
