@@ -254,7 +254,8 @@ def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...]
         )
     if users := {node: use.users for node, use in uses.items() if use.users}:
         hangs = (
-            f". If I/O waits in the map of a LUN that is gone, `multipathd disablequeueing map {quote(wwid)}` fails it"
+            f". If I/O waits in the map of a LUN that is gone, `multipathd disablequeueing map {quote(wwid)}` fails"
+            " it. LVM cannot read such a LUN, so deactivate each volume with `dmsetup remove /dev/GROUP/VOLUME`"
         )
         raise InUse(
             f"LUN {wwid} is in use, nothing was changed: {users_by_node(users)}. Stop or unmount what uses it,"

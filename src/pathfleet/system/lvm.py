@@ -261,5 +261,6 @@ async def run_tool(run: Runner, name: str, *arguments: str, seconds: float) -> E
 
 def _no_group(name: str) -> NotFound:
     return NotFound(
-        f"volume group {name} is not on the maps of this node; check that its LUN has a map (`pathfleet maps`)"
+        f"volume group {name} is not on the maps of this node; check that its LUN has a map with a usable path"
+        " (`pathfleet maps`)"
     )
