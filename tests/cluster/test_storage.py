@@ -38,6 +38,15 @@ async def test_an_lvm_storage_is_added_after_its_group() -> None:
     }
 
 
+@pytest.mark.parametrize(("nodes", "warned"), [(None, ["node b"]), ("a,b", ["node b"]), ("a", [])])
+async def test_a_node_of_the_storage_without_a_map_is_named(nodes, warned) -> None:
+    san = San()
+    san.hosts["b"].map = None
+    async with opened(san, storages=SAN) as store:
+        made = await storage.make(store, san, replace(PLAN, nodes=nodes))
+    assert [each.partition(" has no map of LUN")[0] for each in made.warnings] == warned
+
+
 async def test_on_proxmox_ve_an_lvm_storage_uses_a_lun_directly() -> None:
     san = San()
     async with opened(san, storages="dir: local\n\tpath /var/lib/vz\n\n") as store:

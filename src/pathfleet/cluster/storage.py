@@ -196,7 +196,7 @@ async def make(
     """
     plan = replace(plan, base=await _base(store, plan))
     wwid = await _fitting(store, plan, digest)
-    await _refuse_users(store, nodes, plan.vgname, wwid, without)
+    uses = await _refuse_users(store, nodes, plan.vgname, wwid, without)
     others = [node for node in await names(store, without) if node != plan.node]
     async with locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname):
         await _fitting(store, plan, digest)
@@ -214,7 +214,14 @@ async def make(
         f"node {node} may not see group {plan.vgname} yet: {errors[node]}; run `pvscan --cache` there"
         for node in typed.in_order(errors)
     )
-    return replace(made, warnings=tuple(unseen))
+    offering = plan.nodes.split(",") if plan.nodes else uses
+    lacking = (
+        f"node {node} has no map of LUN {wwid}, so the storage does not work there; map the LUN to it, or leave it"
+        f" out with `pathfleet storage set {quote(plan.name)} nodes=NAMES`"
+        for node in typed.in_order(uses)
+        if node in offering and not uses[node].device
+    )
+    return replace(made, warnings=(*lacking, *unseen))
 
 
 async def _base(store: Store, plan: Plan) -> str:
@@ -261,10 +268,12 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     return wwid
 
 
-async def _refuse_users(store: Store, nodes: Nodes, vgname: str, wwid: str, without: Collection[str]) -> None:
+async def _refuse_users(
+    store: Store, nodes: Nodes, vgname: str, wwid: str, without: Collection[str]
+) -> Mapping[str, tasks.MapUse]:
     """Raise InUse if any node or guest uses the LUN, because the blank disk of a guest looks like an unused one.
 
-    If the group exists on it, the storage adopts it, and its volumes may be in use.
+    If the group exists on it, the storage adopts it, and its volumes may be in use. Return what each node has.
     """
     uses, errors = await ask(nodes, await names(store, without), tasks.Holders(wwid))
     refuse_silent(f"whether LUN {wwid} is in use", errors)
@@ -276,6 +285,7 @@ async def _refuse_users(store: Store, nodes: Nodes, vgname: str, wwid: str, with
             f"LUN {wwid} is in use, nothing was changed: {users_by_node(users)}. Stop that first, or choose another"
             " LUN"
         )
+    return uses
 
 
 async def on_node(store: Store, name: str, node: str) -> Storage:
