@@ -236,7 +236,7 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
     "info",
     "Nodes have maps of a LUN that is not on the allowlist. It may be the boot disk of a node.",
     "If the cluster shares the LUN, run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs "
-    "of a node.",
+    "of a node. If it was retired without these nodes, run `pathfleet storage retire WWID` again.",
     title="{luns} {are} not on the allowlist",
     action="add shared LUNs to the allowlist",
     is_advice=True,
