@@ -134,7 +134,11 @@ async def test_both_releases_show_the_same_matrix(cluster: Cluster) -> None:
         ),
         (cluster.new, cluster.old, "node pve1 has pathfleet 0.1.0, which is too old for this request: upgrade it"),
     ):
-        assert why in (await asking.run("node", asked.name)).err
+        # the agent of 0.1 learns only at its next poll that a node is online
+        ran = await until(
+            partial(asking.run, "node", asked.name), lambda ran: "is offline" not in ran.err, seconds=PROCESS_SECONDS
+        )
+        assert why in ran.err
 
 
 async def test_both_releases_apply_the_changes_of_either(cluster: Cluster) -> None:
