@@ -97,6 +97,20 @@ def test_deleted_on_the_array_first(node: Machine) -> None:
     is_ok(node, 2)
 
 
+def test_a_volume_of_a_deleted_lun_is_deactivated_as_the_refusal_says(node: Machine) -> None:
+    node.run(f"vgcreate gone {MAP} && lvcreate -L 8M -n disk gone && udevadm settle && san unmap 1")
+    until(node, "pathfleet status | grep -q 'is not served'")
+    assert "`dmsetup remove /dev/GROUP/VOLUME`" in text(node, RETIRE)
+    node.run(f"multipathd disablequeueing map {WWID} && udevadm settle && dmsetup remove /dev/gone/disk")
+    until(node, f"dmsetup info -c --noheadings -o open {WWID} | grep -q 0")
+    assert "deleted paths" in text(node, RETIRE)
+    is_ok(node, 2)
+
+    node.run(f"san map 1; pathfleet storage rescan; pathfleet config lun add {WWID} --yes")
+    is_ok(node, 3)
+    node.run(f"vgchange -an gone; dd if=/dev/zero of={MAP} bs=1M count=1 oflag=direct")
+
+
 def test_retired_first(node: Machine) -> None:
     assert "unmap it on the array now" in text(node, RETIRE)
     assert "it was retired on" in text(node, "pathfleet storage rescan")
