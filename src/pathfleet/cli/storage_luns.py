@@ -205,7 +205,7 @@ def retire(
     Run it before or after you unmap the LUN on the array. Refuses a LUN that is in use, or whose array does not
     respond. The data on the LUN stays. On a terminal, it asks for confirmation.
 
-    Exit code: 0, also for a dry run that shows a refusal; 69 if it was refused or stopped.
+    Exit code: 0; 69 if it was refused or stopped. A dry run that shows a refusal exits with 0.
     """
     nodes = Peers(local.settings(ctx))
     only = [name.strip() for each in node_lists for name in each.split(",")]

@@ -118,7 +118,7 @@ class Outage:
         )
 
     def _learn(self, accepted: Iterable[str], now: int) -> None:
-        """Note what other nodes sent. They do not tell when, so the time of the message counts."""
+        """Note what other nodes sent. They do not report when, so this uses the time of the message."""
         for message in self._report.messages:
             for route in {*accepted}.intersection(message.to):
                 self._report = record.accepted(self._report, route, message.id, min(message.time, now))
