@@ -260,6 +260,14 @@ async def _unlisted_lun(admin):
     await configures(admin, f"lun add {admin.wwid('vm1')}", f"lun add {admin.wwid('vm2')}")
 
 
+@case("lun-not-configured", "storage retire")
+async def _lun_retired_while_a_node_was_silent(admin):
+    await configures(admin, *(f"lun add {admin.wwid(each)}" for each in LUNS))
+    await admin.breaks("pve2", "agent", wait=60)
+    await admin.types(f"storage retire {admin.wwid('spare')} --yes --without pve2")
+    await admin.repairs("pve2", "agent", wait=5)
+
+
 @case("map-not-allowed", "config lun add")
 @case("storage-lun-not-configured", "config lun add", "config import")
 async def _luns_in_no_wwids_file(admin):
