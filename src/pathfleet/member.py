@@ -52,6 +52,7 @@ from pathfleet.store import open_store
 from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.etcd_tls import certificate_end
 from pathfleet.store.large import LargeStore
+from pathfleet.system import memory
 from pathfleet.system.deliver import deliver
 from pathfleet.system.etcd_service import EtcdService
 from pathfleet.system.examine import examine, signs
@@ -64,7 +65,10 @@ from pathfleet.system.users import LunUsers
 
 
 class Member:
-    """A node of the cluster. `agent` runs all of it. `operations` are those of the API."""
+    """A node of the cluster. `agent` runs all of it. `operations` are those of the API.
+
+    `tidy` frees memory after an examination.
+    """
 
     def __init__(
         self,
@@ -75,6 +79,7 @@ class Member:
         notifier: Notifier,
         operations: Iterable[Operation] = OPERATIONS,
         users: Reader | None = None,
+        tidy: Callable[[], None] = memory.release,
     ) -> None:
         self._executor = Executor(Path(settings.executor_socket))
         store = open_store(settings.store_url, node=settings.node, do=self._executor.do)
@@ -91,7 +96,7 @@ class Member:
         self._live = live
         sessions = KnownSessions(Path(settings.state_directory), collector.boot[0], lambda: self.agent.snapshot)
         self._examiner = Examiner(
-            store, self._facts, lambda: context(live.files, live.expectations, live.notes), sessions
+            store, self._facts, lambda: context(live.files, live.expectations, live.notes), sessions, tidy
         )
         alerts = Alerts(
             store,

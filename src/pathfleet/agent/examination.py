@@ -25,7 +25,7 @@ from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import CannotTell, Malformed, PathfleetError
 from pathfleet.store import Store
-from pathfleet.system import memory, waiting
+from pathfleet.system import waiting
 from pathfleet.system.examine import LIMIT_SECONDS
 from pathfleet.system.uevents import Uevent
 
@@ -61,7 +61,7 @@ def context(files: ClusterFiles, expectations: Expectations, notes: Notes = NO_N
 
 
 class Examiner:
-    """The examinations of one node. `facts` raises PathfleetError."""
+    """The examinations of one node. `facts` raises PathfleetError. `tidy` is called soon after each one."""
 
     def __init__(
         self,
@@ -69,8 +69,10 @@ class Examiner:
         facts: Callable[[], Awaitable[NodeFacts]],
         cluster: Callable[[], Examined],
         sessions: KnownSessions | None = None,
+        tidy: Callable[[], None] = lambda: None,
     ) -> None:
         self._sessions = sessions
+        self._tidy = tidy
         self._store = store
         self._facts = facts
         self._cluster = cluster
@@ -154,7 +156,7 @@ class Examiner:
                 is_new = last and dict(found.unexamined).keys() - dict(last.unexamined)  # the reasons can vary
                 is_unwell = any(not each.advice for each in found.matches) or is_new or found.not_logged_in
                 checked = loop.time()
-                loop.call_later(_STEP_SECONDS / 2, memory.release)
+                loop.call_later(_STEP_SECONDS / 2, self._tidy)
                 # right after a repair, the disks can still be as before
                 again = _SETTLE_SECONDS if now - changed < _SETTLE_SECONDS else _AGAIN_SECONDS
                 due = overdue = checked + (again if is_unwell else PERIOD_SECONDS)

@@ -228,6 +228,7 @@ class Demo:
                 notifier=Notifier(None),
                 operations=(*OPERATIONS, *panel.operations(self._control, self.san, self.link)),
                 users=Tools(self.groups, node.kernel).users,
+                tidy=lambda: None,  # each host would scan the memory of all hosts
             ).agent
         store = open_store(settings.store_url, node=node.name)
         return Agent(store, collector, uevents=node.uevents, notifier=Notifier(None))
