@@ -34,7 +34,7 @@ from pathfleet.errors import SettingsError
 from pathfleet.lab import MARKER, executor, panel
 from pathfleet.lab.connections import LabConnections
 from pathfleet.lab.control import Control
-from pathfleet.lab.faults import inflict
+from pathfleet.lab.faults import plant
 from pathfleet.lab.node import Node
 from pathfleet.lab.panel import Link
 from pathfleet.lab.san import San
@@ -97,7 +97,7 @@ class Demo:
             demo = cls(topology, directory)
             demo._fill()
             for each in topology.faults:
-                inflict(demo.san, each.fault, each.component, each.value)
+                plant(demo.san, each.fault, each.component, each.value)
         except OSError as error:
             raise SettingsError(f"cannot write {error.filename or directory}: {error.strerror or error}") from error
         return demo

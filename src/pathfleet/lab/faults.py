@@ -263,6 +263,14 @@ def inflict(san: San, fault: str, name: str, value: str = "") -> None:
         san.applied.append(Applied(fault, name, value))
 
 
+def plant(san: San, fault: str, name: str, value: str = "") -> None:
+    """Begin a fault before the lab runs. A host has then never seen an unmapped LUN, unless it has a map of it."""
+    inflict(san, fault, name, value)
+    for kernel in (node.kernel for node in san.nodes.values()) if fault == "unmap" else ():
+        if (wwid := san.fabric.lun(name).wwid) not in kernel.maps and (not value or kernel is san.node(value).kernel):
+            kernel.delete([*kernel.by_wwid.get(wwid, ())])
+
+
 def relieve(san: San, fault: str, name: str, value: str = "") -> None:
     """End a fault with this value, or with any value if none is given. Raises SettingsError.
 

@@ -145,8 +145,10 @@ class Tools:
         return self._commands[command](*_parsed(rest))
 
     def active(self, group: Group) -> list[Volume]:
-        """Return the volumes of a group that are active on this host. A closed map has none."""
-        if not any(map_.open for map_ in self._maps(group)):
+        """Return the volumes of a group that are active on this host, even without a path. A closed map has none."""
+        heads = {head.wwid: head for head in [*self._kernel.nvme.heads.values()]}
+        disks = (self._kernel.maps.get(wwid) or heads.get(wwid) for wwid in group.disks)
+        if not any(disk and disk.open for disk in disks):
             return []
         return [volume for volume in [*group.volumes.values()] if self._kernel.host in volume.active]
 
