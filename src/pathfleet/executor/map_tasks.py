@@ -92,15 +92,27 @@ class MapWork:
             use = await asyncio.to_thread(self._use_of_paths, wwid)
             return replace(use, stale=await self._stale(wwid, use.paths))
         holders = await self.holders(found.device)
-        for group in await self.groups(wwid):
+        # multipathd notices a deleted LUN only at its next check, and until then LVM would hang in the map
+        is_deleted = await self._is_denied(wwid, found.paths)
+        for group in () if is_deleted else await self.groups(wwid):
             count = len(await (await self.lvm()).volumes(group))
             kind, name = ("group", f"{group} ({naming.count(count, 'volume')})") if count else ("empty-group", group)
             holders += (Holder(kind, name, found.device),)
         verdict = await self.verdict(wwid)
         links = await asyncio.to_thread(self._lun.links, (found.device, *(path.device for path in found.paths)))
-        usable = verdict.active if verdict else None
+        usable = 0 if is_deleted else verdict.active if verdict else None
         stale = () if usable else await self._stale(wwid, found.paths)
         return MapUse(found.device, found.size, found.paths, usable, holders, links, stale)
+
+    async def _is_denied(self, wwid: str, paths: tuple[PathSeen, ...]) -> bool:
+        """Return whether the target of every path answers that it has no such LUN."""
+
+        def ask() -> bool:
+            return bool(paths) and all(self._lun.is_served(path.device) is False for path in paths)
+
+        with contextlib.suppress(CannotTell):
+            return await waited(f"LUN {wwid}", ask, seconds=_ASK_SECONDS)
+        return False
 
     async def _stale(self, wwid: str, paths: tuple[PathSeen, ...]) -> tuple[str, ...]:
         """Return the disks whose target works without serving the LUN. One that does not respond is not stale."""
