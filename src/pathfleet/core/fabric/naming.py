@@ -41,6 +41,8 @@ class Names(Struct, frozen=True):
     has_agents: bool = True
     #: A `users.Blocking`, whose module imports this one. None unless the configurations of guests were read.
     blocking: Callable[..., Any] | None = None
+    #: Whether a node has a map of a LUN.
+    has_map: Callable[[str, str], bool] = lambda _node, _wwid: True
 
     def host_port(self, node: str, port: str) -> str:
         """Return the name of an initiator port."""

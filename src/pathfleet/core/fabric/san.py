@@ -427,12 +427,15 @@ class Fabric:
                 arrays[array] = name
         self._arrays = {**self._arrays, **arrays}  # an array keeps its name while no node reports it
         known = reported_users(self._columns.values())
-        return Names(self._name_of, self._arrays, self.own_names, known, blocking=self.blocking)
+        return Names(self._name_of, self._arrays, self.own_names, known, blocking=self.blocking, has_map=self._has_map)
 
     @property
     def blocking(self) -> Blocking | None:
         """What tells the stopped guests that need LUNs, None unless their configurations were read."""
         return partial(self.stopped.blocked, columns=self._columns) if self.stopped else None
+
+    def _has_map(self, node: str, wwid: str) -> bool:
+        return node in self._columns and wwid in self._columns[node].maps
 
     def _name_of(self, wwid: str) -> str | None:
         names = (column.name_of(wwid) for column in self._columns.values())

@@ -171,10 +171,7 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
         yield from (f"Without a map, {disk_use(disk)}." for disk in found.disks[:_DISKS_NAMED])
         yield from _of_gaps(found, names)
         return
-    if found.lost:
-        luns = count(len(found.lost), "LUN") if len(found.lost) > 1 else f"LUN {names.lun(found.lost[0])}"
-        verb = "have" if len(found.lost) > 1 else "has"
-        yield f"{luns} on {listed(found.lost_on)} {verb} no path: I/O fails or is queued."
+    yield from _of_lost(found, names)
     if found.disks:
         uses = listed(map(disk_use, found.disks), _DISKS_NAMED)
         yield f"Without a map, {uses}: I/O fails{' each time' if cause.state == 'unsteady' else ''}."
@@ -184,6 +181,17 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
         if left in found.left:
             yield _sentence(found.left[left], _HALVED if left == "fewer" and found.halved else ends)
     yield from _of_gaps(found, names)
+
+
+def _of_lost(found: Affected, names: Names) -> Iterator[str]:
+    """Yield which LUNs have no path. Without a map there is no I/O, but a namespace that is gone can have users."""
+    lost = found.left.get("none", {})
+    mapped = {node for node, of in lost.items() if any(names.has_map(node, w) or nvme.is_namespace(w) for w in of)}
+    for has_map, end in (True, ": I/O fails or is queued"), (False, " and no map"):
+        if nodes := [node for node in found.lost_on if (node in mapped) is has_map]:
+            wwids = set[str]().union(*(lost[node] for node in nodes))
+            luns, verb = (count(len(wwids), "LUN"), "have") if len(wwids) > 1 else (f"LUN {names.lun(*wwids)}", "has")
+            yield f"{luns} on {listed(nodes)} {verb} no path{end}."
 
 
 def _of_gaps(found: Affected, names: Names) -> Iterator[str]:
