@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import asyncio
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.cluster import config
-from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, stop
+from pathfleet.cluster import config, live
+from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core.storage.tasks import Discover, Discovered, SeenLun
 from pathfleet.errors import Malformed, PathfleetError, Refused
 from pathfleet.store import Store
 
 _NOT_SCANNED: Final = "is not scanned, because it is offline or its agent does not run; a boot finds new LUNs"
+#: An agent publishes the result of an examination within this time.
+_PUBLISH_SECONDS: Final = 2.5
 
 
 class Found(Struct, frozen=True, rename="kebab"):
@@ -67,11 +70,21 @@ async def discover(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
             tell(Step(node, "found no LUN that it had not seen before"))
     for node in offline:
         tell(Step(node, _NOT_SCANNED))
+    await _renew_stale(store, nodes, answers)
     if errors:
         raise stop("scanning", {node: _told(error) for node, error in errors.items()}, tell, has_without=False)
     allowed = (await config.read(store)).configuration.wwids
     warnings = {node: found.warnings for node, found in answers.items() if found.warnings}
     return Scanned(tuple(_together(answers, allowed)), tuple(answers), tuple(offline), warnings)
+
+
+async def _renew_stale(store: Store, nodes: Nodes, scanned: Collection[str]) -> None:
+    """Examine the nodes that report stale disks. The array may present their LUN again, and no event tells that."""
+    found = ((node, each.published.examination) for node, each in (await live.look(store)).columns.items())
+    stale = [node for node, of in found if of and any(each.code == "stale-disks" for each in of.matches)]
+    if stale := [node for node in stale if node in scanned]:
+        await asked(stale, nodes.facts)  # a node that fails examines itself later
+        await asyncio.sleep(_PUBLISH_SECONDS)
 
 
 async def _members(store: Store) -> tuple[list[str], list[str]]:
