@@ -203,6 +203,17 @@ async def _blacklisted_lun(admin):
     await admin.repairs("pve2", wait=3)
 
 
+@case("lun-retired", "config lun set")
+async def _lun_that_a_storage_needs_where_it_was_retired(admin):
+    lun = admin.wwid("spare")
+    await configures(admin, f"lun add {lun}")
+    await admin.types(f"storage retire {lun} --node pve2 --yes")
+    await admin.types("storage rescan")
+    await admin.types(f"storage add lvm late --base {lun} --vgname late")
+    problem = await admin.problem("lun-retired")
+    assert (problem["nodes"], problem["severity"], problem["advice"]) == (["pve2"], "error", False)
+
+
 @case("luns-below-expected", "accept")
 async def _paths_lost_before_the_start(admin):
     await admin.expects_more_paths("pve2")

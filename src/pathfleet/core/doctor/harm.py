@@ -45,6 +45,7 @@ _OF: Final = {
     "luns-failed": "no-path",
     "luns-missing": "no-map",
     "luns-without-map": "no-map",
+    "lun-retired": "no-map",
     "path-of-another-lun": "other-lun",
     "duplicate-wwid": "other-lun",
     "disk-in-two-maps": "other-lun",

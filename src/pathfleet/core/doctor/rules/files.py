@@ -152,6 +152,33 @@ def _in_use(facts: NodeFacts, hidden: list[MapFacts]) -> set[str]:
 
 
 @rule(
+    "lun-retired",
+    "error",
+    "The node sees a LUN of the allowlist, but gives it no map: it was retired there, and its `nodes` leave the node "
+    "out. This is only advice unless a storage needs the LUN there.",
+    "To use the LUN on NODE, add the node with `pathfleet config lun set WWID nodes=NAMES`. Otherwise unmap the LUN "
+    "from NODE on the array.",
+    title="{luns} {are} still retired on {nodes}",
+    action="add the node to the LUN's `nodes`",
+    plugin="WARNING",
+    is_local=True,
+    needs=("files", "disks"),
+)
+def lun_retired(examined: Examined) -> Iterator[Match]:
+    configured = examined.configuration
+    for node, facts in examined.facts.items():
+        hidden = {wwid for file in facts.files if _name(file) == retired.FILE for wwid in retired.wwids_in(file.text)}
+        hidden.intersection_update(configured.wwids)
+        stale = {*facts.stale}
+        seen = {disk.wwid for disk in facts.disks or () if disk.device not in stale} if hidden else set()
+        # the executor ends the retirement of a LUN that is allowed here
+        for wwid in sorted(wwid for wwid in hidden if wwid in seen and not retired.is_allowed(configured, wwid, node)):
+            told = f"retired on {shortened(node, 100)}; `nodes` is {shortened(configured.wwids[wwid]['nodes'])}"
+            found, expected = Match("lun", wwid, told, (node,)), examined.expectations.get(wwid)
+            yield found if expected and expected.on(node) else replace(found, severity="info", is_advice=True)
+
+
+@rule(
     "configuration-problem",
     "error",
     "Lines of a cluster file are invalid and ignored. If multipath.cfg is invalid, no node applies a change.",
