@@ -22,7 +22,7 @@ from pathfleet.cluster.discover import Scanned
 from pathfleet.cluster.grow import Grown, grow
 from pathfleet.cluster.lun_preview import Outlook
 from pathfleet.cluster.nodes import Step, Tell
-from pathfleet.cluster.retire import Retired, retire
+from pathfleet.cluster.retire import Retired, retire, unchecked
 from pathfleet.core.storage.volumes import Wwid
 from pathfleet.errors import Busy, PathfleetError
 
@@ -146,7 +146,7 @@ async def retire_lun(call: Call, wwid: Wwid, body: Retiring) -> RetireCourse:
             store, nodes, wwid, without=body.without, force=body.force, only=body.nodes
         )
         return RetireCourse([], outlook=seen, warnings=seen.warnings)
-    warnings = await cautions(store)
+    warnings = *await cautions(store), *unchecked(body.without, body.nodes)
     steps, retired = await _to_its_end(
         call,
         "retire",

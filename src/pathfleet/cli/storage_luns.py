@@ -219,17 +219,14 @@ def retire(
 
     async def work(store: Store, tell: Tell) -> Retired:
         known = await luns.spelled(store, wwid)
-        if (
-            output == "table"
-            and not yes
-            and sys.stdin.isatty()
-            and not confirmed(f"Remove LUN {known} from {', '.join(only) or 'all nodes'}?")
-        ):
+        where = ", ".join(only) or "all nodes" + f" except {', '.join(without)}" * bool(without)
+        if output == "table" and not yes and sys.stdin.isatty() and not confirmed(f"Remove LUN {known} from {where}?"):
             raise Refused("nothing was changed")
         return await retiring.retire(store, nodes, known, tell, without=without, force=force, only=only)
 
     async def look(store: Store) -> tuple[str, ...]:
-        heed(found := await cautions(store), None)  # all LUNs, because each node reconfigures
+        # all LUNs, because each node reconfigures
+        heed(found := (*await cautions(store), *retiring.unchecked(without, only)), None)
         return found
 
     _follow(ctx, plan, None if dry_run else work, output, _retired, look=look)
@@ -237,7 +234,9 @@ def retire(
 
 def _retired(done: Retired) -> Iterator[str]:
     step = "; unmap it on the array now"
-    if done.keeping:
+    if done.unchecked:
+        step = f"; before you unmap it on the array, make sure that nothing on {', '.join(done.unchecked)} uses it"
+    elif done.keeping:
         step = (
             f"; on the array, unmap it only from {', '.join(done.served)}, and keep it for {', '.join(done.keeping)}"
         )

@@ -10,7 +10,7 @@ from pathfleet.cluster import config, luns
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
-from pathfleet.cluster.retire import Scope, refuse, refuse_storages, scope_of, storages_on
+from pathfleet.cluster.retire import Scope, refuse, refuse_storages, scope_of, storages_on, unchecked
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
@@ -71,7 +71,8 @@ async def of_retiring(
         against.append(str(error))
     current = await config.read(store)
     steps = _retiring(scope, uses, by_proxmox=current.by_proxmox, has_entry=wwid in current.configuration.wwids)
-    return await _outlook(store, wwid, seen, steps, against, warnings=await cautions(store))
+    warnings = *await cautions(store), *unchecked(scope.without)
+    return await _outlook(store, wwid, seen, steps, against, warnings=warnings)
 
 
 async def _outlook(
@@ -116,7 +117,8 @@ def _retiring(scope: Scope, uses: Mapping[str, MapUse], *, by_proxmox: bool, has
         yield Step(None, f"if the LUN is on the allowlist, set its nodes to {','.join(scope.keeping)}")
     elif not scope.leaves_entry and (has_entry or by_proxmox):  # there each node has a list of its own
         yield Step(None, "remove the LUN from the allowlist")
-    yield Step(None, f"stop expecting the LUN on {', '.join(scope.where) if scope.keeping else 'all nodes'}")
+    where = ", ".join(scope.where) if scope.keeping or scope.without else "all nodes"
+    yield Step(None, f"stop expecting the LUN on {where}")
     for node in scope.where:
         if node not in scope.on_demand:
             yield Step(node, "give the LUN no map until it is allowed again")

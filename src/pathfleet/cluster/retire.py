@@ -38,7 +38,7 @@ class Retired(Struct, frozen=True, rename="kebab"):
     """A retired LUN with its deleted paths by node. `remarks`: remaining steps, besides unmapping it on the array.
 
     `served`: the nodes that had a usable path, to which the array still maps the LUN. `keeping`: other nodes that
-    have or need it.
+    have or need it. `unchecked`: the nodes that were left out, and may still use it.
     """
 
     wwid: str
@@ -47,6 +47,7 @@ class Retired(Struct, frozen=True, rename="kebab"):
     remarks: tuple[str, ...] = ()
     served: tuple[str, ...] = ()
     keeping: tuple[str, ...] = ()
+    unchecked: tuple[str, ...] = ()
 
 
 class Scope(Struct, frozen=True):
@@ -78,12 +79,13 @@ async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), on
     mapless = {node for node, each in view.columns.items() if examined.notes.on_demand and wwid not in each.maps}
     on_demand = frozenset(node for node in everyone if examined.is_on_demand(node, wwid))
     unsure = mapless if wwid not in examined.expectations else set()
+    members = (await store.members()).nodes
     if not only:
-        return Scope(tuple(everyone), tuple(without), on_demand=on_demand | unsure)
+        left_out = tuple(typed.in_order({typed.node(name, members) for name in without}))
+        return Scope(tuple(everyone), left_out, on_demand=on_demand | unsure)
     chosen = {typed.node(name, everyone) for name in only}
     if strangers := sorted(chosen.difference(everyone)):
         raise Unfit({"nodes": f"node {strangers[0]!r} does not exist or is left out; nodes: {', '.join(everyone)}"})
-    members = (await store.members()).nodes
     entry = view.files.configuration.wwids.get(wwid, {})
     others = {node: view.columns.get(node) for node in members.keys() - chosen}
     keeping = {node for node, each in others.items() if not each or each.doubt or wwid in {*each.maps, *each.had}}
@@ -91,6 +93,15 @@ async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), on
         keeping = ({*entry["nodes"].split(",")} - chosen) or keeping
     where, on_demand = tuple(typed.in_order(chosen)), on_demand | unsure
     return Scope(where, (), tuple(typed.in_order(keeping)), on_demand, leaves_entry=chosen <= on_demand)
+
+
+def unchecked(without: Collection[str], only: Collection[str] = ()) -> tuple[str, ...]:
+    """Return the warning about the nodes that a retirement on all nodes leaves out, if there are any."""
+    text = (
+        f"cannot check whether the LUN is in use on {', '.join(without)}: a node whose agent is silent may still run"
+        " guests; make sure that it is off or does not use the LUN"
+    )
+    return (text,) if without and not only else ()
 
 
 async def retire(
@@ -148,7 +159,8 @@ async def _remove(
     served = tuple(
         node for node, use in uses.items() if use.usable or (not use.device and use.paths[len(use.stale) :])
     )
-    return replace(retired, remarks=(*retired.remarks, *remarks), served=served, keeping=scope.keeping)
+    left = *retired.remarks, *remarks
+    return replace(retired, remarks=left, served=served, keeping=scope.keeping, unchecked=scope.without)
 
 
 async def refuse_storages(store: Store, wwid: str, scope: Scope = _EVERYWHERE) -> None:
