@@ -5,10 +5,13 @@ import json
 
 import pytest
 
+from pathfleet import settings
+from pathfleet.cli.peers import Peers
 from pathfleet.cluster import config
 from pathfleet.cluster.config_import import node_files
 from pathfleet.core.config import blacklist, retired
 from pathfleet.core.config.syntax import parse
+from pathfleet.core.storage.tasks import Holders
 from pathfleet.store import open_store
 from tests.truth.admin import NVME, rehearse, site
 from tests.truth.test_remedies import SAN
@@ -80,10 +83,14 @@ def test_a_lun_leaves_one_node_and_returns():
         await admin.breaks("spare", "unmap", "pve2")
         assert "unmap it" not in (await admin.types(f"storage retire {lun} --node pve2 --yes")).out
         await is_ok(admin)
+        assert await admin.problems("lun-retired", of="doctor") == []  # it has no disks there
         await admin.repairs("spare", "unmap", "pve2", wait=1)
         await admin.types("storage rescan")
         await is_ok(admin)
         assert mapped(admin) == ["pve1"]
+        assert "\n  no map on pve2, where it is not expected\n" in (await admin.types(f"status {lun}")).out
+        (left,) = await admin.problems("lun-retired", of="doctor")
+        assert (left["nodes"], left["advice"], left["severity"]) == (["pve2"], True, "info")
         await configures(admin, f"lun set {lun} nodes=pve1,pve2")
         await admin.until(lambda _: mapped(admin) == ["pve1", "pve2"])
         await is_ok(admin)
@@ -146,6 +153,60 @@ def test_the_remedy_for_stale_disks_names_the_other_nodes():
         await admin.breaks("spare", "unmap", wait=1)
         remedy = (await admin.problem("stale-disks"))["remedy"]
         assert remedy.endswith("Do the same for the other nodes.")
+        await admin.repairs("spare", "unmap", wait=0)
+        await admin.types("storage rescan")
+        assert await admin.problems("stale-disks") == []
+
+    rehearse(SAN, work)
+
+
+def test_a_new_lun_from_its_first_scan_to_its_deletion():
+    async def work(admin):
+        lun, retire = admin.wwid("spare"), f"storage retire {admin.wwid('spare')} --yes"
+        assert "no node reports a LUN" in (await admin.types(f"status {lun}", code=69)).err
+        await admin.repairs("spare", "unmap", wait=0)
+        assert "pve1, pve2: found LUN" in (await admin.types("storage rescan")).out
+        await asyncio.sleep(3)
+        told = (await admin.types(f"status {lun[-8:]}", code=69)).err
+        assert "has disks on pve1 and pve2" in told
+        assert f"`pathfleet config lun add {lun}`" in told
+        await configures(admin, f"lun add {lun}")
+        for line in (
+            f"add lvm new --base {lun} --vgname new",
+            "allocate new 4M --vmid 700",
+            "activate new:vm-700-disk-0",
+        ):
+            await admin.types(f"storage {line}")
+        await admin.types("storage remove new --yes")
+
+        await admin.breaks("spare", "unmap", wait=0)  # multipathd has not noticed, so LVM would hang
+        use = await Peers(settings.load(admin.demo.settings_file("pve2"))).do("pve2", Holders(lun))
+        assert (use.usable, use.holders, len(use.stale)) == (0, (), 4)
+        await admin.breaks("pve2", wait=1)
+        await admin.repairs("pve2", wait=30)
+        assert "node pve1: volume new/vm-700-disk-0" in (await admin.types(retire, code=69)).err
+        problem = await admin.problem("lun-not-served")
+        assert "on pve1 has no path: I/O fails or is queued." in problem["seen"]
+        assert "on pve2 has no path and no map." in problem["seen"]
+        assert (await admin.reads("status vm1"))["other-problems"]
+        for each in await admin.problems():
+            await admin.types(f"accept {each['short-id']} --days 1 --yes")
+        assert "elsewhere" not in (await admin.types("status vm1")).out
+
+    rehearse('faults = [{fault = "unmap", component = "spare"}]\n' + SAN + "listed = false", work)
+
+
+def test_a_node_that_is_left_out_is_not_called_safe():
+    async def work(admin):
+        await admin.breaks("pve2", "agent", wait=45)
+        retire = f"storage retire {admin.wwid('spare')} --without pve2"
+        refused = await admin.types(retire, answers="n", code=69)
+        assert "cannot check whether the LUN is in use on pve2" in refused.err
+        assert "from all nodes except pve2?" in refused.err
+        done = await admin.types(retire)
+        assert "may still run guests" in done.err
+        assert "from pve1; before you unmap it on the array, make sure that nothing on pve2 uses it" in done.out
+        assert "all nodes" not in done.out
 
     rehearse(SAN, work)
 

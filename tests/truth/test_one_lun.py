@@ -85,7 +85,9 @@ async def agreeing(site):
         assert {each.short_id for each in status.problems if lun.wwid in each.luns} <= {
             each.short_id for each in one.problems
         }
-        assert len(one.problems) + one.other_problems == len(status.problems)
+        assert sorted((*on, *one.absent)) == sorted(row.node for row in status.nodes)
+        others = {each.id for each in status.problems if each.severity != "info"} - {each.id for each in one.problems}
+        assert one.other_problems == len(others)
         found.append(one)
     return found
 

@@ -19,10 +19,12 @@ from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.lun_status import LunOnNode, LunStatus
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.paths.health import rank
+from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
 
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
 _NODES, _NODES_WITH_PATHS, _USERS = 16, 4, 8
+_ABSENT: Final = 6
 _PREFIXES: Final = {"volume-group": "volume group ", "zfs-pool": "ZFS pool ", "stopped-guest": "stopped "}
 
 
@@ -37,11 +39,18 @@ def _look(current: Settings, name: str, agent: OwnAgent) -> LunStatus:
     import asyncio  # noqa: PLC0415 - the answer of an agent needs none of these
 
     from pathfleet import library  # noqa: PLC0415
+    from pathfleet.cli.peers import Peers  # noqa: PLC0415
+    from pathfleet.cluster import luns  # noqa: PLC0415
     from pathfleet.store import open_store  # noqa: PLC0415
 
     async def look() -> LunStatus:
         async with open_store(current.store_url) as store:
-            return await (await library.look(store, current, tried=agent)).lun_status(name)
+            try:
+                return await (await library.look(store, current, tried=agent)).lun_status(name)
+            except NotFound as error:
+                if told := await luns.without_map(store, Peers(current).disks, name):
+                    raise NotFound(told) from error
+                raise
 
     return asyncio.run(look())
 
@@ -91,6 +100,8 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
         found.storages and f"storage {listed(found.storages)}",
     )
     yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)
+    if found.absent:
+        yield from _text(f"no map on {listed(found.absent, _ABSENT)}, where it is not expected", width, indent=2)
 
 
 def _chosen(nodes: Sequence[LunOnNode], most: int | None) -> list[LunOnNode]:

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from pathlib import Path
+from shlex import quote
 from typing import Final
 
 from msgspec import Struct
@@ -16,6 +18,8 @@ from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
 from pathfleet.core.config.properties import check_wwid
 from pathfleet.core.fabric import notes
+from pathfleet.core.fabric.lookup import find_lun
+from pathfleet.core.fabric.naming import listed
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.reason import shortened
@@ -30,6 +34,7 @@ from pathfleet.system import examine_disks
 _LOOK_SECONDS: Final = 10.0
 #: A LUN's longer list from a node is cut, so that a faulty node cannot flood the others.
 _HOLDS_LIMIT: Final = 16
+_PIECE_OF_WWID: Final = re.compile(r"[0-9a-fA-F]{6}")
 
 
 class LunThere(Struct, frozen=True, rename="kebab"):
@@ -131,6 +136,29 @@ async def seen(store: Store, ask: Ask) -> LunsSeen:
         {node: shortened(str(error), 400) for node, error in errors.items()},
         [node for node in nodes if not maps.get(node, _NOTHING).all],
     )
+
+
+async def without_map(store: Store, ask: Ask, name: str) -> str | None:
+    """Return where a LUN without any map has disks, and the next step. None if no node has such disks.
+
+    Only a WWID or an alias is worth a question to every node. Raises BadRequest for several LUNs, StoreError.
+    """
+    if not _PIECE_OF_WWID.search(name) and name not in (await config.read(store)).configuration.aliases.values():
+        return None
+    found = await seen(store, ask)
+    having = {lun.wwid: lun for lun in found.luns if any(there.disks for there in lun.nodes.values())}
+    wwid = find_lun(name, [(wwid, lun.alias) for wwid, lun in having.items()], notes.NO_NOTES, by_piece=True)
+    if wwid is None:
+        return None
+    lun = having[wwid]
+    step = f"to give it one, run `pathfleet config lun add {quote(wwid)}`"
+    if lun.allowed:
+        step = "it is on the allowlist, so see `pathfleet config status`"
+    elif any(there.holds for there in lun.nodes.values()):  # such as a boot disk
+        step = "`pathfleet config lun list` shows what they hold"
+    where = listed((node for node, there in lun.nodes.items() if there.disks), 6)
+    silent = f"; {listed(found.silent)} did not respond" if found.silent else ""
+    return f"LUN {wwid} has disks on {where}, but no node reports a map of it{silent}; {step}"
 
 
 async def given_names(store: Store) -> dict[str, str]:

@@ -52,8 +52,9 @@ class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
     """A LUN on the `nodes` that have it, should have it, or may have it because they do not report.
 
     `problems` and `advice` are those of the status that name the LUN, or concern all LUNs of one of these nodes.
-    `other-problems` counts the rest. `harm` is only that to this LUN. `unknown`: sentences about what is left out.
-    `names`: those that admins gave to the parts in its paths, by id.
+    `other-problems` counts the rest, without notices and muted ones. `harm` is only that to this LUN. `unknown`:
+    sentences about what is left out. `names`: those that admins gave to the parts in its paths, by id. `absent`: the
+    other nodes, which have no map of it and need none.
     """
 
     nodes: tuple[LunOnNode, ...]
@@ -64,6 +65,7 @@ class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
     unexamined: tuple[Unchecked, ...]
     unknown: tuple[str, ...]
     names: Mapping[str, str]
+    absent: tuple[str, ...] = ()
 
 
 def lun_status(view: View, name: str, now: float) -> LunStatus:
@@ -98,13 +100,18 @@ def lun_status(view: View, name: str, now: float) -> LunStatus:
         problems=problems,
         advice=advice,
         harm=harm(problems, examined, lun.wwid),
-        other_problems=len(found.problems) - len(problems),
+        other_problems=sum(map(_counts, found.problems)) - sum(map(_counts, problems)),
         unexamined=tuple(
             replace(each, nodes=of) for each in found.unexamined if (of := tuple(filter(cells.get, each.nodes)))
         ),
         unknown=(*_unknown(nodes, known, examined), *blocked.doubts),
         names={part: own for part, own in view.fabric.own_names.items() if part in ids},
+        absent=tuple(node for node in examined.nodes if node not in cells),
     )
+
+
+def _counts(problem: Problem) -> bool:
+    return problem.mute is None and problem.severity != "info"
 
 
 def _wwid(view: View, name: str) -> str:
