@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import AsyncIterator
 from typing import Any
@@ -21,6 +22,18 @@ async def here() -> AsyncIterator[Site]:
     """A cluster in which one of two switches is down."""
     async with site(name="pve1", memory=await stored(Fault("break", "switch-a"))) as served:
         yield served
+
+
+async def test_the_panel_names_the_nodes_without_the_lun_and_begins_with_the_worst(page: Page) -> None:
+    faults = Fault("break", "switch-a"), Fault("unmap", "pve1", "scratch")
+    async with site(name="pve1", memory=await stored(*faults)) as here:
+        wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "scratch")
+        await signed_in(page, here, f"#/cluster?lun={wwid}")
+        panel = page.get_by_role("complementary", name="LUN on all nodes")
+        await expect(panel).to_contain_text("No map on pve3\N{EN DASH}4, where it is not expected.")
+        await expect(panel).to_contain_text(
+            re.compile("pve1 has no path.*is not served.*pve2 runs on half", re.DOTALL)
+        )
 
 
 async def shared_lun(here: Site) -> str:

@@ -40,7 +40,7 @@ export function sharing(pairs: readonly (readonly [name: string, text: string])[
   return pairs.reduce((all, [name, text]) => all.set(text, [...(all.get(text) ?? []), name]), new Map<string, string[]>());
 }
 
-/** Return names with numbers in a row as a range: `pve1–6, 8`. */
+/** Return names with numbers in a row as a range: `pve1–6, pve8`. */
 export function range(names: readonly string[]): string {
   const split = names.map((name) => /^(.*?)(\d*)$/.exec(name)!);
   const stem = split[0]?.[1];
@@ -51,5 +51,5 @@ export function range(names: readonly string[]): string {
     if (last && Number(digits) === Number(last[1]) + 1) last[1] = digits;
     else runs.push([digits, digits]);
   }
-  return (stem ?? "") + runs.map(([from, to]) => (from === to ? from : `${from}–${to}`)).join(", ");
+  return runs.map(([from, to]) => (stem ?? "") + (from === to ? from : `${from}–${to}`)).join(", ");
 }

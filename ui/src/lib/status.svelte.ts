@@ -45,7 +45,7 @@ interface Examination {
 }
 /** After this time, agents have examined their nodes again. */
 const EXAMINATION_MS = 15 * 60_000;
-const SEVERITIES = ["error", "warning", "info"];
+export const SEVERITIES = ["error", "warning", "info"];
 
 /** A LUN has the worst state of its cells. */
 export const WORST_FIRST: State[] = ["failed", "missing", "degraded", "unknown", "optimal"];

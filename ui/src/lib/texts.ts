@@ -425,6 +425,7 @@ export const texts = {
     problems: "Problems of this LUN",
     noProblems: "None of this LUN.",
     noneKnown: "None of this LUN, as far as is known.",
+    absent: (nodes: string) => `No map on ${nodes}, where it is not expected.`,
     otherProblems: "The cluster has other problems",
     unexamined: (what: string, nodes: string, why: string) => `Not examined: ${what}${nodes && ` on ${nodes}`}: ${why}`,
     moreNodes: (count: number) => counted(count, "more node"),
@@ -892,8 +893,9 @@ export const texts = {
         about: "Removes the LUN from all nodes, so that you can unmap it on the array. Its data does not change.",
         force: "Retire it even if it has a volume group; the data stays on the LUN",
         verb: "Retire on all nodes",
-        done: (nodes: string, isServed: boolean) =>
-          `The LUN is removed from ${nodes}.${isServed ? " Unmap it on the array now." : ""}`,
+        done: (nodes: string) => `The LUN is removed from ${nodes}.`,
+        unmap: (unchecked: string) =>
+          unchecked ? ` Before you unmap it on the array, make sure that nothing on ${unchecked} uses it.` : " Unmap it on the array now.",
       },
     },
     remove: {

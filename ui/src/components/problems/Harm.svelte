@@ -1,27 +1,29 @@
-<!-- What all problems together mean for LUNs and their users. It follows their list if that begins with something worse. -->
+<!-- What all problems together mean for LUNs and their users. Harm that is milder than the worst of them follows their list. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
-  import { signOf, status, type Problem } from "../../lib/status.svelte";
+  import { SEVERITIES, signOf, status, type Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import Glyph from "../Glyph.svelte";
 
   let { harm, problems = [], children }: { harm?: typeof status.harm; problems?: Problem[]; children?: Snippet } = $props();
   const lines = $derived(harm ?? status.harm);
-  const hasError = (all: Pick<Problem, "severity">[]) => all.some(({ severity }) => severity === "error");
-  const follows = $derived(hasError(problems) && !hasError(lines));
+  const rank = ({ severity }: Pick<Problem, "severity">) => SEVERITIES.indexOf(severity);
+  const isMilder = (line: (typeof lines)[number]) => problems.some((each) => !each.mute && rank(each) < rank(line));
 </script>
 
-{#snippet stated()}
-  <div role="group" aria-label={texts.problems.harm}>
-    {#each lines as line, place (place)}
-      <p class={line.severity}><span class="severity"><Glyph state={signOf(line)} />{line.severity}</span> <span>{line.text}</span></p>
-    {/each}
-  </div>
+{#snippet stated(some: typeof lines)}
+  {#if some.length}
+    <div role="group" aria-label={texts.problems.harm}>
+      {#each some as line, place (place)}
+        <p class={line.severity}><span class="severity"><Glyph state={signOf(line)} />{line.severity}</span> <span>{line.text}</span></p>
+      {/each}
+    </div>
+  {/if}
 {/snippet}
 
-{#if lines.length && !follows}{@render stated()}{/if}
+{@render stated(lines.filter((line) => !isMilder(line)))}
 {@render children?.()}
-{#if lines.length && follows}{@render stated()}{/if}
+{@render stated(lines.filter(isMilder))}
 
 <style>
   div {

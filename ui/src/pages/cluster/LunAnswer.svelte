@@ -22,6 +22,7 @@
   const question = new Question(() => get("/cluster/multipath/lun", { query: { name: row.wwid } }));
   const { found, why } = $derived(question);
   let shown = $state(STEP);
+  const problems = $derived((found?.problems ?? []).toSorted((a, b) => Number(Boolean(a.mute)) - Number(Boolean(b.mute))));
   const nodes = $derived((found?.nodes ?? []).toSorted((a, b) => RANK[a.state] - RANK[b.state] || b.flags.length - a.flags.length));
 
   /** One request runs at a time, so that an older answer cannot replace a newer one. */
@@ -45,10 +46,11 @@
   {#if why}
     <Notice kind="error" title={t.unread}>{why}</Notice>
   {:else if found}
-    {#each found.unknown as text (text)}<Notice kind="warning">{texts.fabric.reason(text.replace(/\.$/, ""))}</Notice>{/each}
+    {#if found.absent?.length}<p>{t.absent(range(found.absent))}</p>{/if}
     <h3>{texts.problems.title}</h3>
-    <Harm harm={found.harm} problems={found.problems}><LiveList problems={found.problems} label={t.problems} /></Harm>
+    <Harm harm={found.harm} {problems}><LiveList {problems} label={t.problems} /></Harm>
     {#if !found.problems.length}<p>{found.unknown.length || found.unexamined.length ? t.noneKnown : t.noProblems}</p>{/if}
+    {#each found.unknown as text (text)}<Notice kind="warning">{texts.fabric.reason(text.replace(/\.$/, ""))}</Notice>{/each}
     {#each found.unexamined as gap, place (place)}<p class="dim">{t.unexamined(gap.what, range(gap.nodes), gap.why)}</p>{/each}
     {#if found["other-problems"]}<p><a href={link(["problems"])}>{t.otherProblems}</a></p>{/if}
     {#each nodes.slice(0, shown) as here (here.node)}<LunNode wwid={row.wwid} {here} names={found.names} />{/each}

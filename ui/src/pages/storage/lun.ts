@@ -54,7 +54,8 @@ export async function work(kind: Kind, wwid: string, how: How): Promise<Course> 
     }
     const body = { without, force, nodes: [], "dry-run": false };
     const { steps, result } = await post("/cluster/multipath/wwid/{wwid}/retire", { ...asked, body });
-    const done = result ? t.retire.done(result.nodes.join(", "), result.served.length > 0) : "";
+    const step = result?.served.length ? t.retire.unmap(result.unchecked.join(", ")) : "";
+    const done = result ? t.retire.done(result.nodes.join(", ")) + step : "";
     return ended(steps, done, result?.remarks ?? []);
   } catch (error) {
     const heard = error instanceof ApiError && error.status !== 0;
