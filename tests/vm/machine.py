@@ -30,6 +30,13 @@ DEADLINE_SECONDS = 300
 PRELOADED = "/opt/preloaded"
 # Some guests' ssh server omits the sbin directories.
 _SEARCH_PATH = f"{PRELOADED}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+#: Options of a guest's kernel that save the emulator work.
+LEAN_KERNEL = (
+    "clearcpuid=112",  # rep_good: the kernel would clear and copy memory with `rep`, which is slow to emulate
+    "tsc=reliable",  # else each look at the clock reads an emulated device
+    *("init_on_alloc=0", "hardened_usercopy=off", "randomize_kstack_offset=off", "lsm=capability", "audit=0"),
+    *("cgroup_disable=memory", "psi=0", "preempt=none", "nowatchdog", "cryptomgr.notests"),
+)
 
 
 class MachineError(Exception):
@@ -198,6 +205,7 @@ class Machine(Guest):
         cpus: int = 2,
         name: str = "guest",
         lans: Sequence[Lan] = (),
+        kernel_options: Sequence[str] = (),
         connected: bool = True,
     ) -> None:
         """Start a guest. Without `connected`, call `connect` to wait for it.
@@ -207,6 +215,7 @@ class Machine(Guest):
         """
         super().__init__(image, Path(tempfile.mkdtemp(prefix="pathfleet-vm-")), free_ports(1)[0])
         self._hardware = (memory_mib, code_mib, cpus, name, lans)
+        self._kernel_options = kernel_options
         self._qemu = self._start(*self._hardware)
         try:
             if connected:
@@ -242,6 +251,7 @@ class Machine(Guest):
     ) -> subprocess.Popen[bytes]:
         # With random addresses, the emulator would translate the same libraries again for each process.
         boot = "root=/dev/nvme0n1 rw console=ttyS0 net.ifnames=0 mitigations=off norandmaps quiet panic=-1"
+        boot += f" systemd.hostname={name}"
         forward = f"user,id=lan,restrict=on,hostfwd=tcp:127.0.0.1:{self.port}-:22"
         # setpriv stops the guest when the tests are killed.
         command = [
@@ -249,7 +259,7 @@ class Machine(Guest):
             *("qemu-system-x86_64", "-nodefaults", "-no-user-config", "-no-reboot", "-name", name),
             *("-display", "none", "-accel", f"tcg,thread=multi,tb-size={code_mib}"),
             *("-m", str(memory_mib), "-smp", str(cpus)),
-            *("-kernel", str(self._image.kernel), "-append", f"{boot} systemd.hostname={name}"),
+            *("-kernel", str(self._image.kernel), "-append", " ".join((boot, *self._kernel_options))),
             *self._storage(),
             *("-device", "nvme,drive=root,serial=root"),
             *("-netdev", forward, "-device", "virtio-net-pci,netdev=lan,romfile="),

@@ -135,7 +135,7 @@ def unchecked(node: Machine) -> Iterator[None]:
     node.put(b"[Service]\nExecStart=\nExecStart=unchecked executor\n", UNCHECKED)
     node.run("systemctl daemon-reload && systemctl restart pathfleet-executor")
     yield
-    node.run(f"rm {UNCHECKED} && systemctl daemon-reload && systemctl restart pathfleet-executor")
+    node.run(f"rm {UNCHECKED} && systemctl daemon-reload")  # `node` stops the executor next
 
 
 def device(machine: Machine, number: int) -> str:

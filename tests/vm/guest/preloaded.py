@@ -8,6 +8,7 @@ Standard library only, Python 3.9 or later.
 from __future__ import annotations
 
 import ctypes
+import gc
 import importlib
 import os
 import runpy
@@ -24,9 +25,8 @@ from typing import NoReturn
 ADDRESS = "/run/preloaded"
 #: Without a server, and for users other than root, it starts the command itself.
 CLIENT = f"""#!/usr/bin/perl
-use Socket;
-socket(my $server, PF_UNIX, SOCK_STREAM, 0);
-connect($server, sockaddr_un("{ADDRESS}")) or exec "{{program}}", @ARGV;
+socket(my $server, 1, 1, 0);  # AF_UNIX and SOCK_STREAM, because the module Socket is slow to load
+connect($server, pack("S Z*", 1, "{ADDRESS}")) or exec "{{program}}", @ARGV;
 syswrite($server, "{{program}}");
 sysread($server, my $code, 1) or die "{{program}} ended without a status\\n";
 exit ord $code;
@@ -61,6 +61,7 @@ def _import(names: list[str]) -> None:
     for name in names:
         with suppress(Exception):
             importlib.import_module(name)
+    gc.freeze()  # else a collection in a fork would visit, and so copy, all their objects
 
 
 def _run(client: socket.socket, report: int) -> int:

@@ -12,6 +12,8 @@ import asyncio
 import json
 import sys
 import time
+from contextlib import suppress
+from pathlib import Path
 
 from pathfleet.cluster import config
 from pathfleet.errors import StoreUnavailable
@@ -33,10 +35,30 @@ async def stored(settings: Settings) -> tuple[dict[str, str], str | None]:
         return {}, None  # the store was deleted
 
 
+def stamps(url: str) -> list[tuple[int, int, int]]:
+    """Return what each write to an embedded store changes. Return nothing for other stores."""
+    found = []
+    if url.startswith("sqlite://"):
+        for suffix in ("", "-wal"):
+            with suppress(FileNotFoundError):
+                status = Path(url.removeprefix("sqlite://") + suffix).stat()
+                found.append((status.st_ino, status.st_size, status.st_mtime_ns))
+    return found
+
+
+async def pause(url: str, seen: list[tuple[int, int, int]]) -> None:
+    """Wait until the store may have news, for at most 2 s. Each reading takes time from the services."""
+    for _ in range(10):
+        await asyncio.sleep(0.2)
+        if not seen or stamps(url) != seen:
+            return
+
+
 async def main(seconds: float, condition: str) -> int:
     settings = load()
     deadline = time.monotonic() + seconds
     while True:
+        seen = stamps(settings.store_url)
         values, wanted = await stored(settings)
         names = {
             "values": values,
@@ -56,7 +78,7 @@ async def main(seconds: float, condition: str) -> int:
         if reached or time.monotonic() > deadline:
             print(json.dumps({"reached": bool(reached), "at": time.time(), "values": values}))
             return 0
-        await asyncio.sleep(0.2)  # less would take the time of the services
+        await pause(settings.store_url, seen)
 
 
 async def write(name: str, content: bytes) -> int:
