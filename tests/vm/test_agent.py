@@ -46,7 +46,7 @@ class Agent:
     def polls_again(self) -> None:
         """Wait until the agent has queried multipathd again, which updates its watchdog."""
         show = "systemctl show pathfleet-agent -p WatchdogTimestampMonotonic"
-        self._machine.run(f'before=$({show}); until [ "$before" != "$({show})" ]; do sleep 0.2; done')
+        self._machine.run(f'before=$({show}); until [ "$before" != "$({show})" ]; do sleep 1; done')
 
 
 HEALTHY = "len(maps) == 3 and all(m['state'] == 'optimal' and m['paths-total'] == 2 for m in maps.values())"

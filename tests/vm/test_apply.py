@@ -19,7 +19,7 @@ from pathfleet.core.storage.tasks import Task
 from pathfleet.store import PROXMOX_REPORTER
 from pathfleet.system.dropins import TRIAL
 from tests.vm import installation
-from tests.vm.conftest import SUITE
+from tests.vm.conftest import HEALTHY_SECONDS, SUITE
 from tests.vm.machine import Machine, Result
 from tests.vm.reading import lun
 
@@ -100,32 +100,42 @@ class Cluster:
 
 @pytest.fixture(scope="module")
 def node(installed: Machine) -> Iterator[Machine]:
-    """The guest with a running executor, which created the store as root, and a running agent."""
+    """The guest with a running executor, which created the store as root, and a running agent.
+
+    LUN 2 is not listed and has no map, and the boot LUN is listed.
+    """
     guest = installed
-    guest.run("rm -rf /var/lib/pathfleet /var/lib/pathfleet-executor; cp -a /etc/multipath.conf /root/kept.conf")
+    guest.run("rm -rf /var/lib/pathfleet /var/lib/pathfleet-executor")
+    guest.run(f"cp -a /etc/multipath.conf /root/kept.conf && cp -a {ETC}/wwids /root/kept.wwids")
     guest.put(STRICT.encode(), "/etc/multipath.conf")
     installation.configure_executor(guest, storage=False)
     guest.run("systemctl start pathfleet-executor && systemctl start pathfleet-agent")
+    reset(guest)
     yield guest
     guest.run("systemctl stop pathfleet-executor pathfleet-agent")
-    guest.run("cp -a /root/kept.conf /etc/multipath.conf && ask reconfigure")
+    guest.run(f"cp -a /root/kept.conf /etc/multipath.conf && cp -a /root/kept.wwids {ETC}/wwids && ask reconfigure")
+    guest.run(f"san restore {HEALTHY_SECONDS}")
+
+
+@pytest.fixture(name="machine")
+def unrestored_machine(node: Machine) -> Machine:
+    """The node. These tests cause no faults in the SAN, so it is restored only after the last one."""
+    return node
 
 
 @pytest.fixture
-def cluster(node: Machine, machine: Machine) -> Iterator[Cluster]:
-    """A cluster without a configuration. LUN 2 is not listed and has no map, and the boot LUN is listed."""
-    assert node is machine
-    machine.run(f"sed -i '\\#{lun(2)}#d' {ETC}/wwids && printf '# by hand\\n/{BOOT_LUN}/\\n' >> {ETC}/wwids")
-    machine.run(f"ask del map {lun(2)} && ask reconfigure")
-    until(machine, f"ask show daemon | grep -q idle && ! ask show maps json | grep -q {lun(2)}")
+def cluster(machine: Machine) -> Iterator[Cluster]:
+    """A cluster without a configuration. After the test, the node's files and maps are as before."""
     cluster = Cluster(machine)
+    before = machine.run(FINGERPRINT).stdout, cluster.maps()
+    assert before[1].keys() == {lun(0), lun(1)}
     yield cluster
     machine.run("systemctl start multipathd.service")
     cluster.write(OVERRIDES, "")
     cluster.write(CFG, "")
     cluster.applied("applied and not applied['digest'] and not applied['error']")
-    # for the other tests
-    machine.run(f"sed -i '/by hand/d; /{BOOT_LUN}/d' {ETC}/wwids; multipath -a {device(machine, 2)}; ask reconfigure")
+    if (machine.run(FINGERPRINT).stdout, cluster.maps()) != before:
+        reset(machine)
 
 
 @pytest.fixture(scope="module")
@@ -138,8 +148,11 @@ def unchecked(node: Machine) -> Iterator[None]:
     node.run(f"rm {UNCHECKED} && systemctl daemon-reload")  # `node` stops the executor next
 
 
-def device(machine: Machine, number: int) -> str:
-    return "/dev/" + machine.run(f"san devices {number}").stdout.decode().split()[0]
+def reset(machine: Machine) -> None:
+    """Remove all drop-ins, list the boot LUN instead of LUN 2, and wait until multipathd has the maps for that."""
+    machine.run(f"(grep -v {lun(2)} /root/kept.wwids; printf '# by hand\\n/{BOOT_LUN}/\\n') > {ETC}/wwids")
+    machine.run(f"rm -f {ETC}/conf.d/*; ask del map {lun(2)} && ask reconfigure")
+    until(machine, f"ask show daemon | grep -q idle && ! ask show maps json | grep -q {lun(2)}")
 
 
 def until(machine: Machine, command: str, seconds: int = 180) -> None:
