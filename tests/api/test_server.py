@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import json
 import logging
 import os
@@ -339,3 +340,20 @@ async def said_to_nobody(file: Path) -> str:
     )
     out, _ = await asyncio.wait_for(process.communicate(), 30)
     return out.decode().strip()
+
+
+@pytest.mark.parametrize("steps", range(6))
+async def test_a_client_that_connects_while_the_server_stops_is_disconnected(steps):
+    listening = socket.create_server(("127.0.0.1", 0))
+    with socket.socket() as client:
+        async with listener.serving(lambda *_: None, listening, None):
+            client.connect(listening.getsockname())
+            for _ in range(steps):  # asyncio accepts a connection in several steps of its loop
+                await asyncio.sleep(0)
+        client.setblocking(False)
+        async with asyncio.timeout(10):
+            try:
+                assert await asyncio.get_running_loop().sock_recv(client, 1) == b""
+            except ConnectionResetError:
+                assert steps < 2  # it was never accepted
+    gc.collect()  # a transport that nobody closed warns

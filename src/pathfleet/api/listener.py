@@ -204,7 +204,13 @@ async def serving(app: ASGIApp, listening: socket.socket, tls: ssl.SSLContext | 
     try:
         yield
     finally:
-        server.close()
+        server.get_loop().remove_reader(listening.fileno())
+        try:
+            # asyncio needs these steps to set up an accepted connection, and leaves it open if the server has closed
+            for _ in range(3):
+                await asyncio.sleep(0)
+        finally:
+            server.close()
         await _emptied(state)
 
 
