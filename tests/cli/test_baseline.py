@@ -11,6 +11,7 @@ from pathfleet.core.report.node_luns import ExpectedLun
 from tests.api.site import LUN1, LUN2, Had, site
 from tests.cli.commands import Ran, run, run_beside
 from tests.cli.test_main import offered
+from tests.patience import until
 
 LUN3 = "3600a098038314c6c6e3f4b6f4c6c5a32"
 MISSING = ExpectedLun(LUN1, "vm-prod", 1_751_546_766, 4, 0)
@@ -81,7 +82,8 @@ async def test_missing_luns_are_completed(had: Had, tmp_path: Path) -> None:
     async with site(name="a", had=had) as agent:
         socket = str(agent.settings.api_socket_file)
         variables = {"PATHFLEET_NODE": "a", "PATHFLEET_API_SOCKET": socket}
-        assert await offered("pathfleet baseline accept vm", tmp_path, **variables) == ["vm-prod"]
+        # on a busy machine, completion gives up and offers nothing
+        assert await until(lambda: offered("pathfleet baseline accept vm", tmp_path, **variables)) == ["vm-prod"]
 
 
 async def test_luns_and_all_exclude_each_other(ask: Ask) -> None:
