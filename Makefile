@@ -2,8 +2,8 @@
 
 UV := $(shell command -v uv || echo .uv/bin/uv)
 RUN := .venv/bin/
-# One more than processors, since some tests wait, such as those in the virtual machine.
-PYTEST_WORKERS ?= $(shell expr $$(nproc) + 1)
+# Two more than processors, since many tests wait, such as those for etcd and the virtual machine.
+PYTEST_WORKERS ?= $(shell expr $$(nproc) + 2)
 # A test that takes this long fails with the place where it hangs. The slowest one builds a virtual machine.
 HUNG_SECONDS ?= 900
 FUZZ_EXAMPLES ?= 20000
