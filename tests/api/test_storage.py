@@ -142,12 +142,16 @@ async def test_a_node_that_is_down_can_be_left_out(tmp_path: Path) -> None:
         await here.client.delete("/storage/vms")
         assert (await here.client.post("/storage", json=new)).status_code == 503
         goes_down(here.memory, "b")
-        assert (await here.client.post("/storage", json=new | {"without": ["b"]})).status_code == 200
+        added = await here.client.post("/storage", json=new | {"without": ["b"]})
         await here.client.post("/nodes/a/storage/vms/content", json={"size": "1G", "vmid": 100})
         assert (await here.client.put(volume, json={"size": "2G"})).status_code == 503
-        assert (await here.client.put(volume, json={"size": "2G", "without": ["b"]})).status_code == 200
+        resized = await here.client.put(volume, json={"size": "2G", "without": ["b"]})
         assert (await here.client.delete(volume)).status_code == 503
-        assert (await here.client.delete(volume, params={"without": "b"})).status_code == 200
+        planned = await here.client.delete(volume, params={"without": "b", "dry-run": 1, "force": 1})
+        freed = await here.client.delete(volume, params={"without": "b"})
+    for each in (added, resized, planned, freed):
+        assert each.status_code == 200
+        assert "in use on b: a node whose agent is silent may still run guests" in each.text
 
 
 @pytest.mark.parametrize(

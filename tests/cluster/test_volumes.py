@@ -13,7 +13,7 @@ from pathfleet.cluster.volumes import Volumes, Wanted
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import TASK_SECONDS, ActivateMap, Holder, Task
 from pathfleet.core.storage.volumes import Disk
-from pathfleet.errors import BadRequest, Conflict, LockBusy, NotFound, Refused, Unreachable
+from pathfleet.errors import BadRequest, CannotTell, Conflict, LockBusy, NotFound, Refused, Unreachable
 from pathfleet.store import File
 from tests.cluster.hosts import GIB, STORAGES, WWID, San, Told, goes_down, opened
 from tests.fakes import MemoryStore
@@ -113,7 +113,10 @@ async def test_a_node_that_does_not_respond_keeps_the_volume() -> None:
         with pytest.raises(Silent, match=r"cannot check whether the volume is active.*--without") as raised:
             await here.free(f"vms:{DISK}", Told())
         assert raised.value.errors == {"b": "node b is offline"}
-        with pytest.raises(Unfit, match="leave out node b"):
+        san.fails["b", "Holders"] = CannotTell("multipathd hangs")
+        with pytest.raises(Silent, match=r"multipathd hangs$"):  # it responds, so it cannot be left out
+            await here.free(f"vms:{DISK}", Told())
+        with pytest.raises(Unfit, match=r"leave out node b.*multipathd"):
             await here.free(f"vms:{DISK}", Told(), without=("b",))
         assert DISK in san.volumes
         goes_down(store.memory, "b")

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 
 import pytest
 
@@ -88,7 +89,7 @@ def test_a_lun_leaves_one_node_and_returns():
         await admin.types("storage rescan")
         await is_ok(admin)
         assert mapped(admin) == ["pve1"]
-        assert "\n  no map on pve2, where it is not expected\n" in (await admin.types(f"status {lun}")).out
+        assert "\n  no map on pve2, and none expected\n" in (await admin.types(f"status {lun}")).out
         (left,) = await admin.problems("lun-retired", of="doctor")
         assert (left["nodes"], left["advice"], left["severity"]) == (["pve2"], True, "info")
         await configures(admin, f"lun set {lun} nodes=pve1,pve2")
@@ -207,6 +208,37 @@ def test_a_node_that_is_left_out_is_not_called_safe():
         assert "may still run guests" in done.err
         assert "from pve1; before you unmap it on the array, make sure that nothing on pve2 uses it" in done.out
         assert "all nodes" not in done.out
+        for _ in range(2):
+            scanned = (await admin.types("storage rescan")).out
+            assert f"`pathfleet config lun add {admin.wwid('spare')}`" in scanned
+            assert "scan again when it is back" in scanned
+
+        free = "storage free vm2:vm-102-disk-0 --without pve2"
+        for line in (free, f"{free} --dry-run"):
+            refused = await admin.types(line, code=69)
+            assert re.search(r"last report of pve2, \d+ (s|min) ago, shows that VM 102 .* --force", refused.err)
+        for line in ("storage grow vm2 --dry-run", "storage resize vm2:vm-102-disk-0 2G"):
+            assert "may still run guests" in (await admin.types(f"{line} --without pve2")).err
+        await admin.types("storage allocate vm2 4M --vmid 1020")
+        for line in (f"{free} --force --dry-run", f"{free} --force", free.replace("102", "1020")):
+            told = (await admin.types(line)).out
+            assert "may still run guests" in told
+            assert "shows VM 102" in told
+        assert "vm-102" not in (await admin.types("storage content vm2")).out
+
+    rehearse(SAN, work)
+
+
+def test_a_lun_that_left_the_allowlist_is_not_still_retired_on_a_silent_node():
+    async def work(admin):
+        lun = admin.wwid("spare")
+        await configures(admin, f"lun add {lun}")
+        await admin.types(f"storage retire {lun} --node pve2 --yes")
+        await admin.types("storage rescan")
+        await admin.problem("lun-retired")
+        await admin.breaks("pve2", "agent", wait=45)
+        await admin.types(f"storage retire {lun} --without pve2 --yes")
+        assert await admin.problems("lun-retired") == []
 
     rehearse(SAN, work)
 

@@ -30,7 +30,7 @@ async def test_the_panel_names_the_nodes_without_the_lun_and_begins_with_the_wor
         wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "scratch")
         await signed_in(page, here, f"#/cluster?lun={wwid}")
         panel = page.get_by_role("complementary", name="LUN on all nodes")
-        await expect(panel).to_contain_text("No map on pve3\N{EN DASH}4, where it is not expected.")
+        await expect(panel).to_contain_text("No map on pve3\N{EN DASH}4, and none expected.")
         await expect(panel).to_contain_text(
             re.compile("pve1 has no path.*is not served.*pve2 runs on half", re.DOTALL)
         )

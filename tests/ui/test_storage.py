@@ -200,7 +200,7 @@ async def test_a_node_that_is_back_is_no_longer_left_out(page: Page, tmp_path: P
         await page.get_by_role("button", name="Grow the LUN…").click()
         dialog = page.get_by_role("dialog")
         await dialog.get_by_label("Leave out pve2").check()
-        await expect(dialog.get_by_role("button", name="Grow on all nodes")).to_be_enabled()
+        await expect(dialog.get_by_role("button", name="Grow without pve2")).to_be_enabled()
         await scene.say(here.memory, "pve2", scene.Speech())
         await expect(dialog.get_by_text("Node pve2 is online, so you cannot leave it out")).to_be_visible()
         await expect(dialog.get_by_role("button", name="Grow on all nodes")).to_be_disabled()
@@ -409,7 +409,14 @@ async def test_a_node_that_is_down_is_left_out_by_a_checkbox(page: Page, tmp_pat
         await expect(dialog.get_by_role("status")).to_contain_text("node pve2 is offline")
         await expect(button).to_be_disabled()
         await dialog.get_by_label("Leave out pve2, which does not answer").check()
-        await expect(button).to_be_enabled()
+        await expect(dialog.get_by_role("button", name="Grow without pve2")).to_be_enabled()
+        await expect(dialog.get_by_text("cannot check whether the LUN is in use on pve2")).to_be_visible()
+        await dialog.get_by_role("button", name="Cancel").click()
+        await page.get_by_role("link", name="san", exact=True).click()
+        await page.get_by_role("button", name="Retire the LUN").first.click()
+        await dialog.get_by_label("Leave out pve2").check()
+        await expect(dialog.get_by_text("Removes the LUN from all nodes except pve2.")).to_be_visible()
+        await expect(dialog.get_by_role("button", name="Retire without pve2")).to_be_visible()
 
 
 async def test_a_storage_is_changed_and_removed(page: Page, here: Site) -> None:

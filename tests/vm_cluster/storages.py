@@ -32,7 +32,9 @@ class OnLun:
     def refusal(self, node: Node, luns: str) -> str:
         """Return why it cannot be created. The reason can be another node at first, which responds late."""
         return block_until(
-            lambda: self.add(node, luns, check=False), lambda said: "--without" not in said, seconds=HEALTHY_SECONDS
+            lambda: self.add(node, luns, check=False),
+            lambda said: "cannot check whether LUN" not in said,
+            seconds=HEALTHY_SECONDS,
         )
 
     def add(self, node: Node, luns: str, *, check: bool = True) -> str:

@@ -20,9 +20,10 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.discover import Scanned
 from pathfleet.cluster.grow import Grown, grow
+from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.lun_preview import Outlook
 from pathfleet.cluster.nodes import Step, Tell
-from pathfleet.cluster.retire import Retired, retire, unchecked
+from pathfleet.cluster.retire import Retired, retire
 from pathfleet.core.storage.volumes import Wwid
 from pathfleet.errors import Busy, PathfleetError
 
@@ -120,7 +121,7 @@ async def grow_lun(call: Call, wwid: Wwid, body: Growing) -> GrowCourse:
     if body.dry_run:
         seen = await lun_preview.of_growing(store, nodes, wwid, first=here, without=body.without)
         return GrowCourse([], outlook=seen, warnings=seen.warnings)
-    warnings = await cautions(store, wwid)
+    warnings = *await cautions(store, wwid), *unchecked(body.without)
     steps, grown = await _to_its_end(
         call, "grow", wwid, lambda tell: grow(store, nodes, wwid, tell, first=here, without=body.without)
     )

@@ -16,6 +16,7 @@ from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
 from pathfleet.cluster import storage as storages_
 from pathfleet.cluster.access import Role
+from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.node_lists import resolved
 from pathfleet.cluster.nodes import Step
 from pathfleet.cluster.storage import Plan
@@ -108,16 +109,17 @@ class NewSize(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab"):
 
 
 class Resized(LogicalVolume, frozen=True):
-    """A logical volume. `warnings` name the command of Proxmox VE that grows the disk of a guest instead."""
+    """A logical volume. `warnings` name nodes that are left out, and the command that grows a guest's disk instead."""
 
     warnings: tuple[str, ...] = ()
 
 
 class FreeQuery(Struct, frozen=True, rename="kebab"):
-    """`without`: nodes to leave out."""
+    """`without`: nodes to leave out. `force`: even if the last report of one shows the guest of the volume."""
 
     without: Names = ()
     dry_run: DryRun = False
+    force: bool = False
 
 
 @operation("GET", "/storage", needs=Role.AUDITOR, summary="List the storages of the cluster", tag="storage")
@@ -264,7 +266,7 @@ async def resize(call: Call, node: str, storage: str, volume: str, body: NewSize
     found, warnings = await here.resizing(volid, size)
     if not body.dry_run:
         found = await here.resize(volid, size, without=body.without or ())
-    return Resized(**asdict(found), warnings=warnings)
+    return Resized(**asdict(found), warnings=(*warnings, *unchecked(body.without or (), what="volume")))
 
 
 @operation(
@@ -281,9 +283,9 @@ async def free(call: Call, node: str, storage: str, volume: str, query: FreeQuer
     if storage in known and known[storage].properties.get("saferemove") == "1":
         raise Unfit({"storage": f"{storage} overwrites volumes; use `pathfleet storage free {quote(volid)}`"})
     if query.dry_run:
-        return await _volumes(call, node).freeing(volid, without=query.without)
+        return await _volumes(call, node).freeing(volid, without=query.without, force=query.force)
     steps: list[Step] = []
-    await _volumes(call, node).free(volid, steps.append, without=query.without)
+    await _volumes(call, node).free(volid, steps.append, without=query.without, force=query.force)
     return steps
 
 

@@ -101,7 +101,7 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     )
     yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)
     if found.absent:
-        yield from _text(f"no map on {listed(found.absent, _ABSENT)}, where it is not expected", width, indent=2)
+        yield from _text(f"no map on {listed(found.absent, _ABSENT)}, and none expected", width, indent=2)
 
 
 def _chosen(nodes: Sequence[LunOnNode], most: int | None) -> list[LunOnNode]:

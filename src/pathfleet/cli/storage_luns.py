@@ -22,6 +22,7 @@ from pathfleet.cluster import retire as retiring
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.discover import Scanned
 from pathfleet.cluster.grow import Grown
+from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.lun_preview import Outlook
 from pathfleet.cluster.nodes import Step, Tell
 from pathfleet.cluster.retire import Retired
@@ -40,7 +41,7 @@ without_option = click.option(
 class Course(Struct, frozen=True):
     """The completed steps, and the result or the error. After a dry run, the planned steps.
 
-    `warnings` names open maintenance windows and LUNs that lack paths.
+    `warnings` names open maintenance windows, LUNs that lack paths, and nodes that are left out.
     """
 
     steps: list[Step]
@@ -113,6 +114,8 @@ def rescan(ctx: click.Context, *, dry_run: bool, output: str) -> None:
 def _found(done: Scanned) -> Iterator[str]:
     if not done.luns:
         hint = "" if done.warnings else "; check the mapping on the array, and the zoning"
+        if done.offline:  # one that waits may be shared only with these nodes
+            hint = "; `pathfleet config lun list` shows the LUNs that wait to be added"
         yield f"no new LUN on {', '.join(done.nodes)}{hint}"
     for lun in done.luns:
         yield f"LUN {lun.wwid} of {render.size(lun.size)} is on {', '.join(lun.nodes)}"
@@ -165,8 +168,9 @@ def grow(
 
     async def look(store: Store) -> tuple[str, ...]:
         found = await cautions(store, await storage.lun_named(store, nodes, lun, here))
+        heed(silent := unchecked(without), None)
         heed(found, None if dry_run else "Grow the LUN now?", yes=yes, output=output)
-        return found
+        return *found, *silent
 
     _follow(ctx, plan, None if dry_run else work, output, _grown, look=look)
 
@@ -226,7 +230,7 @@ def retire(
 
     async def look(store: Store) -> tuple[str, ...]:
         # all LUNs, because each node reconfigures
-        heed(found := (*await cautions(store), *retiring.unchecked(without, only)), None)
+        heed(found := (*await cautions(store), *unchecked(without, only)), None)
         return found
 
     _follow(ctx, plan, None if dry_run else work, output, _retired, look=look)

@@ -15,6 +15,7 @@ from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, without_option
 from pathfleet.cluster import namespaces
 from pathfleet.cluster import storage as cluster_storage
+from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.volumes import Volume, Volumes, Wanted, logical
 from pathfleet.core import quantities
 from pathfleet.core.paths.listing import MapRow
@@ -155,6 +156,7 @@ def resize(
     """
     wanted = _size(size, output, yes=yes)
     _, warnings = _on_volumes(ctx, lambda here: here.resizing(volume, wanted), writing=False)
+    heed(unchecked(without, what="volume"), None)
     heed(warnings, "Resize only the volume anyway?", yes=yes, output=output)
     grown = _on_volumes(ctx, lambda here: here.resize(volume, wanted, without=without))
     _print_size(logical(volume.partition(":")[0], grown), output)
@@ -179,25 +181,27 @@ def _print_size(row: Volume, output: str) -> None:
 @click.command()
 @click.argument("volume")
 @without_option
+@click.option("--force", is_flag=True, help="With --without: even if the node last reported the volume's guest.")
 @confirm.dry_run_option
 @confirm.yes_option
 @render.output_option()
 @click.pass_context
 def free(
-    ctx: click.Context, volume: str, without: tuple[str, ...], output: str, *, dry_run: bool = False, yes: bool = False
-) -> None:
+    ctx: click.Context, volume: str, without: tuple[str, ...], output: str, *, dry_run: bool = False,
+    yes: bool = False, force: bool = False,
+) -> None:  # fmt: skip
     """Free a volume that is active on no node. A storage with saferemove overwrites it with zeros first.
 
     On a terminal, it asks for confirmation. To continue after an interruption, free the volume del-NAME.
     """
     follower = Follower(output)
     if dry_run or confirm.asks(yes=yes, output=output):
-        planned = _on_volumes(ctx, lambda here: here.freeing(volume, without=without), writing=False)
+        planned = _on_volumes(ctx, lambda here: here.freeing(volume, without=without, force=force), writing=False)
         render.show(planned, output, lambda: follower.plan(planned))
     if dry_run:
         return
     confirm.ask(f"Free volume {volume}?", yes=yes, output=output)
-    _on_volumes(ctx, lambda here: here.free(volume, follower.tell, without=without))
+    _on_volumes(ctx, lambda here: here.free(volume, follower.tell, without=without, force=force))
     render.show(follower.steps, output, lambda: None)
 
 

@@ -14,7 +14,7 @@ from pathfleet.core.storage.tasks import Discover, Discovered, SeenLun
 from pathfleet.errors import Malformed, PathfleetError, Refused
 from pathfleet.store import Store
 
-_NOT_SCANNED: Final = "is not scanned, because it is offline or its agent does not run; a boot finds new LUNs"
+_NOT_SCANNED: Final = "is not scanned, because it is offline or its agent does not run; scan again when it is back"
 #: An agent publishes the result of an examination within this time.
 _PUBLISH_SECONDS: Final = 2.5
 
@@ -107,8 +107,9 @@ def _together(answers: Mapping[str, Discovered], allowed: Mapping[str, object]) 
         for lun in found.luns:
             seen.setdefault(lun.wwid, {})[node] = lun
     for wwid, on in sorted(seen.items()):
-        # a disk that one node sees may be its own
-        is_unused = len(on) > 1 and not any(lun.has_map for lun in on.values())
+        # a disk that one node sees may be its own, unless it was retired
+        is_shared = len(on) > 1 or any(lun.retired for lun in on.values())
+        is_unused = is_shared and not any(lun.has_map for lun in on.values())
         if is_unused or any(lun.new for lun in on.values()):
             size = next((lun.size for lun in on.values() if lun.size is not None), None)
             absent = tuple(node for node in answers if node not in on)

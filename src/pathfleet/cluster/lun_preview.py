@@ -9,8 +9,9 @@ from msgspec import Struct
 from pathfleet.cluster import config, luns
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.grow import without_map
+from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
-from pathfleet.cluster.retire import Scope, refuse, refuse_storages, scope_of, storages_on, unchecked
+from pathfleet.cluster.retire import Scope, refuse, refuse_storages, scope_of, storages_on
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
@@ -23,7 +24,7 @@ class Outlook(Struct, frozen=True, rename="kebab"):
     """The use of a LUN on each node, the storages on it, and the planned steps.
 
     `cannot_tell` has the errors of nodes that did not respond, `against` the reasons why the change would be refused.
-    `warnings` names open maintenance windows and LUNs that lack paths.
+    `warnings` names open maintenance windows, LUNs that lack paths, and nodes that are left out.
     """
 
     wwid: str
@@ -45,7 +46,8 @@ async def of_growing(
     if not having and not errors:
         against.append(f"no node has a map of LUN {wwid}{await luns.hint(store, wwid)}")
     leader = first if first in having else next(iter(having), None)
-    return await _outlook(store, wwid, seen, _growing(having, leader), against, warnings=await cautions(store, wwid))
+    warnings = *await cautions(store, wwid), *unchecked(without)
+    return await _outlook(store, wwid, seen, _growing(having, leader), against, warnings=warnings)
 
 
 async def of_retiring(

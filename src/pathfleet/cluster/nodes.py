@@ -21,6 +21,7 @@ R = TypeVar("R")
 
 #: The number of nodes that are queried in parallel.
 _AT_ONCE: Final = 16
+_LEAVE_OUT: Final = "leave out a node that is down with --without"
 
 
 class Nodes(Protocol):
@@ -94,8 +95,8 @@ async def names(store: Store, without: Collection[str] = ()) -> list[str]:
         if known[name].online:
             raise Unfit(
                 {
-                    "without": f"cannot leave out node {name} because it is online; repair its agent and executor (see"
-                    " `systemctl status pathfleet-agent pathfleet-executor` there), or wait until it is offline"
+                    "without": f"cannot leave out node {name} because it is online; repair what fails there (see"
+                    " `systemctl status pathfleet-agent pathfleet-executor multipathd`), or wait until it is offline"
                 }
             )
     if not (left := typed.in_order({*known} - {*without})):
@@ -149,11 +150,13 @@ def users_by_node(users: Mapping[str, tuple[Holder, ...]]) -> str:
 def refuse_silent(what: str, errors: Mapping[str, PathfleetError]) -> None:
     """Raise Silent if there are errors: the change depends on the response of these nodes."""
     if errors:
-        raise Silent(
-            f"cannot check {what}, nothing was changed: {by_node(errors)}; leave out a node that is down with"
-            " --without",
-            errors,
-        )
+        more = f"; {_LEAVE_OUT}" if _may_be_down(errors) else ""
+        raise Silent(f"cannot check {what}, nothing was changed: {by_node(errors)}{more}", errors)
+
+
+def _may_be_down(errors: Mapping[str, PathfleetError]) -> bool:
+    """Return whether a node did not respond. One that responds with an error is online, and cannot be left out."""
+    return any(isinstance(error, Unreachable) for error in errors.values())
 
 
 def stop(what: str, errors: Mapping[str, PathfleetError], tell: Tell, *, has_without: bool = True) -> Stopped:
@@ -163,7 +166,7 @@ def stop(what: str, errors: Mapping[str, PathfleetError], tell: Tell, *, has_wit
     """
     for node, error in errors.items():
         tell(Step(node, f"{what}: {error}", failed=True))
-    more = ", or leave out a node that is down with --without" if has_without else ""
+    more = f", or {_LEAVE_OUT}" if has_without and _may_be_down(errors) else ""
     return Stopped(
         f"{what} failed: {by_node(errors)}. Completed steps stay; fix the cause and run the same command again{more}"
     )

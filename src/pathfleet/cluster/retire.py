@@ -95,15 +95,6 @@ async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), on
     return Scope(where, (), tuple(typed.in_order(keeping)), on_demand, leaves_entry=chosen <= on_demand)
 
 
-def unchecked(without: Collection[str], only: Collection[str] = ()) -> tuple[str, ...]:
-    """Return the warning about the nodes that a retirement on all nodes leaves out, if there are any."""
-    text = (
-        f"cannot check whether the LUN is in use on {', '.join(without)}: a node whose agent is silent may still run"
-        " guests; make sure that it is off or does not use the LUN"
-    )
-    return (text,) if without and not only else ()
-
-
 async def retire(
     store: Store,
     nodes: Nodes,

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import config, guests, locks, luns, namespaces, proxmox
 from pathfleet.cluster.config_record import noted
+from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, ask, names, refuse_silent, users_by_node
 from pathfleet.core import typed
 from pathfleet.core.config import configuration, properties
@@ -221,7 +222,7 @@ async def make(
         for node in typed.in_order(uses)
         if node in offering and not uses[node].device
     )
-    return replace(made, warnings=(*lacking, *unseen))
+    return replace(made, warnings=(*unchecked(without), *lacking, *unseen))
 
 
 async def _base(store: Store, plan: Plan) -> str:

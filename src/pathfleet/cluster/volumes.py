@@ -12,7 +12,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from pathfleet.cluster import config, guests, locks, namespaces, storage
+from pathfleet.cluster import config, guests, left_out, locks, namespaces, storage
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.core import typed
@@ -170,7 +170,7 @@ class Volumes:
         group = storage.group_of(place)
         async with locks.of_group(self._store, group) as held:
             await self._changeable(group, name)
-            active = await self._active_on(group, name, without)
+            active = await self._active_on(group, name, await self._luns(group), without)
             there = self._here if self._here in active or not active else active[0]
             async with noted(self._store, f"resized volume {volid} to {size_text(size)}"):
                 held.begin()
@@ -180,42 +180,51 @@ class Volumes:
                     await self._nodes.do(node, tasks.RefreshVolume(group, name))
             return grown
 
-    async def freeing(self, volid: str, *, without: tuple[str, ...] = ()) -> list[Step]:
+    async def freeing(self, volid: str, *, without: tuple[str, ...] = (), force: bool = False) -> list[Step]:
         """Return the effect of `free` after the same checks, and change nothing."""
         place, name = await self._found(volid)
         self._rate(place)
-        volume = await self._unused(place, name, without)
+        volume, warnings = await self._unused(place, name, without, force=force)
         if volume.open:
             raise InUse(f"volume {volid} is in use on node {self._here}, nothing was changed; stop that first")
         verb = "overwrite and free" if place.properties.get("saferemove") == "1" else "free"
         whose = f", a disk of guest {guest}" if (guest := volumes.owner_in(name)) else ""
-        return [Step(self._here, f"{verb} volume {volid} of {size_text(volume.size)}{whose}; its data is lost")]
+        what = f"{verb} volume {volid} of {size_text(volume.size)}{whose}; its data is lost"
+        return [Step(self._here, what), *warnings]
 
-    async def _unused(self, place: Storage, name: str, without: tuple[str, ...]) -> LogicalVolume:
+    async def _unused(
+        self, place: Storage, name: str, without: tuple[str, ...], *, force: bool
+    ) -> tuple[LogicalVolume, list[Step]]:
+        """Return a volume that can be freed, and the warnings about the nodes `without`."""
         group = storage.group_of(place)
         volume = await self._changeable(group, name)
         known = (await storage.read(self._store)).storages.storages
         await guests.refuse_volume(self._store, known, f"{group}/{name}", f"{place.id}:{name}")
-        if active := [node for node in await self._active_on(group, name, without) if node != self._here]:
+        luns = await self._luns(group)
+        if active := [node for node in await self._active_on(group, name, luns, without) if node != self._here]:
             raise InUse(
                 f"volume {place.id}:{name} is active on node {', '.join(active)}, nothing was changed; deactivate it"
                 " there"
             )
-        return volume
+        warnings = await left_out.freeing(self._store, f"{place.id}:{name}", luns, without, force=force)
+        return volume, [Step(None, f"warning: {each}") for each in warnings]
 
-    async def free(self, volid: str, tell: Tell, *, without: tuple[str, ...] = ()) -> None:
+    async def free(self, volid: str, tell: Tell, *, without: tuple[str, ...] = (), force: bool = False) -> None:
         """Free an inactive volume. With `saferemove`, rename it to `del-NAME` and overwrite it first.
 
-        To continue after an interruption, free `del-NAME`.
+        To continue after an interruption, free `del-NAME`. `force`: even if a node `without` last reported its guest.
         """
         place, name = await self._found(volid)
         group = storage.group_of(place)
         rate = self._rate(place)
         async with AsyncExitStack() as record:
             async with locks.of_group(self._store, group) as held:
-                volume = await self._unused(place, name, without)
+                volume, warnings = await self._unused(place, name, without, force=force)
+                for warning in warnings:
+                    tell(warning)
+                unasked = f" without checking {', '.join(without)}" if without else ""
                 await record.enter_async_context(
-                    noted(self._store, f"freed volume {volid} of {size_text(volume.size)}")
+                    noted(self._store, f"freed volume {volid} of {size_text(volume.size)}{unasked}")
                 )
                 held.begin()
                 if place.properties.get("saferemove") != "1":
@@ -305,16 +314,18 @@ class Volumes:
         place, name = storage.split(known, await storage.volume_named(self._store, volid))
         return await storage.on_node(self._store, place.id, self._here), name
 
-    async def _active_on(self, group: str, name: str, without: tuple[str, ...]) -> list[str]:
-        """Return the nodes on which a volume is active. Raises Unreachable, Refused.
+    async def _luns(self, group: str) -> list[str]:
+        return _all_luns(await self._nodes.do(self._here, tasks.GroupStatus(group)), self._here)
+
+    async def _active_on(self, group: str, name: str, luns: list[str], without: tuple[str, ...]) -> list[str]:
+        """Return the nodes on which a volume is active. Raises Unreachable.
 
         Checks the kernel instead of LVM, which ignores a LUN without usable paths. Checks every node, because a guest
         may still run on one that is no longer in the storage's `nodes`.
         """
-        found = await self._nodes.do(self._here, tasks.GroupStatus(group))
         where = await names(self._store, without)
         active: set[str] = set()
-        for wwid in _all_luns(found, self._here):
+        for wwid in luns:
             answers, errors = await ask(self._nodes, where, tasks.Holders(wwid))
             refuse_silent("whether the volume is active", errors)
             for node, use in answers.items():

@@ -69,6 +69,15 @@ def duration(text: str) -> int | None:
     return int(sum(Fraction(number) * _SECONDS[unit.lower()] for number, unit in spans))
 
 
+def duration_text(seconds: int) -> str:
+    """Return a duration for people, such as `2 h 5 min`."""
+    minutes = max(seconds, 0) // 60
+    hours, days = minutes // 60, minutes // 1440
+    if days:
+        return f"{days} d {hours % 24} h"
+    return f"{hours} h {minutes % 60} min" if hours else f"{minutes} min" if minutes else f"{max(seconds, 0)} s"
+
+
 def moment(text: str, now: int, *, parameter: str = "since") -> int:
     """Return the epoch seconds of a time, or of a duration before `now`. Raises BadValue.
 

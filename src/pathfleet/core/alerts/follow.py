@@ -21,6 +21,7 @@ from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.naming import listed
+from pathfleet.core.quantities import duration_text
 from pathfleet.core.typed import natural
 
 #: A problem is over after it was absent for this time, so that one that returns is not reported again.
@@ -534,16 +535,8 @@ def _end(alert: Alert, now: Now) -> str:
     if alert.kind == "last-report-failed":
         text += ".\nI/O that failed while no agent ran is not noted. Check the guests and mounts on these LUNs"
     word = "Resolved" if ending == _RESOLVED else "Closed"
-    return f"{text}.\n{word} at {_moment(end, now.zone)}, after {_duration(end - alert.since)}."
+    return f"{text}.\n{word} at {_moment(end, now.zone)}, after {duration_text(end - alert.since)}."
 
 
 def _moment(time: int, zone: tzinfo) -> str:
     return f"{datetime.fromtimestamp(time, zone):%Y-%m-%d %H:%M:%S %Z}"
-
-
-def _duration(seconds: int) -> str:
-    minutes = max(seconds, 0) // 60
-    hours, days = minutes // 60, minutes // 1440
-    if days:
-        return f"{days} d {hours % 24} h"
-    return f"{hours} h {minutes % 60} min" if hours else f"{minutes} min" if minutes else f"{max(seconds, 0)} s"

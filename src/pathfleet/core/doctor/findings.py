@@ -446,6 +446,8 @@ class Rule(Struct, frozen=True):
     needs: tuple[Need, ...] = ()
     #: Each node runs it on its own facts, and publishes the matches that name only this node, without their remedies.
     is_local: bool = False
+    #: It is about LUNs of the allowlist, so a match that a node published ends when its LUN leaves that.
+    is_of_allowlist: bool = False
     #: The highest severity outside of the doctor, and the severity in an audit if that differs.
     ceiling: Severity = "error"
     in_audit: Severity | None = None
@@ -469,6 +471,8 @@ class Rule(Struct, frozen=True):
         codes = {self.code, *self.muted_with}
         mutes = [each for each in examined.mutes if each.code in codes]
         for match in self._found(examined):
+            if self.is_of_allowlist and match.subject not in examined.configuration.wwids:
+                continue
             planned = self._as_planned(match, examined.planned)
             subject = shortened(match.subject, SUBJECT_LIMIT)
             found = self.with_remedy(
@@ -556,6 +560,7 @@ class RuleOptions(TypedDict, total=False):
     is_advice: bool
     needs: tuple[Need, ...]
     is_local: bool
+    is_of_allowlist: bool
     ceiling: Severity
     milder: str
     in_audit: Severity

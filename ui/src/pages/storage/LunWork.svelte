@@ -36,6 +36,7 @@
   let asked = 0;
 
   const hasGroup = $derived(Object.values(outlook?.nodes ?? {}).some((use) => use.holders?.some((holder) => holder.kind === "group")));
+  const except = $derived(without.join(", "));
   const ready = $derived(Boolean(outlook && !outlook.against.length && (kind === "grow" || word === wwid)));
 
   $effect(() => {
@@ -77,7 +78,7 @@
     {:else if course}
       <LunCourse {course} />
     {:else}
-      <p>{t[kind].about}</p>
+      <p>{kind === "retire" && except ? t.retire.aboutWithout(except) : t[kind].about}</p>
       {#if outlook}<LunOutlook {outlook} />{:else if !why}<p class="dim">{t.asking}</p>{/if}
       {#if why}<Notice kind="error" title={t.unasked}>{why}</Notice>{/if}
       <Silent reasons={silent} bind:without />
@@ -94,7 +95,7 @@
     {#if !course?.done}
       {#if course && !busy}<Button onclick={lookAgain}>{t.lookAgain}</Button>{/if}
       <Button kind={kind === "retire" ? "danger" : "primary"} type="submit" form="{id}-form" disabled={busy || !(course || ready)}>
-        {busy ? texts.storage.busy : course ? t.again : t[kind].verb}
+        {busy ? texts.storage.busy : course ? t.again : except ? t[kind].verbWithout(except) : t[kind].verb}
       </Button>
     {/if}
   {/snippet}

@@ -162,6 +162,7 @@ def _in_use(facts: NodeFacts, hidden: list[MapFacts]) -> set[str]:
     action="add the node to the LUN's `nodes`",
     plugin="WARNING",
     is_local=True,
+    is_of_allowlist=True,
     needs=("files", "disks"),
 )
 def lun_retired(examined: Examined) -> Iterator[Match]:

@@ -238,7 +238,7 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
     "If the cluster shares the LUN, run `pathfleet config lun add WWID`, or `pathfleet config import` for all LUNs "
     "of a node. If it was retired without these nodes, run `pathfleet storage retire WWID` again.",
     title="{luns} {are} not on the allowlist",
-    action="add shared LUNs to the allowlist",
+    action="add to the allowlist, or retire",
     is_advice=True,
 )
 def lun_not_configured(examined: Examined) -> Iterator[Match]:
