@@ -188,6 +188,8 @@ async def test_a_window_ends_only_when_all_paths_are_back_and_steady(site):
     await site.repairs("switch-a")
     with pytest.raises(Busy, match="8 of 12 paths work, incomplete on pve2; pve2 lacks the path from"):
         await site.end()
+    (left,) = (each for each in site.live.document().problems if each.cause)
+    assert "`pathfleet maintenance end 1`. If it stays down: Check " in left.remedy
     assert site.alerts == set()
     await site.passes(100, 100)
     assert ("maintenance-overdue:window-1", "warning") in site.alerts

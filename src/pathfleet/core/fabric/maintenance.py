@@ -312,8 +312,9 @@ class Maintenance:
                 return replace(found, remedy=f"It is in maintenance. {found.remedy}", note=entry(window).purpose)
             return found
         number, note = placed.window.id, entry(placed.window).purpose
-        first = f"{found.remedy} Then" if found.kind == LOGIN else "This is planned. After the work,"
-        remedy = f"{first} run `pathfleet maintenance end {number}`."
+        end = f"run `pathfleet maintenance end {number}`."
+        planned = f"This is planned. After the work, {end} If it stays down: {found.remedy}"
+        remedy = f"{found.remedy} Then {end}" if found.kind == LOGIN else planned
         return replace(
             found, severity="info", title=PLANNED + found.title, remedy=remedy, maintenance=number, note=note
         )
