@@ -64,3 +64,4 @@ def test_a_lun_of_a_storage_is_an_error_only_on_nodes_whose_wwids_lack_it(wwids,
         examined = replace(examined, facts={}, columns=columns)
     findings = found(examined, "storage-lun-not-configured")
     assert [(each.severity, each.advice, each.nodes) for each in findings] == expected
+    assert [each.subject for each in found(examined, "lun-not-configured")] == ([] if expected else [WWID])

@@ -13,6 +13,7 @@ from pathfleet.core import typed
 from pathfleet.core.boot.forecast import Maps
 from pathfleet.core.config.proxmox import is_strict, on_node
 from pathfleet.core.doctor.findings import Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
+from pathfleet.core.doctor.rules import files
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.disagreement import meeting, taken
@@ -243,8 +244,7 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
 )
 def lun_not_configured(examined: Examined) -> Iterator[Match]:
     allowed = examined.configuration.wwids if is_strict(examined.configuration, examined.overrides) else {}
-    # `storage-lun-not-configured` names the LUNs of storages
-    known = {*allowed, *examined.provided, *(wwid for wwid, each in examined.expectations.items() if each.storages)}
+    known = {*allowed, *examined.provided, *(each.subject for each in files.storage_lun_not_configured.find(examined))}
     return per_lun(examined.maps({*examined.luns} - known if allowed else ()), "has a map")
 
 
