@@ -26,6 +26,8 @@ from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict, relieve
 from tests.cli.commands import run
 from tests.truth import timelapse
+from tests.truth.admin import rehearse
+from tests.truth.admin import site as two_fabrics
 from tests.truth.test_maintenance import FC, ISCSI, NVME, in_lab, topology
 from tests.upgrade import previous
 
@@ -248,3 +250,16 @@ async def _commands(demo):
             text = await output(line, code)
             assert {port: port in text.replace("\n", "") for port in own} == own
             assert max(map(len, text.splitlines())) <= 80
+
+
+def test_a_lun_that_came_after_a_failure_names_the_broken_part():
+    async def work(admin):
+        await admin.breaks("pve2-hba0")
+        await admin.repairs("spare", "unmap", wait=1)
+        await admin.types("storage rescan")
+        await admin.types(f"config lun add {admin.wwid('spare')} --force")
+        weak, down = [await admin.problem(code) for code in ("single-point-of-failure", "part-down")]
+        assert weak["detail"].endswith(f"Likely reason: {down['title']}")
+        assert weak["action"] == "first repair the part that is down"
+
+    rehearse('faults = [{fault = "unmap", component = "spare"}]' + two_fabrics(hosts=2) + "listed = false", work)

@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 
+from msgspec.structs import replace
+
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.fabric.document import OF_UNKNOWN
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.redundancy import Weakness
 from pathfleet.core.matrix.reason import shortened
@@ -15,6 +18,8 @@ from pathfleet.core.typed import in_order
 
 #: Admins add paths to one node after the other.
 _SET_UP_SECONDS = 600
+#: The kinds of causes that keep no new LUN from its paths.
+_NO_PARTS = (*OF_UNKNOWN, "lun", "path", "scattered")
 
 
 @rule(
@@ -34,7 +39,8 @@ def single_point_of_failure(examined: Examined) -> Iterator[Match]:
         first, *others = dict.fromkeys(each.part or "" for each in found)
         way = "one path" if all(each.paths == 1 for each in found) else "one part each" if others else first
         title = f"{node} reaches {count(len(luns), 'LUN')} only through {way.removesuffix(f' on {node}')}"
-        yield Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
+        match = Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
+        yield _after_causes(match, examined)
 
 
 @rule(
@@ -54,7 +60,19 @@ def luns_below_peers(examined: Examined) -> Iterator[Match]:
     for node, luns, found in _by_node(fewer, examined, but=declared):
         title = f"{node} has fewer paths to {count(len(luns), 'LUN')} than other nodes"
         seen, is_usual = _evidence(found, luns, examined), all(each.is_usual for each in found)
-        yield Match("node", node, seen, (node,), title=title, luns=luns, is_advice=is_usual)
+        yield _after_causes(Match("node", node, seen, (node,), title=title, luns=luns, is_advice=is_usual), examined)
+
+
+def _after_causes(match: Match, examined: Examined) -> Match:
+    """Name a broken part that took the paths of other LUNs. A LUN that came later never had these paths."""
+    node = match.subject
+    for cause in examined.causes:
+        if cause.state == "down" and cause.kind not in _NO_PARTS:
+            hit = {wwid for each in cause.cells if node in each.nodes for wwid in each.luns}
+            if hit and hit.isdisjoint(match.luns):
+                seen = f"{match.seen}. Likely reason: {cause.title}"
+                return replace(match, seen=seen, action="first repair the part that is down")
+    return match
 
 
 def _by_node(
