@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+from functools import lru_cache
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
@@ -130,6 +131,7 @@ class BootFacts(Struct, frozen=True, omit_defaults=True):
     absent: tuple[int, ...] = ()
 
 
+@lru_cache(maxsize=256)  # each session is compared with each record
 def ip_of(address: str) -> str | None:
     """Return an IP address in its short form and without its zone, None for a host name."""
     try:
