@@ -12,7 +12,7 @@ IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 
-.PHONY: demo test test-audit test-reboot test-cluster test-traffic test-verdicts test-nvme test-proofs lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb rpm test-deb test-rpm apt-repository release clean help
+.PHONY: demo test prepare-tests test-audit test-reboot test-cluster test-traffic test-verdicts test-nvme test-proofs lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb rpm test-deb test-rpm apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -62,10 +62,15 @@ lint: .venv/ready
 	$(RUN)mypy
 	$(RUN)lint-imports --no-cache
 
-test: lint
+test: .venv/ready
+	$(MAKE) --no-print-directory -j 2 lint prepare-tests
+	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --timeout $(HUNG_SECONDS)
+
+# Collecting compiles all modules, which each worker would otherwise do. The workers report its errors.
+prepare-tests: .venv/ready
 	tools/system_deps
 	$(MAKE) --no-print-directory .venv/bin/promtool
-	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --timeout $(HUNG_SECONDS)
+	-$(RUN)pytest --collect-only > /dev/null
 
 # One program of the package `prometheus`, which as a whole would start a server. Without it, its tests are skipped.
 .venv/bin/promtool: | .venv/ready

@@ -1,9 +1,12 @@
 """A script sees the exit codes, JSON fields and metrics of every release."""
 
+import pytest
+
 from tests.upgrade import interface, session
 from tests.upgrade.test_interface import RELEASES, assert_nothing_lost, recorded
 
 
+@pytest.mark.xdist_group("upgrade")  # groups start first; otherwise this long test would run alone at the end
 def test_exit_codes_fields_and_metrics_stay(open_place):
     with session.running(open_place) as demo:
         current = session.observed(demo)
