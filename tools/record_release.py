@@ -15,7 +15,7 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).parents[1]
 #: What the store and one node keep, below the directory of a demo.
-DATA = ("store/*.db", "pve1/*.db", "pve1/*.json", "pve1/apply/*", "etc/pve1/**/*", "backup.json")
+DATA = ("store/*.db", "pve1/*.db", "pve1/*.json", "pve1/apply/*", "etc/pve1/**/*", "backup.json", "bundle.gz")
 
 
 def main(version: str, commit: str) -> None:
@@ -29,21 +29,47 @@ def main(version: str, commit: str) -> None:
 
 
 def record(version: str, work: str) -> None:
-    """Write the records of the pathfleet that Python imports."""
-    from tests.upgrade import interface, session  # noqa: PLC0415 - they import the release
-
+    """Write the missing records of the pathfleet that Python imports."""
     target = REPOSITORY / "tests/upgrade/releases" / version
     target.mkdir(exist_ok=True)
+    if not (target / "data.tar.xz").exists():
+        record_session(version, target, work)
+    if not (target / "troubles.tar.xz").exists() and version not in ("0.1", "0.2", "0.3"):
+        record_troubles(target, work)
+
+
+def record_session(version: str, target: Path, work: str) -> None:
+    """Record the interface, and the data after an admin's session."""
+    from tests.upgrade import interface, session  # noqa: PLC0415 - they import the release
+
     (target / "withdrawn.txt").touch()
     (target / "declared.txt").write_text(interface.to_text(interface.declared()))
     # 0.2 has moved most modules of 0.1
     (target / "python.txt").write_text(interface.to_text(interface.python_names(only_exported=version == "0.1")))
-    with session.running(Path(work)) as demo, tarfile.open(target / "data.tar.xz", "w:xz") as archive:
+    with session.running(Path(work)) as demo:
         (target / "session.txt").write_text(interface.to_text(session.observed(demo)))
         session.command("store backup {demo}/backup.json", demo)
         status, history = (json.loads(session.command(line, demo).out or "{}") for line in ("status >", "history >"))
         shown = {"time": int(time.time()), "printed": session.printed(demo), "status": status, "history": history}
         (demo / "shown.json").write_text(json.dumps(shown))
+        pack(demo, target / "data.tar.xz", work)
+
+
+def record_troubles(target: Path, work: str) -> None:
+    """Record the data of a cluster with many troubles."""
+    from tests.truth.admin import Admin, rehearse  # noqa: PLC0415 - they import the release
+    from tests.upgrade import troubles  # noqa: PLC0415
+
+    async def cause_and_pack(admin: Admin) -> None:
+        await troubles.cause(admin)
+        pack(admin.directory, target / "troubles.tar.xz", work)
+
+    rehearse(troubles.SAN, cause_and_pack)
+
+
+def pack(demo: Path, target: Path, work: str) -> None:
+    """Write the data of a demo to an archive."""
+    with tarfile.open(target, "w:xz") as archive:
         for file in sorted(file for pattern in (*DATA, "shown.json") for file in demo.glob(pattern)):
             source = copied(file, Path(work)) if file.suffix == ".db" else file
             archive.add(source, file.relative_to(demo), recursive=False)

@@ -36,7 +36,11 @@ after_the_first = pytest.mark.parametrize(
 
 @pytest.fixture(params=RELEASES, ids=lambda release: release.name)
 def data(request, tmp_path):
-    with tarfile.open(request.param / "data.tar.xz") as archive:
+    return unpacked(request.param / "data.tar.xz", tmp_path)
+
+
+def unpacked(file, tmp_path):
+    with tarfile.open(file) as archive:
         archive.extractall(tmp_path, filter="data")
     (tmp_path / "pve1.toml").write_text(
         f'node = "pve1"\nstore = "sqlite://{tmp_path}/store/cluster.db"\nstate-directory = "{tmp_path}/pve1"\n'

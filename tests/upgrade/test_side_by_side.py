@@ -195,8 +195,10 @@ async def test_an_upgrade_and_a_downgrade_keep_the_configuration_and_names(tmp_p
                 assert "db" in await host.names()
 
 
-@pytest.mark.parametrize("previous", ["661ef4e"], ids=["0.2"], indirect=True)
-async def test_the_last_release_shares_matrix_causes_and_configuration(cluster):
+@pytest.mark.parametrize(
+    ("previous", "sees_disks"), [("661ef4e", False), ("b36002b4", True)], ids=["0.2", "0.4"], indirect=["previous"]
+)
+async def test_the_last_release_shares_matrix_causes_and_configuration(cluster, sees_disks):
     members = (cluster.old, cluster.new)
     await until(
         partial(seen, cluster.old),
@@ -219,7 +221,8 @@ async def test_the_last_release_shares_matrix_causes_and_configuration(cluster):
         )
         assert (await member.json("node", other.name))["source"] == "agent"
     limits = (await cluster.new.json("impact", "fabric:A"))["limits"]
-    assert "The release of pathfleet on pve1 does not report disks that are used without a map." in limits
+    unseen = "The release of pathfleet on pve1 does not report disks that are used without a map."
+    assert (unseen not in limits) == sees_disks
     for words, code in (("status --one-line", 1), ("maps", 0), ("impact fabric:B", 2), ("node pve2", 0)):
         ran = await spawn(*words.split(), **cluster.old.environment | {"PYTHONPATH": ""})  # beside the old agent
         assert (ran.code, ran.err, bool(ran.out)) == (code, "", True), words

@@ -1,0 +1,85 @@
+"""Data that a release has stored about a cluster in trouble opens whole."""
+
+import gzip
+import json
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from pathfleet.agent import failed_io, known_maps, namespaces, sessions
+from pathfleet.capture import bundle
+from pathfleet.cluster.store_files import FORMS
+from pathfleet.core.fabric.observation import Memory
+from pathfleet.core.matrix import published
+from pathfleet.core.report import etcd
+from pathfleet.lab import san_file
+from pathfleet.store import open_store
+from pathfleet.system.dropins import Files
+from pathfleet.system.state_file import StateFile
+from tests.upgrade import session, troubles
+from tests.upgrade.test_data import assert_whole, read, unpacked
+from tests.upgrade.test_interface import RELEASES
+
+
+@pytest.fixture(params=[each for each in RELEASES if each.name not in ("0.1", "0.2", "0.3")], ids=lambda of: of.name)
+def data(request, tmp_path):
+    return unpacked(request.param / "troubles.tar.xz", tmp_path)
+
+
+async def test_the_values_of_nodes_mean_what_they_meant(data):
+    async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
+        values = await store.all_values()
+    found = {node: published.read(of) for node, of in values.items()}
+    assert_whole(found, read(data / "shown.json")["published"])
+    first = found["pve1"]
+    assert all((first.failed_io.users, first.users.users, first.nvme.report.maps, first.nvme.had.maps))
+    assert all((first.examination.matches, first.examination.boot.faults))
+    assert all((found["pve2"].examination.not_logged_in, found["pve2"].boot.new))
+    of_etcd = values["pve1"][etcd.KEY]
+    assert_whole(etcd.content(etcd.salvage(of_etcd)), json.loads(of_etcd))
+
+
+@pytest.mark.parametrize(
+    ("name", "field"), [("maintenance.json", "windows"), ("fabric.json", None), ("pathfleet-forgotten.json", None)]
+)
+def test_files_of_the_store_stay(data, name, field):
+    with closing(sqlite3.connect(data / "store/cluster.db")) as db:
+        (content,) = db.execute("SELECT content FROM file WHERE name = ?", (name,)).fetchone()
+    stored = json.loads(content)
+    assert_whole(FORMS[name].read(content), stored[field] if field else stored)
+
+
+def test_commands_print_what_the_release_printed(data):
+    for line, printed in read(data / "shown.json")["printed"].items():
+        assert_whole(json.loads(session.command(f"{line} >", data).out), printed)
+
+
+@pytest.mark.parametrize(
+    ("name", "kind", "field"),
+    [
+        ("sessions.json", sessions._Content, "sessions"),
+        ("failing.json", failed_io._Content, "failures"),
+        ("controllers.json", namespaces._Content, "controllers"),
+        ("namespaces.json", known_maps._Content, "maps"),
+        ("connections.json", Memory, "outages"),
+    ],
+)
+def test_files_of_the_agent_stay(data, name, kind, field):
+    stored = read(data / "pve1" / name)
+    assert stored[field]
+    assert_whole(StateFile(data / "pve1", name, kind).read(), stored)
+
+
+def test_a_retired_lun_stays_retired(data):
+    retired = {lun.wwid for lun in san_file.load(troubles.SAN).luns if lun.name == "old"}
+    assert Files(data / "etc/pve1/multipath", data / "pve1").retired() == retired
+
+
+def test_a_bundle_opens_whole_and_has_its_problems(data):
+    with gzip.open(data / "bundle.gz") as stream:
+        captures = [*bundle.read(stream.readline(), stream)]
+        stream.seek(0)
+        assert_whole(captures, [json.loads(line) for line in stream][1:])
+    now, before = json.loads(session.command("audit {demo}/bundle.gz >", data).out), read(data / "shown.json")["audit"]
+    assert {each["id"] for each in now["problems"]} >= {each["id"] for each in before["problems"]} != set()

@@ -1,0 +1,60 @@
+"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.4."""
+
+import time
+
+import msgspec
+
+from pathfleet.core import wire
+from pathfleet.core.matrix import published
+from pathfleet.core.report import etcd
+from pathfleet.store import open_store
+
+SAN = """
+name = "troubled"
+defaults = { no_path_retry = "fail" }
+switches = [{ name = "switch-a", fabric = "a" }, { name = "switch-b", fabric = "b" }]
+arrays = [{ name = "array1", transport = "iscsi" }, { name = "flash", transport = "nvme-tcp", native = true }]
+hosts = [{ name = "pve", count = 3 }]
+luns = [
+    { name = "vm", count = 4, size = "500G" },
+    { name = "ns", count = 2, size = "500G", array = "flash" },
+    { name = "old", size = "1G", in-use = false },
+    { name = "data", size = "9G", mount = "/data" },
+]
+"""
+#: Commands that print what is stored.
+STORED = ("name list", "doctor mutes")
+
+
+async def cause(admin):
+    """Cause the troubles, and write what the release reads of them to `shown.json`."""
+    await admin.breaks("pve3", wait=200)
+    await admin.types("store forget pve3 --yes")
+    with admin.hurrying():
+        await admin.types(f"storage retire {admin.wwid('old')} --yes")
+    await admin.types("name set fabric:A left")
+    await admin.types(f"name set {admin.wwid('vm1')} erp")
+    await admin.types("maintenance start fabric:A --for 1h --reason firmware --force")
+    await admin.types("maintenance end --force")
+    await admin.breaks("array1-ct1-p0", "manual", "pve2", wait=0)
+    await admin.breaks("pve2")
+    await admin.repairs("pve2")
+    await admin.breaks("pve1", "disabled", "multipathd", wait=0)
+    await admin.breaks("vm2", "fstab", "pve1=local", wait=0)
+    await admin.types("doctor", code=None)
+    await admin.types("maintenance start pve2 --for 2h --reason kernel --force")
+    await admin.types(f"accept {(await admin.problem('component-device-in-use'))['short-id']} --days 3650")
+    await admin.breaks("array1", wait=200)
+    await admin.repairs("array1")
+    await admin.breaks("ns2", "unmap", "pve1", wait=0)
+    await admin.breaks("vm1", "unmap", "pve1", wait=200)
+    await admin.types(f"bundle --save {admin.directory}/bundle.gz")
+    printed = {line: await admin.reads(line, code=0) for line in STORED}
+    audit = await admin.reads(f"audit {admin.directory}/bundle.gz")
+    async with open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store:
+        # the lab has no etcd
+        of_etcd = etcd.Troubles({"pve2": "down"}, voters=3, is_own=True, percent=91, stays_down=True)
+        await store.put(etcd.KEY, wire.stamp(etcd.content(of_etcd), int(time.time())))
+        values = {node: published.read(of) for node, of in (await store.all_values()).items()}
+    shown = {"printed": printed, "audit": audit, "published": values}
+    (admin.directory / "shown.json").write_bytes(msgspec.json.encode(shown, order="deterministic"))
