@@ -12,6 +12,8 @@ from typing import Final
 
 from pathfleet.cluster.live import Live
 from pathfleet.core import forgotten
+from pathfleet.core.guests import last_known
+from pathfleet.core.guests.last_known import LastKnown
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import KEY
 from pathfleet.core.wire import STALE
@@ -33,6 +35,12 @@ async def remove(store: Store, name: str, now: int) -> None:
 
     await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
     await store.forget(name)
+
+
+async def kept_users(store: Store) -> dict[str, LastKnown]:
+    """Return the users that forgotten nodes reported last. Raises StoreError, Malformed."""
+    file = await store.read(last_known.FILE)
+    return last_known.decode(file.content if file else None)
 
 
 async def is_removed(store: Store, name: str) -> bool:

@@ -35,6 +35,13 @@ _PARTITION: Final = re.compile(r"(.+)-part[0-9]+|(/dev/sd[a-z]+)[0-9]+|(.+[0-9])
 _ISCSI: Final = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\.([^/\s]+)")
 #: The types of storages whose volumes are whole LUNs. Their default content is `images`.
 _OF_LUNS: Final = ("iscsi", "iscsidirect", "nvmeof")
+#: The types of Proxmox VE and pathfleet. Only the plug-in of another type can tell which LUN a volume is.
+_BUILT_IN: Final = (
+    *_OF_LUNS, "btrfs", "cephfs", "cifs", "dir", "esxi", "glusterfs", "lvm", "lvmthin", "multipath", "nfs", "pbs",
+    "rbd", "zfs", "zfspool",
+)  # fmt: skip
+#: The names of devices that only their node can resolve.
+_OF_KERNEL: Final = re.compile(r"/dev/(?:sd[a-z]+[0-9]*|dm-[0-9]+|nvme[0-9]+n[0-9p]+)")
 
 
 class Reference(Struct, frozen=True):
@@ -94,6 +101,28 @@ def references(
         if disks := tuple(disk for disk in guest.disks if any(each in here for each in marks(disk, storages))):
             found.append(Reference(guest, disks))
     return found
+
+
+def unplaced(guests: Guests, storages: Mapping[str, Storage], responding: Collection[str]) -> list[Reference]:
+    """Return the guests with a disk that may be on any LUN.
+
+    That is a volume of a plug-in or of a removed storage, or a name such as /dev/sdc on a node that does not respond.
+    """
+
+    def is_unplaced(disk: Disk, node: str) -> bool:
+        volume = storagecfg.volume(disk.source)
+        if volume is None:
+            return node not in responding and bool(_OF_KERNEL.fullmatch(disk.source))
+        if storage := storages.get(volume.storage):
+            return storage.kind not in _BUILT_IN and not storage.vgname
+        # `local` exists without an entry, and the name of an iSCSI volume has its WWID
+        return volume.storage != "local" and not (volume.name.startswith("iso/") or _ISCSI.fullmatch(volume.name))
+
+    return [
+        Reference(guest, disks)
+        for guest in guests.guests
+        if (disks := tuple(disk for disk in guest.disks if is_unplaced(disk, guest.node)))
+    ]
 
 
 def by_map_name(guests: Guests) -> dict[tuple[str, str], list[Reference]]:

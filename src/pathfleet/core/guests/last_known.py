@@ -1,0 +1,136 @@
+"""The last known users of LUNs on nodes that do not respond.
+
+The store keeps the values of a silent node. Those of a forgotten node go, so its users are copied to `FILE`. That is a
+file of its own, because release 0.4 drops unknown fields when it writes the list of forgotten nodes.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.guests.configs import Guests
+from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report import users
+from pathfleet.core.report.users import GROUP, GUEST, User, Users
+from pathfleet.core.wire import Time
+from pathfleet.errors import Malformed
+from pathfleet.stored import Form
+
+FILE: Final = "pathfleet-last-users.json"
+#: The kind of a user that stands for all those that a report lacks. It has every LUN of the node.
+UNNAMED: Final = "unnamed"
+
+#: Reports have the ID of a guest only in its name, as `users.guest` writes it.
+_NUMBERED: Final = re.compile(r"(?:VM|CT) ([1-9][0-9]{2,8})(?: \(.*)?")
+#: An agent has looked for users this long after its start.
+_START_SECONDS: Final = 30
+
+
+class LastKnown(Struct, frozen=True):
+    """The users of a node in its report of `time` (epoch seconds), which is None without a report."""
+
+    time: Time | None = None
+    users: tuple[User, ...] = ()
+
+
+class _File(Struct, frozen=True):
+    nodes: dict[str, LastKnown]
+    version: int = 1
+
+
+FORM: Final = Form(FILE, msgspec.json.Decoder(_File).decode, "the guests of forgotten nodes are unknown", "nodes")
+
+
+def decode(content: bytes | None) -> dict[str, LastKnown]:
+    """Return the users of forgotten nodes. Raises Malformed."""
+    found = FORM.read(content)
+    return found.nodes if found else {}
+
+
+def encode(nodes: Mapping[str, LastKnown]) -> bytes | None:
+    """Return the file, None if no node has users."""
+    used = {node: last for node, last in nodes.items() if last.users}
+    return msgspec.json.encode(_File(used), order="sorted") if used else None
+
+
+def number_of(user: User) -> str | None:
+    """Return the ID of a guest of Proxmox VE, None for other users."""
+    found = _NUMBERED.fullmatch(user.name) if user.kind == GUEST else None
+    return found[1] if found else None
+
+
+def title(user: User) -> str:
+    """Return the name of a user in texts."""
+    if user.kind == UNNAMED:
+        return "unknown users"
+    return user.name if user.kind == GUEST else f"{user.kind.replace('-', ' ')} {user.name}"
+
+
+def of_node(column: Column | None, kept: LastKnown | None) -> LastKnown:
+    """Return the users in the last report of a node, with those `kept` from before unless it replaces them."""
+    if column is None:
+        return kept or LastKnown()
+    found = [*kept.users] if kept and not replaces_kept(column) else []
+    with suppress(KeyError, Malformed):  # the raw value, because the view ignores that of an earlier run of the agent
+        found += users.decode(column.published.values[users.KEY]).users
+    if not _names_all(column) and (luns := frozenset((*column.maps, *column.had))):
+        found.append(User(UNNAMED, "", luns))
+    time = kept.time if kept and not column.published.info else column.spoke_at
+    return LastKnown(time, tuple(dict.fromkeys(found)))
+
+
+def replaces_kept(column: Column) -> bool:
+    """Return whether the agent of a forgotten node has returned and reported all its users."""
+    info = column.published.info
+    has_looked = column.published.users or (info and info.time - info.start > _START_SECONDS)
+    return bool(has_looked) and _names_all(column)
+
+
+def _names_all(column: Column) -> bool:
+    # without multipathd, an agent finds no maps and so no users
+    is_blind = column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING) and not column.is_nvme_only
+    told = reported_users([replace(column, doubt=None, by_proxmox=False)]).get(column.node, Users())
+    return column.published.info is not None and not (is_blind or told.cut or told.unseen)
+
+
+def remaining(
+    nodes: Mapping[str, LastKnown], columns: Iterable[Column], configured: Guests | None
+) -> dict[str, LastKnown]:
+    """Return the users without the guests that one of `columns` reports now, or whose configuration is gone.
+
+    `configured` is None unless the cluster has the configurations of all guests. These also cover unnamed guests.
+    """
+    running = defaultdict[str, set[str]](set)
+    for told in reported_users(columns).values():
+        for guest in (user for user in told.users if user.kind == GUEST):
+            running[number_of(guest) or guest.name].update(guest.luns)
+    existing = {guest.number for guest in configured.guests} if configured and not configured.unread else None
+
+    def stays(user: User) -> bool:
+        if number := number_of(user):
+            return number not in running and (existing is None or number in existing)
+        if user.kind == GUEST:  # two hosts of libvirt can have different guests of one name
+            return not user.luns <= running.get(user.name, set())
+        return user.kind != UNNAMED or existing is None
+
+    return {node: replace(last, users=tuple(filter(stays, last.users))) for node, last in nodes.items()}
+
+
+def may_have_volume(user: User, owner: int | None, *, has_configurations: bool) -> bool:
+    """Return whether a user of a LUN may use a volume on it, whose name has the guest ID `owner`.
+
+    Reports do not name volumes. Only another ID in the name, or the guest's configuration, rules a guest out.
+    """
+    number = number_of(user)
+    if number and (owner or has_configurations):
+        return number == str(owner)
+    return user.kind != GROUP
