@@ -58,6 +58,7 @@ _SLOW = (
     "truth/test_unseen.py",
     "truth/test_one_lun.py",
     "cli/test_cluster.py",
+    "cli/test_interruption.py",
     "cli/test_quick.py",
     "cli/test_terminal.py",
     "store/test_commands.py",

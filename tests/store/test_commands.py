@@ -18,7 +18,7 @@ import pytest
 from pathfleet import __version__
 from pathfleet.cli import pathfleet
 from pathfleet.cluster import access, store_files
-from pathfleet.core import forgotten
+from pathfleet.core import forgotten, unfinished
 from pathfleet.core.alerts import record as alerts
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
@@ -114,7 +114,7 @@ STATES = {
     ),
 }
 #: Work goes on without these: the next write keeps a damaged one aside, and replaces it.
-RECORDS = (record.FILE, rollout.FILE, renames.FILE, alerts.FILE)
+RECORDS = (record.FILE, rollout.FILE, renames.FILE, alerts.FILE, unfinished.FILE)
 #: `status` has these instead of the name of a file.
 PROBLEMS = ("A file of the cluster store is damaged", "The cluster needs attention")
 #: Commands that show ids instead of names.
@@ -160,6 +160,7 @@ class Site:
             assert ran.code == 0, (line, ran)
         self.put(renames.FILE, renames.encode({"pve1": {self.lun: ("mpatha", "old")}}))
         self.put(forgotten.FILE, forgotten.encode({"former": 1}))
+        self.put(unfinished.FILE, b'{"runs":[],"version":1}')
         shutil.copy("cluster.db", "whole.db")
 
     def reset(self, line=""):

@@ -23,7 +23,7 @@ from tests.truth.admin import NVME, Admin, rehearse, site
 #: The commands that change nothing.
 SHOWING = {
     *("node", "top", "impact", "history", "doctor"),
-    *("store check", "config show", "config status", "cluster members"),
+    *("store check", "config show", "config history", "config status", "cluster members"),
 }
 #: The commands that no case runs, and why.
 UNTESTED = {
@@ -103,6 +103,17 @@ async def local_file(admin, text, *hosts):
         (directory / "local.conf").write_text(text)
         inflict(admin.demo.san, "dead", host)
         relieve(admin.demo.san, "dead", host)
+
+
+@case("work-unfinished", "storage retire", "accept")
+async def _retirement_that_failed_halfway(admin):
+    await configures(admin, f"lun add {admin.wwid('spare')}")
+    async with (
+        open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve2") as store,
+        store.lock("multipath.cfg"),
+    ):
+        with admin.hurrying():
+            await admin.types(f"storage retire {admin.wwid('spare')}", code=69)
 
 
 @case("store-file-damaged", "store repair", "store restore")

@@ -7,6 +7,7 @@ from typing import Any, Final, TypeVar
 from pathfleet.api.expected import Accepted, accept_on
 from pathfleet.api.nodes import disks, forwarded
 from pathfleet.api.operation import Call, operation
+from pathfleet.cluster import progress
 from pathfleet.cluster.access import Role
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.facts import Disk, NodeFacts, without_keys
@@ -53,6 +54,9 @@ class Executors:
 
     async def do(self, node: str, task: Task[R]) -> R:
         """Run a task on a node. Raises PathfleetError."""
+        return await progress.of_task(node, task, self._send(node, task))
+
+    async def _send(self, node: str, task: Task[R]) -> R:
         own = node == self._call.service.node
         return messages.answer_in(await _reply(self._call, node, task), task, None if own else f"node {node}")
 

@@ -27,6 +27,7 @@ from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError,
 _EXIT_UNKNOWN = 3
 EXIT_USAGE = 64
 EXIT_UNAVAILABLE = 69
+_EXIT_INTERRUPTED = 130
 _EXIT_CLOSED = 141
 
 #: All commands by purpose, as `pathfleet --help` lists them. `pathfleet NAME` is the function NAME in
@@ -89,6 +90,9 @@ _STATES = {
     "token": "list",
     "lab": "show",
 }
+
+#: Commands of several steps that work without the store. `interruption.py` reports for those that change it.
+_REPEATABLE = ("cluster init", "cluster token", "cluster join", "cluster promote", "cluster demote", "cluster leave")
 
 
 class _Called:
@@ -188,10 +192,12 @@ def main() -> None:
     except BrokenPipeError:
         code = _EXIT_CLOSED
     except KeyboardInterrupt:
-        code = 130
+        code = _EXIT_INTERRUPTED
     except BaseException as error:  # noqa: BLE001 - Python would exit with 1, which is a mild result of many commands
         crash.report(error, is_plugin=called.is_plugin)
         code = called.crash_code
+    if code == _EXIT_INTERRUPTED and " ".join(called.words[:2]) in _REPEATABLE:
+        click.echo("pathfleet: interrupted; the steps above stay; to continue, run the same command again", err=True)
     crash.drop_unwritten()
     apart.end(code)
     sys.exit(code)
@@ -206,7 +212,7 @@ def _run(called: _Called) -> int:
     except click.Abort as end:
         if isinstance(end.__cause__, EOFError):  # click takes the end of any file for Ctrl-D
             raise end.__cause__ from None
-        status = 130
+        status = _EXIT_INTERRUPTED
     except click.UsageError as error:
         error.show()
         status = EXIT_USAGE

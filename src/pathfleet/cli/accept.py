@@ -40,9 +40,9 @@ def accept(
 ) -> None:
     """Accept a problem that you know, until it gets worse. `status` and `doctor` print its ID.
 
-    Paths and LUNs that are gone from a node are no longer expected. A part that came and went counts as replaced. Any
-    other problem is muted until it ends or gets worse, and is OK in `status --one-line`. With a date, the problem is
-    always muted. A muted error needs a date.
+    Paths and LUNs that are gone from a node are no longer expected. A part that came and went counts as replaced.
+    Unfinished work stays as it is. Any other problem is muted until it ends or gets worse, and is OK in
+    `status --one-line`. With a date, the problem is always muted. A muted error needs a date.
 
     Exit code: 0 accepted; 69 something remains.
     """

@@ -50,7 +50,11 @@ def in_store(ctx: click.Context, work: Callable[[Store], Awaitable[T]], *, writi
             with written_by(name_of_user(_user())):
                 return await work(store)
 
-    return asyncio.run(run())
+    if not writing:
+        return asyncio.run(run())
+    from pathfleet.cli import interruption
+
+    return interruption.run(run)
 
 
 def _user() -> int:

@@ -13,7 +13,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from pathfleet.cli.client import Client
-from pathfleet.cluster import drift, luns
+from pathfleet.cluster import drift, luns, progress
 from pathfleet.core.config.drift import Effective
 from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -43,6 +43,9 @@ class Peers:
 
     async def do(self, node: str, task: Task[R]) -> R:
         """Run a task on a node's executor. Raises Unreachable if it gives no reply."""
+        return await progress.of_task(node, task, self._send(node, task))
+
+    async def _send(self, node: str, task: Task[R]) -> R:
         if node == self._settings.node:
             return await Executor(Path(self._settings.executor_socket)).do(task)
         seconds = task.deadline_seconds + _WAY_SECONDS

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import doctor, fabric_notes
+from pathfleet.cluster import config_record, doctor, fabric_notes, unfinished
 from pathfleet.cluster.author import author
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
@@ -109,6 +109,11 @@ class Acceptor:
         failed: list[str] = []
         if plan.mute:
             await self._mute(plan.problem, replace(plan.mute, author=author().name))
+        elif plan.how == "dropped":
+            async with config_record.noted(
+                self._store, f"accepted unfinished work ({_reason(reason)}): {plan.problem.seen}"
+            ):
+                await unfinished.drop(self._store, plan.problem.subject)
         elif plan.how == "replaced":
             san, now = (await self._look()).fabric, int(time.time())
             await fabric_notes.change(self._store, san, lambda graph: edits.replaced(graph, plan.problem.id, now))

@@ -14,11 +14,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.cluster import progress, unfinished
 from pathfleet.cluster.author import COMMENT_LIMIT, author
 from pathfleet.cluster.patience import patiently
 from pathfleet.core.config import record
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
 from pathfleet.core.config.record import Change, Files, Record
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import BadRequest, Busy, Conflict, LockBusy, Malformed, NotFound, Refused, StoreError
 from pathfleet.store import File, Store, keep_aside
 from pathfleet.stored import Damaged
@@ -67,7 +69,8 @@ async def recorded(
     summary = ("" if reverts is None else f"reverts {reverts}: ") + record.summary(before, after)
     change = await _begin(store, summary, after)
     try:
-        yield
+        with progress.step(f"changed the configuration: {summary}", _REJECTIONS):
+            yield
     except BaseException as error:  # includes an interruption by the user
         rejected = isinstance(error, _REJECTIONS)
         await _end(store, lambda found, now: record.failed(found, change, before, after, now, rejected=rejected))
@@ -83,18 +86,26 @@ async def note(store: Store, text: str) -> None:
 
 @asynccontextmanager
 async def noted(
-    store: Store, text: str, *, rejections: tuple[type[Exception], ...] = _REJECTIONS
+    store: Store, text: str, *, rejections: tuple[type[Exception], ...] = _REJECTIONS, work: Work | None = None
 ) -> AsyncIterator[None]:
     """Record the action of the body, with the current author. Raises StoreError.
 
     One of the `rejections` removes the entry. After another error, the action may be partly done, so the entry stays
-    "not finished". An action of several writes has no rejections.
+    "not finished". An action of several writes has no rejections. With `work`, an end between two steps is a problem.
     """
     number = (await _begin(store, text[:COMMENT_LIMIT])).id
+    made = progress.current()
     try:
-        yield
+        if work:
+            with progress.collected(made):
+                async with unfinished.tracked(store, work):
+                    yield
+        else:
+            with progress.step(text, rejections):
+                yield
     except rejections:
-        await _end(store, lambda found, _: record.without(found, number))
+        if not (work and made.has_changed):
+            await _end(store, lambda found, _: record.without(found, number))
         raise
     await _end(store, lambda found, _: record.done(found, number), _END_SECONDS)
 

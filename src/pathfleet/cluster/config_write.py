@@ -10,8 +10,10 @@ from pathfleet.cluster import config, proxmox_change
 from pathfleet.cluster.config_effects import Changed, Review, preview
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.nodes import Nodes, Tell
+from pathfleet.cluster.unfinished import tracked
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.renames import Rename
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -77,11 +79,16 @@ async def write(
     Conflict if a file has changed since the plan was made, Stopped if the former files were restored because a node
     suffered; StoreError.
     """
+    before, after = plan.before.files, plan.after.files
+    work = Work("configure", {"DIGEST": after.digest[:12]})
     if not plan.before.by_proxmox:
-        await config.write(store, plan, no_canary=no_canary, confirmed=confirmed)
+        is_one_file = before.content == after.content or before.overrides == after.overrides
+        async with tracked(store, work, is_atomic=is_one_file):
+            await config.write(store, plan, no_canary=no_canary, confirmed=confirmed)
         return
     if missing := _unconfirmed(review, (*confirmed, *review.implied)):
         raise Refused(
             f"nothing was changed, because Proxmox VE would rename maps ({_listed(missing)}); confirm these renames"
         )
-    await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary, renames=review.renames)
+    async with tracked(store, work, ends=(proxmox_change.Unwatched,)):
+        await proxmox_change.write(store, nodes, plan, tell, no_canary=no_canary, renames=review.renames)

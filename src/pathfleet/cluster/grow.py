@@ -10,12 +10,13 @@ from collections.abc import Collection, Mapping
 
 from msgspec import Struct
 
-from pathfleet.cluster import config_record, locks, luns
+from pathfleet.cluster import config_record, locks, luns, unfinished
 from pathfleet.cluster.nodes import Nodes, Step, Stopped, Tell, ask, names, stop
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.tasks import MapUse, Paths, Sizes
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -38,15 +39,16 @@ async def grow(
     """
     having = await _having(store, nodes, wwid, tell, without)
     size = await _rescan(nodes, wwid, having, tell)
-    await _resize_maps(nodes, wwid, having, size, tell)
-    if any(use.size != size for use in having.values()):
-        await config_record.note(store, f"grew the maps of LUN {wwid} to {size_text(size)}")
-    leader = first if first in having else next(iter(having))
-    lying = next(iter(having[leader].groups), None)
-    async with locks.of_lun(store, wwid) if lying is None else locks.of_group(store, lying):
-        group = await _resize_disk(nodes, wwid, leader, tell)
-    grown = Grown(wwid, size, tuple(having), group)
-    await _check_others(nodes, leader, grown, tell)
+    async with unfinished.tracked(store, Work("grow", {"WWID": wwid})):
+        await _resize_maps(nodes, wwid, having, size, tell)
+        if any(use.size != size for use in having.values()):
+            await config_record.note(store, f"grew the maps of LUN {wwid} to {size_text(size)}")
+        leader = first if first in having else next(iter(having))
+        lying = next(iter(having[leader].groups), None)
+        async with locks.of_lun(store, wwid) if lying is None else locks.of_group(store, lying):
+            group = await _resize_disk(nodes, wwid, leader, tell)
+        grown = Grown(wwid, size, tuple(having), group)
+        await _check_others(nodes, leader, grown, tell)
     for node in without:
         tell(Step(node, "was left out and keeps the old size; unless it reboots, grow the LUN again when it is back"))
     return grown

@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, live, proxmox
+from pathfleet.cluster import config, live, progress, proxmox
 from pathfleet.cluster.author import written_by
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.config_record import recorded
@@ -91,6 +91,7 @@ async def write(
     except BaseException:
         try:
             await change.undo()
+            progress.undone()
         finally:
             with suppress(PathfleetError):  # the node ends the trial itself after some minutes
                 await change.end_trial()

@@ -19,11 +19,13 @@ from pathfleet.cluster.config_effects import Changed, preview
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, Tell
 from pathfleet.cluster.storage import removal
+from pathfleet.cluster.unfinished import tracked
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, proxmox, record
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes
 from pathfleet.core.storage import storagecfg
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import Busy, Conflict, Refused
 from pathfleet.store import File, Store, aside_name, checked_content, keep_aside
 
@@ -207,18 +209,20 @@ async def write(store: Store, nodes: Nodes, planned: Restoration, tell: Tell, *,
             raise Conflict(f"{each.name} has changed meanwhile, and nothing was restored; run the command again")
     await _refuse_moving_windows(store, planned.others)  # one can have started since the plan
     others = {each.name: each for each in planned.others}
-    if record.FILE in others:  # first, because the next steps add to it
-        await _replace(store, others.pop(record.FILE))
-    if planned.configuration.changes:  # before the rest, because Proxmox VE can still reject it
-        review = planned.shown.review
-        await config_write.write(
-            store, nodes, planned.configuration, review, tell, no_canary=no_canary, confirmed=review.renames
-        )
-    if others:  # on Proxmox VE, the end of the entry also makes agents read the private routes again
-        subjects = ", ".join(store_files.SUBJECTS.get(name, name) for name in others)
-        async with config_record.noted(store, f"{described(planned)}: {subjects}", rejections=()):
-            for each in others.values():
-                await _replace(store, each)
+    work = Work("restore", {"TIME": strftime("%Y-%m-%dT%H:%MZ", gmtime(planned.time))})
+    async with tracked(store, work):
+        if record.FILE in others:  # first, because the next steps add to it
+            await _replace(store, others.pop(record.FILE))
+        if planned.configuration.changes:  # before the rest, because Proxmox VE can still reject it
+            review = planned.shown.review
+            await config_write.write(
+                store, nodes, planned.configuration, review, tell, no_canary=no_canary, confirmed=review.renames
+            )
+        if others:  # on Proxmox VE, the end of the entry also makes agents read the private routes again
+            subjects = ", ".join(store_files.SUBJECTS.get(name, name) for name in others)
+            async with config_record.noted(store, f"{described(planned)}: {subjects}", rejections=()):
+                for each in others.values():
+                    await _replace(store, each)
 
 
 def described(planned: Restoration) -> str:

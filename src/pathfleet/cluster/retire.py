@@ -27,6 +27,7 @@ from pathfleet.core.storage import tasks
 from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.storage.tasks import MapUse, Paths
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import Malformed, NotFound, Refused
 from pathfleet.store import Store
 
@@ -118,7 +119,8 @@ async def retire(
     await refuse(store, wwid, uses, force=force, scope=scope)
     alias = (await config.read(store)).configuration.aliases.get(wwid)
     what = f"retired LUN {f'{alias} ({wwid})' if alias else wwid}" + (f" on {', '.join(scope.where)}" if only else "")
-    async with noted(store, what, rejections=(NotFound,)):
+    work = Work("retire", {"WWID": wwid, "ONLY": ",".join(scope.where) if only else ""})
+    async with noted(store, what, rejections=(NotFound,), work=work):
         return await _remove(store, nodes, wwid, uses, tell, scope=scope)
 
 

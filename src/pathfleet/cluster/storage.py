@@ -12,6 +12,7 @@ from pathfleet.cluster import config, guests, locks, luns, namespaces, proxmox
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, ask, names, refuse_silent, users_by_node
+from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
 from pathfleet.core.config import configuration, properties
 from pathfleet.core.config.record import changed_values
@@ -19,6 +20,7 @@ from pathfleet.core.fabric.naming import listed
 from pathfleet.core.storage import proxmox_tasks, storagecfg, tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage, Storages, Unfit
 from pathfleet.core.storage.tasks import MadeGroup
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import BadRequest, Conflict, NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -199,7 +201,7 @@ async def make(
     wwid = await _fitting(store, plan, digest)
     uses = await _refuse_users(store, nodes, plan.vgname, wwid, without)
     others = [node for node in await names(store, without) if node != plan.node]
-    async with locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname):
+    async with locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname), tracked(store, _work(plan)):
         await _fitting(store, plan, digest)
         held.begin()
         made = await nodes.do(plan.node, tasks.CreateGroup(wwid, plan.vgname))
@@ -223,6 +225,11 @@ async def make(
         if node in offering and not uses[node].device
     )
     return replace(made, warnings=(*unchecked(without), *lacking, *unseen))
+
+
+def _work(plan: Plan) -> Work:
+    options = {"NODES": plan.nodes or "", "CONTENT": plan.content, "SAFEREMOVE": "1" * plan.saferemove}
+    return Work("add", {"ID": plan.name, "BASE": plan.base, "GROUP": plan.vgname, **options})
 
 
 async def _base(store: Store, plan: Plan) -> str:

@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from typing import Any, Final
 
 from pathfleet.cluster import access, config_record
-from pathfleet.core import forgotten
+from pathfleet.core import forgotten, unfinished
 from pathfleet.core.alerts import record as alerts
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
@@ -30,12 +30,12 @@ SUBJECTS: Final = {
 #: The files of a backup.
 LASTING: Final = (*SUBJECTS, record.FILE, notes.FILE)
 #: The others describe work in progress. Restored later, they would skip a canary, rename maps or repeat messages.
-ALL: Final = (*LASTING, rollout.FILE, renames.FILE, alerts.FILE, windows.FILE, forgotten.FILE)
+ALL: Final = (*LASTING, rollout.FILE, renames.FILE, alerts.FILE, windows.FILE, forgotten.FILE, unfinished.FILE)
 
 #: Files that people edit have no form: they can be empty, and have errors by line.
 FORMS: Final[Mapping[str, Form[Any]]] = {
     each.FILE: each.FORM
-    for each in (access, routes, mutes, record, notes, rollout, renames, alerts, windows, forgotten)
+    for each in (access, routes, mutes, record, notes, rollout, renames, alerts, windows, forgotten, unfinished)
 }
 
 

@@ -15,6 +15,7 @@ from msgspec import Struct
 from pathfleet.cluster import config, guests, left_out, locks, namespaces, storage
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
+from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.core.quantities import size_text
@@ -22,6 +23,7 @@ from pathfleet.core.storage import tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage, Unfit
 from pathfleet.core.storage.tasks import Zeroed
 from pathfleet.core.storage.volumes import DOOMED, Group, LogicalVolume
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -172,12 +174,13 @@ class Volumes:
             await self._changeable(group, name)
             active = await self._active_on(group, name, await self._luns(group), without)
             there = self._here if self._here in active or not active else active[0]
-            async with noted(self._store, f"resized volume {volid} to {size_text(size)}"):
+            work = Work("resize", {"VOLUME": volid, "SIZE": str(size)})
+            async with noted(self._store, f"resized volume {volid} to {size_text(size)}", work=work):
                 held.begin()
                 grown = await self._nodes.do(there, tasks.ResizeVolume(group, name, size))
-            for node in active:
-                if node != there:
-                    await self._nodes.do(node, tasks.RefreshVolume(group, name))
+                for node in active:
+                    if node != there:
+                        await self._nodes.do(node, tasks.RefreshVolume(group, name))
             return grown
 
     async def freeing(self, volid: str, *, without: tuple[str, ...] = (), force: bool = False) -> list[Step]:
@@ -231,6 +234,8 @@ class Volumes:
                     await self._nodes.do(self._here, tasks.RemoveVolume(group, name))
                     tell(Step(self._here, f"freed volume {name}"))
                     return
+                work = Work("free", {"STORAGE": place.id, "NAME": name.removeprefix(DOOMED)})
+                await record.enter_async_context(tracked(self._store, work))
                 doomed = name if name.startswith(DOOMED) else f"{DOOMED}{name}"
                 if doomed != name:
                     await self._nodes.do(self._here, tasks.RenameVolume(group, name, doomed))

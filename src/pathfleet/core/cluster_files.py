@@ -7,7 +7,7 @@ import operator
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from pathfleet.core import forgotten
+from pathfleet.core import forgotten, unfinished
 from pathfleet.core.config import configuration
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes, windows
@@ -25,6 +25,7 @@ FILES: Final = (
     notes.FILE,
     windows.FILE,
     forgotten.FILE,
+    unfinished.FILE,
 )
 _PROBLEMS_SHOWN = 10
 
@@ -45,12 +46,14 @@ class ClusterFiles:
         self.mutes_trouble: str | None = None
         self.defect: str | None = None
         self.forgotten: forgotten.Forgotten = {}
+        self.runs: tuple[unfinished.Run, ...] = ()
         self._by_proxmox = False
         self._reported: tuple[tuple[proxmox.Lun, ...], ...] = ()
 
     def take(self, files: Mapping[str, bytes]) -> Expectations:
         """Take all of FILES that exist. Return where LUNs are expected."""
         self.forgotten = forgotten.salvage(files.get(forgotten.FILE))
+        self.runs = unfinished.salvage(files.get(unfinished.FILE))
         try:
             self.mutes, self.mutes_trouble = mutes.decode(files.get(mutes.FILE)), None
         except Malformed as error:

@@ -273,6 +273,7 @@ class View:
             forgotten=tuple(sorted(self.forgotten)),
             blocking=self.fabric.blocking,
             notes=self.fabric.stored_notes,
+            runs=files.runs,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:

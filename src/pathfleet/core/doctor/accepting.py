@@ -14,6 +14,7 @@ from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Place
 from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.rules.work import work_unfinished
 from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
@@ -24,7 +25,7 @@ from pathfleet.core.fabric.users import by_name
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.typed import in_order
 
-How = Literal["baseline", "replaced", "mute"]
+How = Literal["baseline", "replaced", "mute", "dropped"]
 
 _OF_BASELINE: Final = ("luns-below-expected", "luns-missing", "luns-without-map", "nvme-controller-gone")
 #: The problems that follow from fewer expected paths. Mutes of the first also cover `single-path` and `single-domain`.
@@ -61,6 +62,10 @@ def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, r
     """Return how to accept a problem. With `until`, which `date` has in words, a repair is expected, so it mutes."""
     cause = next((each for each in examined.causes if problem.kind == "cause" and each.id == problem.cause), None)
     obstacle = None
+    if until is None and problem.code == work_unfinished.code:
+        return Plan(
+            problem, "dropped", ("Stop reporting this work. Its completed steps stay, and no other one runs.",)
+        )
     if until is None and cause and _ends_if_replaced(cause, san, examined.now):
         step = f"Mark the part as replaced, so that its {len(cause.losses)} past losses no longer count."
         return Plan(problem, "replaced", (step, "If it is not repaired yet, accept it with a date instead."))

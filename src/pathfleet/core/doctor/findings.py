@@ -37,6 +37,7 @@ from pathfleet.core.report import examination, proxmox
 from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.storage.storagecfg import Storages
 from pathfleet.core.typed import in_order
+from pathfleet.core.unfinished import Run
 
 Severity = Literal["error", "warning", "info"]
 Kind = Literal["cluster", "node", "lun", "storage", "cause"]
@@ -53,7 +54,13 @@ _NAMES_SHOWN = 6
 #: another. PROXMOX: Proxmox VE 9.3 reports it itself. TOGETHER: it often begins on many nodes, which share a message.
 REBOOT, PATHS, PROXMOX, TOGETHER = "reboot", "paths", "proxmox", "together"
 #: The doctor prints these remedies for each finding, because they have the exact commands.
-_OWN_REMEDIES: Final = ("nvme-controller-gone", "interfaces-share-subnet", "mtu-differs", "array-setting-harmful")
+_OWN_REMEDIES: Final = (
+    "nvme-controller-gone",
+    "interfaces-share-subnet",
+    "mtu-differs",
+    "array-setting-harmful",
+    "work-unfinished",
+)
 #: Names that are safe to paste into a root shell.
 _PLAIN: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+-]{0,127}")
 
@@ -201,6 +208,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     #: The routes that alerts do not reach, each with the reason.
     failing_routes: tuple[tuple[str, str], ...] = ()
     notes: Notes = NO_NOTES
+    #: The work of several steps that has begun and is not finished.
+    runs: tuple[Run, ...] = ()
 
     def is_on_demand(self, node: str, wwid: str) -> bool:
         """Return whether a LUN that a node has or had comes on demand."""

@@ -23,6 +23,7 @@ from pathfleet.core.doctor.rules import (
     now,
     nvme,
     settings,
+    work,
 )
 
 
@@ -48,6 +49,7 @@ RULES = _rules(
     captures,
     delivery,
     etcd,
+    work,
 )
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _rules(now))

@@ -1,0 +1,39 @@
+"""The rule about commands that ended between two of their steps."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+from time import gmtime, strftime
+
+from pathfleet.core.doctor.findings import Examined, Match, is_plain, rule
+from pathfleet.core.unfinished import abandoned
+
+_UNKNOWN = "Compare `pathfleet config history` with what was intended, and run the command again if a part is missing."
+
+
+@rule(
+    "work-unfinished",
+    "warning",
+    "A command of several steps was interrupted, was killed, or failed halfway. Its completed steps stay.",
+    "Run the command again. If nothing is left to do, or you no longer want it, run `pathfleet accept ID`.",
+    action="finish or accept it",
+)
+def work_unfinished(examined: Examined) -> Iterator[Match]:
+    for run in abandoned(examined.runs, examined.now, can_renew=examined.quorate and not examined.store_trouble):
+        work = run.work
+        who = (f" {word} {name}" for word, name in (("of", run.author), ("on", run.node)) if name and is_plain(name))
+        end = "stopped" if run.stopped else "was last seen running"
+        detail = f"the command{''.join(who)} {end} at {strftime('%Y-%m-%d %H:%M UTC', gmtime(run.time))}"
+        first = f"To continue, run `{work.command}`." if work.command else _UNKNOWN
+        name = f"{work_unfinished.code}:{work.key}"
+        last = f"If nothing is left to do, or you no longer want it, run `pathfleet accept {shlex.quote(name)}`."
+        yield Match(
+            "cluster",
+            work.key,
+            f"{work.title}: {detail}",
+            remedy=f"{first} {last}",
+            detail=detail,
+            title=f"Not finished: {work.title}",
+            action=work.command and f"run `{work.command}`",
+        )
