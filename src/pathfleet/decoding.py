@@ -1,7 +1,7 @@
 """Decode JSON into a type, safely in any thread.
 
-msgspec publishes what it learns about a class before that is complete. The process crashes if another thread uses the
-class meanwhile. So a type is first used under a lock, unless its module makes a decoder when it is imported.
+Before 0.23, msgspec crashes the process if two threads are the first to use a class. pathfleet requires 0.23, and the
+lock only protects an installation that ignores this.
 """
 
 from __future__ import annotations
