@@ -95,6 +95,8 @@ def _read(address: Address) -> _Read:
     what, file = "ca", address.ca
     try:
         context = ssl.create_default_context(cafile=file)
+        # From Python 3.13, the default rejects authorities that etcd accepts, such as one without a key usage.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if address.cert is None:
             return _Read(context)
         what, file = "cert and key", address.cert

@@ -22,10 +22,11 @@ from pathfleet.system.program import NotDone, ended
 
 #: The longest duration of a delivery.
 DEADLINE_SECONDS: Final = 25.0
-#: Those of Debian, RHEL and SLES.
+#: Those of Debian, RHEL, Fedora and SLES.
 _AUTHORITIES: Final = (
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
     "/etc/ssl/ca-bundle.pem",
 )
 _PROCESS: Final = "pathfleet.system.delivery_process"

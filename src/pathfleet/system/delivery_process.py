@@ -95,6 +95,8 @@ def _by_mail(message: Message, route: NotifyEmail) -> str | None:
         if addresses:
             mail[header] = ", ".join(sorted(addresses))
     context = ssl.create_default_context()
+    # From Python 3.13, the default rejects authorities that other programs accept, such as one without a key usage.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if not route.verify_certificate:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with _server(

@@ -16,6 +16,7 @@ from apprise.plugins.jira import JIRA_API_LOOKUP, NotifyJira
 from apprise.plugins.opsgenie import OPSGENIE_API_LOOKUP, NotifyOpsgenie
 from apprise.plugins.splunk import NotifySplunk
 from msgspec.structs import replace
+from urllib3.util import ssl_
 
 from pathfleet.core.alerts.length import cut, shortened_to
 from pathfleet.core.alerts.record import Message
@@ -34,6 +35,8 @@ _TITLE_MARKUP: Final = len("<h1></h1><br />\r\n")
 
 def send(url: str, service: NotifyBase, message: Message) -> bool:
     """Return whether the service of a URL accepted a message. Apprise logs why not. Raises OSError."""
+    # Trust the same authorities as for mail. Apprise takes no TLS context, and this process only delivers.
+    vars(ssl_)["VERIFY_X509_STRICT"] = 0
     if url.partition("://")[0].lower() in _WEBHOOKS:
         return _to_webhook(url, message)
     parameter = _key_parameter(url, service)

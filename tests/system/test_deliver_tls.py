@@ -1,0 +1,46 @@
+"""Deliveries to servers whose authority is from a plain `openssl req -x509`, which Python 3.13 rejects by default."""
+
+import asyncio
+import ssl
+import subprocess
+from contextlib import closing, suppress
+
+import pytest
+from aiosmtpd.smtp import SMTP
+
+from tests.system.test_deliver import Server, here
+
+
+@pytest.fixture
+def tls(tmp_path):
+    signed = ("-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "subjectAltName=IP:127.0.0.1")
+    for name, more in (("ca", ()), ("other", ()), ("server", signed)):
+        key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", f"{name}.key")
+        command = ["openssl", "req", "-x509", *key, "-out", f"{name}.pem", "-subj", f"/CN={name}", *more]
+        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "server.pem", tmp_path / "server.key")
+    return context
+
+
+async def accept(reader, writer):
+    with closing(writer):
+        await reader.readuntil(b"}")
+        writer.write(b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n")
+    with suppress(ConnectionError):
+        await writer.wait_closed()
+
+
+@pytest.mark.parametrize("scheme", ["mailtos", "jsons"])
+async def test_only_the_authority_of_the_site_is_trusted(tls, tmp_path, monkeypatch, scheme):
+    if scheme == "jsons":
+        server = await asyncio.start_server(accept, "127.0.0.1", 0, ssl=tls)
+    else:
+        server = await asyncio.get_running_loop().create_server(lambda: SMTP(Server()), "127.0.0.1", 0, ssl=tls)
+    async with server:
+        url = f"{scheme}://127.0.0.1:{server.sockets[0].getsockname()[1]}?mode=ssl&from=a@example.com&to=b@example.com"
+        for trusted in ("ca", "other"):
+            for variable in ("SSL_CERT_FILE", "REQUESTS_CA_BUNDLE"):
+                monkeypatch.setenv(variable, str(tmp_path / f"{trusted}.pem"))
+            error = await here(url)
+            assert (error is None) == (trusted == "ca"), error
