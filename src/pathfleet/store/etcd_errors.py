@@ -32,7 +32,12 @@ _FINAL: Final = frozenset({_INVALID, _NOT_FOUND, _DENIED, FAILED_PRECONDITION, 6
 #: X509_V_ERR_CERT_HAS_EXPIRED of OpenSSL.
 _HAS_EXPIRED: Final = 10
 _STALE_TOKEN: Final = ("invalid auth token", "revision of auth store is old", "user name is empty")
-_FULL: Final = f"the database is full; agents make room if `pathfleet cluster` set up this etcd; otherwise {MAKE_ROOM}"
+#: Another member can serve these requests, although etcd 3.6 refuses them with a final code.
+_OF_ONE_MEMBER: Final = ("rpc not supported for learner", "not capable")
+_FULL: Final = (
+    "the database is full; agents make room if `pathfleet cluster` set up this etcd, and `pathfleet store check` shows"
+    f" what they wait for; otherwise {MAKE_ROOM}"
+)
 
 
 class Trouble(Exception):
@@ -58,8 +63,12 @@ class StaleToken(Exception):
 
 
 class _Error(Struct):
+    """An error. A stream, such as the renewal of a lease, nests it in `error`, up to etcd 3.5 with `grpc_code`."""
+
     code: int = 0
+    grpc_code: int = 0
     message: str = ""
+    error: _Error | str = ""
 
 
 def no_gateway(status: int, content: bytes | bytearray) -> str:
@@ -82,7 +91,11 @@ def refusal(address: Address, status: int, content: bytes | bytearray) -> Except
         error = decoded(content, _Error)
     except ValueError:
         return Trouble(no_gateway(status, content), rounds=1 if status < 500 else math.inf)
+    if isinstance(nested := error.error, _Error):
+        error = _Error(nested.code or nested.grpc_code, message=nested.message)
     text = f"{error.message[:200]!r}"
+    if error.message.endswith(_OF_ONE_MEMBER):
+        return Trouble(text, sent=False)
     if error.code == UNAUTHENTICATED or any(part in error.message for part in _STALE_TOKEN):
         return StaleToken()
     if error.code == _EXHAUSTED and "space" in error.message:

@@ -1,6 +1,7 @@
 """A client for etcd v3 over its HTTP/JSON gateway, with several endpoints and one deadline for each request.
 
-It sends a request again, possibly to another endpoint, if the outcome is unknown. Callers must make that harmless.
+It sends a request again, possibly to another endpoint, if the outcome is unknown. Callers must make that harmless,
+or list the request in `_SENT_ONCE`.
 https://etcd.io/docs/v3.4/dev-guide/api_grpc_gateway/ describes the format: int64 as strings, bytes as base64, no empty
 fields.
 """
@@ -59,6 +60,8 @@ _TOO_MUCH: Final = (
 _LIMITS: Final = httpx2.Limits(max_connections=None, keepalive_expiry=45)
 #: Pauses between rounds through the endpoints. Together they are longer than an election with etcd's defaults.
 _PAUSES_SECONDS: Final = (0.1, 0.2, 0.4, 0.8)
+#: Requests to one member that disturb it each time, even if they fail.
+_SENT_ONCE: Final = ("maintenance/defragment", "maintenance/transfer-leadership")
 
 
 class Answer(NamedTuple, Generic[T]):
@@ -182,7 +185,8 @@ class Gateway:
                     if now() >= until:
                         break
                 pause = _PAUSES_SECONDS[min(turn, len(_PAUSES_SECONDS)) - 1]
-                if now() + pause >= until or all(trouble.rounds <= turn for trouble in troubles.values()):
+                is_spent = path in _SENT_ONCE and not certain
+                if is_spent or now() + pause >= until or all(trouble.rounds <= turn for trouble in troubles.values()):
                     break
                 await asyncio.sleep(pause)
         self._note_late(late, endpoints if only is None else ())
