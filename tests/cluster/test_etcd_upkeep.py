@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import os
+import shutil
 import time
 from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 
@@ -115,14 +116,52 @@ async def test_the_node_of_the_leader_ends_the_alarm_and_defragments_its_member_
         assert (await store.read("file")).content == b"kept"
 
 
-async def test_another_member_takes_the_lead_if_the_leader_has_no_agent(tmp_path, monkeypatch):
-    monkeypatch.setattr(etcd_upkeep, "_TAKE_OVER_SECONDS", 0.2)
-    async with own_etcd(tmp_path, 3, SMALL) as own, writer(own.url()) as store:
+async def test_a_member_without_an_agent_is_left_alone_and_named(tmp_path, caplog, monkeypatch):
+    monkeypatch.setattr(etcd_upkeep, "_TURN_SECONDS", 0.2)
+    async with own_etcd(tmp_path, 3, SMALL) as own, writer(own.url()) as store, AsyncExitStack() as stack:
         await fill(store)
-        name = next(name for name, each in (await own.state()).items() if not each.leads)
-        async with keeping(own.url(int(name[1])), name, tmp_path):
+        state = await own.state()
+        *others, last = sorted(state, key=lambda name: state[name].leads)
+        for name in others:
+            upkeep = await stack.enter_async_context(keeping(own.url(int(name[1])), name, tmp_path))
+        await until(own.state, lambda found: all(found[name].size < QUOTA / 2 for name in others))
+        await upkeep.goes_on(5)
+        assert {*done(caplog, "defragments")} == {*others}
+        step = (await check.check(EtcdStore.from_url(own.url())))[-1]
+        assert f"the agent of member {last} must shrink its file next" in step.says
+        async with Admin(store.address) as admin:  # as an admin can with etcdctl
+            await admin.defragment(state[last])
+        await takes_writes(store)
+
+
+async def test_a_disk_without_room_for_the_copy_is_a_problem_until_it_has_room(tmp_path, caplog, monkeypatch):
+    usage = shutil.disk_usage
+    monkeypatch.setattr(shutil, "disk_usage", lambda path: usage(path)._replace(free=1 << 20))
+    async with own_etcd(tmp_path, 1, SMALL) as own, writer(own.url(), "m0") as store:
+        while (await own.state())["m0"].size <= QUOTA / 2:
+            await store.put("other", os.urandom(15_000).hex().encode())
+        async with keeping(own.url(0), "m0", tmp_path):
+            assert "needs 128 MiB" in (await until(lambda: problems(store)))["etcd-disk-low"].seen
+        await fill(store)
+        async with keeping(own.url(0), "m0", tmp_path) as upkeep:
+            await upkeep.goes_on()
+            assert not done(caplog, "defragments")
+            assert "m0 needs 128 MiB of free space" in caplog.text
+            assert "m0 needs 128 MiB of free space" in (await check.check(EtcdStore.from_url(own.url(0))))[-1].says
+            monkeypatch.setattr(shutil, "disk_usage", usage)
             await takes_writes(store)
-        assert (await own.state())[name].leads
+            await until(lambda: problems(store), lambda found: not found)
+
+
+async def test_a_compaction_that_still_runs_ends_before_the_copy(tmp_path, caplog):
+    slow = "--experimental-compaction-batch-limit=1"
+    async with own_etcd(tmp_path, 1, SMALL, slow) as own, writer(own.url()) as store, Admin(store.address) as admin:
+        await fill(store)
+        await admin.compact((await own.state())["m0"].revision)
+        async with keeping(own.url(0), "m0", tmp_path):
+            await takes_writes(store)
+        assert done(caplog, "defragments") == ["m0"]
+        assert (await own.state())["m0"].size < QUOTA / 10
 
 
 async def test_the_check_advises_new_settings_after_members_came_or_went(tmp_path):

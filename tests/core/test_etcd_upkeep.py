@@ -5,7 +5,7 @@ import itertools
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.etcd_upkeep import CORRUPT, NOSPACE, Server, can_disarm, to_defragment
+from pathfleet.core.etcd_upkeep import CORRUPT, NOSPACE, Server, can_disarm, needed_mib, to_defragment
 
 QUOTA = 1000
 
@@ -41,3 +41,16 @@ def test_data_that_fills_the_quota_is_defragmented_once_and_keeps_the_alarm():
     assert done == ["1", "2", "0"]
     assert not can_disarm(full, QUOTA)
     assert can_disarm([replace(each, size=200) for each in full], QUOTA)
+
+
+@pytest.mark.parametrize("late", range(3))
+def test_no_member_pauses_while_one_is_far_behind(late):
+    servers = [replace(server, revision=9000) for server in cluster(["up"] * 3, NOSPACE)]
+    for revision, is_due in ((8990, True), (3000, False)):
+        servers[late] = replace(servers[late], revision=revision)
+        assert bool(to_defragment(servers, QUOTA)) == is_due
+
+
+@pytest.mark.parametrize(("size", "free", "needed"), [(2000, 950, 1088), (2000, 1088, 0), (1000, 950, 0)])
+def test_a_large_file_needs_room_for_its_data_and_the_log(size, free, needed):
+    assert needed_mib(Server("1", size=size << 20, used=900 << 20), 2 << 30, free << 20) == needed

@@ -27,7 +27,8 @@ class OwnEtcd:
                 (machine.directory / name).symlink_to(self._first.directory / name)
             if is_own:
                 ident = CLIENT if member is None else self.idents[member]
-                machine.remember(Record(f"m{member}", "127.0.0.1", ident, (), ""))
+                data = "" if member is None else str(self.servers.directory / f"{member}.etcd")
+                machine.remember(Record(f"m{member}", "127.0.0.1", ident, (), data))
         return machine.store_url(tuple(self.servers.endpoints))
 
     async def state(self):

@@ -12,20 +12,24 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster import store_files
-from pathfleet.cluster.etcd_upkeep import own_record
+from pathfleet.cluster.etcd_node import Record
+from pathfleet.cluster.etcd_upkeep import check_disk, own_record
 from pathfleet.core import typed
 from pathfleet.core.config import configuration
 from pathfleet.core.etcd_upkeep import (
     CORRUPT,
+    DEFAULT_QUOTA,
     MAKE_ROOM,
     NOSPACE,
     REPAIR,
     STATES,
     Server,
     alarms,
+    behind,
     nearly_full,
     outdated,
     spare,
+    to_defragment,
 )
 from pathfleet.core.expiry import RENEW, expiry
 from pathfleet.core.report import node
@@ -107,18 +111,35 @@ async def _servers(store: EtcdStore) -> list[Step]:
         return [Step("etcd", "warning", f"the state of its members is unknown: {error}")]
     voters = [each for each in servers if each.votes]
     found = [_server(each, voters) for each in voters if each.state != "up"]
-    is_own = own_record(store.address) is not None
-    if is_own and (differs := outdated(store.address.endpoints, servers)):
+    record = own_record(store.address)
+    if record and (differs := outdated(store.address.endpoints, servers)):
         found.append(Step("etcd", "warning", f"the setting `store` {differs}; run `pathfleet cluster settings`"))
     if CORRUPT in (raised := alarms(servers)):
         return [*found, Step("etcd", "failed", f"alarm {CORRUPT}: {REPAIR}")]
-    own = "the agents of the members make room while they can spare a member; see `journalctl -u pathfleet-agent`"
-    remedy = own if is_own else MAKE_ROOM
+    remedy = _awaited(record, servers, admin.quota or DEFAULT_QUOTA) if record else MAKE_ROOM
     if raised:
         found.append(Step("etcd", "failed", f"alarm {NOSPACE}: the database is full; {remedy}"))
     elif percent := nearly_full(servers, admin.quota):
         found.append(Step("etcd", "warning", f"its file has at least {percent}% of the quota; {remedy}"))
     return found
+
+
+def _awaited(record: Record, servers: Sequence[Server], quota: int) -> str:
+    """Return in words what the agents need to make room."""
+    try:
+        for server in servers:
+            if server.ident == record.ident:
+                check_disk(record, server, quota)
+    except StoreError as error:
+        return str(error)
+    if late := behind(servers):
+        return f"the agents wait until member {late[0].label} has caught up; see `journalctl -u etcd` there"
+    if due := to_defragment(servers, quota):
+        return (
+            f"the agent of member {due.label} must shrink its file next; if this lasts, start pathfleet-agent there,"
+            " and see `journalctl -u pathfleet-agent`"
+        )
+    return "the agents of the members make room while they can spare a member; see `journalctl -u pathfleet-agent`"
 
 
 def _server(server: Server, voters: Sequence[Server]) -> Step:

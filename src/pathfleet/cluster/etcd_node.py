@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import shutil
 import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -36,6 +37,14 @@ class Record(Struct, frozen=True):
     def is_client(self) -> bool:
         """Whether the node has no etcd of its own."""
         return self.ident == CLIENT
+
+    def free_bytes(self) -> int:
+        """Return the free space for the data of this member. Raises StoreError."""
+        with file_errors():
+            try:
+                return shutil.disk_usage(self.data).free
+            except PermissionError:  # only etcd's user can enter /var/lib/etcd
+                return shutil.disk_usage(Path(self.data).parent).free
 
 
 class Machine(Struct, frozen=True):
@@ -143,4 +152,5 @@ def file_errors() -> Iterator[None]:
     except OSError as error:
         if error.filename is None:
             raise
-        raise StoreError(f"{error.filename}: {error.strerror}; run as root") from error
+        remedy = "; run as root" if isinstance(error, PermissionError) else ""
+        raise StoreError(f"{error.filename}: {error.strerror}{remedy}") from error

@@ -1,7 +1,7 @@
 """Watch the members of etcd, and keep room in an etcd that `pathfleet cluster` set up.
 
-A full etcd grants no lock. So its own election decides: only the node of the leader defragments and ends the alarm.
-If that node does not, because its agent is stopped or older, another member takes the lead.
+Each node defragments only its own member, because no other node can see the free space of its disk. A full etcd grants
+no lock. So all nodes derive the same order from the state of the members, and each waits for its turn.
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ _KEPT_SECONDS = 10.0
 _WITH_ROOM = 6
 #: A restart takes less, and so does the first start of a member that was added with a vote.
 _RESTART_SECONDS, _JOIN_SECONDS = 45.0, 900.0
-#: The time after which the first other member takes the lead. Each further one waits that much longer.
-_TAKE_OVER_SECONDS = 30.0
+#: The time that another node gets for its turn during the alarm.
+_TURN_SECONDS = 30.0
 #: The pause after a defragmentation that failed, for example on a full disk.
 _FAILED_SECONDS = 300.0
 
@@ -49,6 +49,12 @@ def own_record(address: Address) -> Record | None:
     return None
 
 
+def check_disk(record: Record, server: Server, quota: int) -> None:
+    """Raise StoreError unless the disk of this node is known to have room for a defragmentation of its member."""
+    if needed := upkeep.needed_mib(server, quota, record.free_bytes()):
+        raise StoreError(f"member {server.label} needs {needed} MiB of free space at {record.data}; make room there")
+
+
 class Upkeep:
     """The part of this node. It looks if it is a member of etcd, or while it `is_on_duty`."""
 
@@ -59,9 +65,10 @@ class Upkeep:
         self._values = NodeValues(store)
         self._record: Record | None = None
         self._stays_down = False
-        #: Since when each member has not worked, and the leader's node has left work undone.
+        #: Since when each member has not worked.
         self._since: dict[str, float] = {}
-        self._undone_since = math.inf
+        #: The member whose turn it is during the alarm, None for the end of the alarm, and since when.
+        self._turn: tuple[str | None, float] | None = None
         self._failed_at = -math.inf
         self._revisions = deque[tuple[float, int]](maxlen=64)
         self._compacted = 0
@@ -105,8 +112,9 @@ class Upkeep:
             return _CALM_SECONDS
         quota = admin.quota or upkeep.DEFAULT_QUOTA
         try:
-            await self._make_room(admin, servers, quota, self._record.ident)
-            self._values.recovered("upkeep")
+            await self._make_room(admin, servers, quota, self._record)
+            if time.monotonic() - self._failed_at > _FAILED_SECONDS:
+                self._values.recovered("upkeep")
         except StoreError as error:
             self._values.troubled("upkeep", error)
         return _CALM_SECONDS if upkeep.is_calm(servers, quota) else _BUSY_SECONDS
@@ -128,9 +136,17 @@ class Upkeep:
             is_own=self._record is not None,
             percent=upkeep.nearly_full(servers, quota),
             stays_down=self._stays_down,
+            needed_mib=await self._needed_mib(servers, quota or upkeep.DEFAULT_QUOTA),
         )
         if not upkeep.alarms(servers):  # etcd takes no values then, which is a problem of its own
             await self._publish(etcd.content(found))
+
+    async def _needed_mib(self, servers: Sequence[Server], quota: int) -> int:
+        for server in servers:
+            if self._record and server.ident == self._record.ident:
+                with suppress(StoreError):  # `_defragment` logs it
+                    return upkeep.needed_mib(server, quota, await asyncio.to_thread(self._record.free_bytes))
+        return 0
 
     async def _publish(self, content: Content | None) -> None:
         if content or self._has_told:
@@ -139,47 +155,52 @@ class Upkeep:
                 self._values.check((await self._store.values_of([node], etcd.KEY))[node])
                 self._has_told = not await self._values.write(etcd.KEY, content) or content is not None
 
-    async def _make_room(self, admin: Admin, servers: Sequence[Server], quota: int, ident: str) -> None:
+    async def _make_room(self, admin: Admin, servers: Sequence[Server], quota: int, record: Record) -> None:
         leader, alarms = next((each for each in servers if each.leads), None), upkeep.alarms(servers)
         if upkeep.CORRUPT in alarms:
             return
-        is_leader, now = leader is not None and leader.ident == ident, time.monotonic()
+        is_leader, now = leader is not None and leader.ident == record.ident, time.monotonic()
         latest = max((each.revision for each in servers), default=0)  # a busy leader may not answer
         self._revisions.append((now, latest))
         if not alarms:
             self._done.clear()
+            self._turn = None
             if upkeep.needs_compaction(servers, quota, is_leader=is_leader):
                 kept = _KEPT_SECONDS * (_WITH_ROOM if upkeep.has_room(servers, quota) else 1)
                 old = (revision for then, revision in self._revisions if now - then >= kept)
                 await self._compact(admin, max(old, default=0))
-        elif is_leader:
-            await self._compact(admin, latest, waits=True)
-        server = upkeep.to_defragment(servers, quota, self._done) if now - self._failed_at > _FAILED_SECONDS else None
-        if leader is None or (server is None and not upkeep.can_disarm(servers, quota)):
-            self._undone_since = math.inf
-        elif not is_leader:
-            await self._take_over(admin, servers, leader, ident)
-        elif server is None:
+        if leader is None or record.is_client:
+            return
+        due = upkeep.to_defragment(servers, quota, self._done)
+        is_late = bool(alarms) and self._waited_for(due.ident if due else None) > _TURN_SECONDS
+        if (is_late or (is_leader and due is None)) and upkeep.can_disarm(servers, quota):
             await admin.disarm()
             log.warning("etcd-alarm-ended alarm=%s size=%s", upkeep.NOSPACE, leader.size)
-        else:
-            await self._defragment(admin, server, quota)
+        elif due and due.ident == record.ident and now - self._failed_at > _FAILED_SECONDS:
+            # The copy would keep the old values that this member has not dropped yet. Revision 1 drops no others.
+            await admin.compact(latest if alarms else 1, waits=True, only=due.endpoint)
+            await self._defragment(admin, record, quota)
+        elif due and due.ident != record.ident and is_late:  # its file may have stayed large
+            self._done.add(due.ident)
 
-    async def _compact(self, admin: Admin, revision: int, *, waits: bool = False) -> None:
+    def _waited_for(self, ident: str | None) -> float:
+        """Note whose turn it is, and return for how many seconds it has been."""
+        if self._turn is None or self._turn[0] != ident:
+            self._turn = ident, time.monotonic()
+        return time.monotonic() - self._turn[1]
+
+    async def _compact(self, admin: Admin, revision: int) -> None:
         if revision > self._compacted:
             log.debug("etcd-compacts revision=%s", revision)
-            await admin.compact(revision, waits=waits)
+            await admin.compact(revision)
             self._compacted = revision
 
-    async def _defragment(self, admin: Admin, server: Server, quota: int) -> None:
-        """Defragment a member if that is still right, because the compaction may have taken a while."""
-        servers = await admin.servers()
-        leader, due = (
-            next((each for each in servers if each.leads), None),
-            upkeep.to_defragment(servers, quota, self._done),
-        )
-        if not (self._record and leader and due) or (leader.ident, due.ident) != (self._record.ident, server.ident):
+    async def _defragment(self, admin: Admin, record: Record, quota: int) -> None:
+        """Defragment this node's member if that is still right, because the compaction may have taken a while."""
+        due = upkeep.to_defragment(await admin.servers(), quota, self._done)
+        if due is None or due.ident != record.ident:
             return
+        await asyncio.to_thread(check_disk, record, due, quota)
         log.info("etcd-defragments member=%s size=%s used=%s", due.label, due.size, due.used)
         try:
             await admin.defragment(due)
@@ -187,11 +208,3 @@ class Upkeep:
             self._failed_at = time.monotonic()
             raise
         self._done.add(due.ident)
-
-    async def _take_over(self, admin: Admin, servers: Sequence[Server], leader: Server, ident: str) -> None:
-        others = sorted(each.ident for each in servers if each.votes and each.state == "up" and not each.leads)
-        self._undone_since = min(self._undone_since, time.monotonic())
-        if ident in others and time.monotonic() - self._undone_since > _TAKE_OVER_SECONDS * (1 + others.index(ident)):
-            log.warning("etcd-takes-the-lead from=%s reason=its-node-makes-no-room", leader.label)
-            self._undone_since = math.inf
-            await admin.hand_over(leader, ident)

@@ -6,6 +6,7 @@ shrinks the file, and the member answers no request meanwhile. A file that reach
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Sequence
 from typing import Final, Literal
 
@@ -25,8 +26,9 @@ NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
 DEFAULT_QUOTA: Final = 2 << 30
 #: The commands for an etcd that pathfleet does not change.
 MAKE_ROOM: Final = (
-    "run `etcdctl compact REVISION` with the revision of `etcdctl endpoint status -w fields`, `etcdctl defrag` on one "
-    "member at a time, and `etcdctl alarm disarm` if `etcdctl alarm list` shows only NOSPACE"
+    "run `etcdctl compact --physical REVISION` with ETCDCTL_COMMAND_TIMEOUT=10m and the revision of `etcdctl endpoint "
+    "status -w fields`, `etcdctl defrag` on one member at a time if its disk has room for a copy, and `etcdctl alarm "
+    "disarm` if `etcdctl alarm list` shows only NOSPACE"
 )
 REPAIR: Final = "find the member with other data by `etcdctl alarm list`, replace it, then run `etcdctl alarm disarm`"
 
@@ -34,6 +36,10 @@ REPAIR: Final = "find the member with other data by `etcdctl alarm list`, replac
 #: are worth it then and during an alarm, and the file below which the alarm would not return at once.
 _COMPACT, _LARGE, _WORTH, _WORTH_IN_ALARM, _ROOM = 1 / 16, 1 / 2, 1 / 4, 1 / 20, 0.95
 _NEARLY_FULL_PERCENT: Final = 80
+#: A member that lacks more revisions is behind. From 5,000 entries of the log, it can need a snapshot.
+_BEHIND: Final = 1000
+#: etcd allocates its log in files of this size.
+_LOG_MIB: Final = 64
 
 
 class Server(Struct, frozen=True):
@@ -103,18 +109,35 @@ def has_room(servers: Sequence[Server], quota: int) -> bool:
     return all(each.used < quota * _COMPACT * 3 for each in servers)
 
 
+def behind(servers: Sequence[Server]) -> list[Server]:
+    """Return the voting members that answer, but are still catching up."""
+    up = [server for server in servers if server.votes and server.state == "up"]
+    return [server for server in up if any(other.revision - server.revision > _BEHIND for other in up)]
+
+
+def needed_mib(server: Server, quota: int, free_bytes: int) -> int:
+    """Return the free MiB that a member needs to shrink its file. It is 0 if it has them, or if the file is small.
+
+    A defragmentation copies the data to pages that are 90% full, while the log grows. A full disk can crash it.
+    """
+    needed = (math.ceil(server.used / 0.9 / (_LOG_MIB << 20)) + 1) * _LOG_MIB
+    return needed if server.size > quota * _LARGE and free_bytes < needed << 20 else 0
+
+
 def to_defragment(servers: Sequence[Server], quota: int, done: Collection[str] = ()) -> Server | None:
     """Return the member to defragment now, the leader last. None if none needs it, or if the quorum needs it.
 
     A member that runs and does not answer may be in a defragmentation. One or two members have none to spare, so they
     pause only during the alarm, when etcd takes no writes anyway. Without writes, free pages can count as used, so
-    each large file is due once. `done` has the members that had that turn.
+    each large file is due once. `done` has the members that had that turn. All wait for a member that is behind:
+    before etcd 3.4.38 and 3.5.23, a defragmentation can damage the data of one that gets a snapshot.
     """
     voters, found = [each for each in servers if each.votes], alarms(servers)
     up = [each for each in voters if each.state == "up"]
     is_full = NOSPACE in found
     can_pause = len(up) - 1 > len(voters) // 2 or (is_full and len(up) == len(voters))
-    if CORRUPT in found or not can_pause or any(each.state in ("connected", "unknown") for each in voters):
+    is_unsure = any(each.state in ("connected", "unknown") for each in voters)
+    if CORRUPT in found or not can_pause or is_unsure or behind(servers):
         return None
     least = quota * (_WORTH_IN_ALARM if is_full else _WORTH)
     large = (each for each in up if each.size > quota * _LARGE)

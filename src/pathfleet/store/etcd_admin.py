@@ -109,17 +109,21 @@ class Admin:
             for of, ident in found
         )
 
-    async def compact(self, revision: int, *, waits: bool = False) -> None:
-        """Drop the values that were replaced before a revision. With `waits`, until one member has freed the pages."""
+    async def compact(self, revision: int, *, waits: bool = False, only: str | None = None) -> None:
+        """Drop the values that were replaced before a revision.
+
+        With `waits`, return when one member, or that at the endpoint `only`, has applied its log and finished all
+        compactions. etcd waits for that even if the revision was compacted before.
+        """
         body = {"revision": str(revision), "physical": waits}
         try:
-            await self._gateway.ask("kv/compaction", body, Nothing, until=_until() if waits else None)
+            await self._gateway.ask("kv/compaction", body, Nothing, until=_until() if waits else None, only=only)
         except EtcdRefused as error:
             if error.grpc_code != OUT_OF_RANGE:
                 raise
 
     async def defragment(self, server: Server) -> None:
-        """Shrink the file of a member."""
+        """Shrink the file of a member. Its disk must have room for a copy."""
         await self._gateway.ask("maintenance/defragment", {}, Nothing, until=_until(), only=server.endpoint)
 
     async def disarm(self) -> None:

@@ -22,7 +22,8 @@ class Troubles(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """`members` has the state of each of the `voters` that has been `down`, `cut-off` or `unknown` for a while.
 
     `is_own`: `pathfleet cluster` set up this etcd. `percent`: the part of the quota that the largest file has, if that
-    is much. `stays_down`: systemd would not start the etcd of this node again.
+    is much. `stays_down`: systemd would not start the etcd of this node again. `needed_mib`: the free space that the
+    disk of this node must have for a defragmentation, if it has less.
     """
 
     members: dict[str, str] = {}
@@ -31,6 +32,7 @@ class Troubles(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     percent: Count = 0
     stays_down: bool = False
     time: Time = 0
+    needed_mib: Count = 0
 
 
 _decoder = msgspec.json.Decoder(Troubles)
@@ -38,7 +40,7 @@ _decoder = msgspec.json.Decoder(Troubles)
 
 def content(found: Troubles) -> Content | None:
     """Return the content of the value, None if there is nothing to tell."""
-    is_fine = not (found.members or found.percent or found.stays_down)
+    is_fine = not (found.members or found.percent or found.stays_down or found.needed_mib)
     return None if is_fine else {**msgspec.to_builtins(found), "version": 1}
 
 

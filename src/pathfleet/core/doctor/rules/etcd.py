@@ -71,8 +71,8 @@ def etcd_member_unknown(examined: Examined) -> Iterator[Match]:
     "etcd-nearly-full",
     "warning",
     "The file of etcd is close to its quota. At the quota, etcd rejects all writes, so no node can report.",
-    "The agents of the members make room while they can spare a member. Start etcd and pathfleet-agent on all "
-    "members. `journalctl -u pathfleet-agent` there has their errors.",
+    "The agent of each member shrinks its file while etcd can spare that member. Start etcd and pathfleet-agent on "
+    "all members. `journalctl -u pathfleet-agent` there has their errors.",
     title="etcd is nearly full",
     action="make room",
 )
@@ -82,6 +82,20 @@ def etcd_nearly_full(examined: Examined) -> Iterator[Match]:
     ):
         remedy = None if found.is_own else f"pathfleet does not change this etcd. To make room, {MAKE_ROOM}."
         yield Match("cluster", "cluster", f"its file has at least {found.percent}% of the quota", remedy=remedy)
+
+
+@rule(
+    "etcd-disk-low",
+    "warning",
+    "The disk of a member has no room for a copy of etcd's data, so its file cannot shrink and etcd can become full.",
+    "On NODE, free space in the file system of /var/lib/etcd, or enlarge it. The agent then continues.",
+    title="etcd on {nodes} lacks disk space",
+    action="free space there",
+)
+def etcd_disk_low(examined: Examined) -> Iterator[Match]:
+    for node, found in _told(examined):
+        if found.needed_mib:
+            yield on_node(node, f"a defragmentation needs {found.needed_mib} MiB of free space")
 
 
 @rule(
