@@ -11,9 +11,11 @@ import yaml
 
 from pathfleet.cli import cluster
 from pathfleet.cli.cluster import write_settings
+from pathfleet.cluster import etcd_join
 from pathfleet.errors import SettingsError
 from pathfleet.settings import load
 from pathfleet.store import Store, open_store
+from pathfleet.store.etcd_messages import Nothing
 from tests.cli.commands import Ran, run_beside
 from tests.cluster.etcd_nodes import Node
 
@@ -135,6 +137,34 @@ async def test_a_new_cluster_has_the_configuration_of_its_first_node(shells: lis
     async with a.store() as store:
         found = {name: await store.read(name) for name in files}
     assert {name: file and file.content for name, file in found.items()} == files
+
+
+@needs_etcd
+@pytest.mark.parametrize("command", ["init", "settings"])
+async def test_an_interrupted_init_keeps_the_own_store_until_it_is_copied(shells: list[Shell], command: str) -> None:
+    a = shells[0]
+    again = (command, a.node.address) if command == "init" else (command,)
+    await a.configure(**{"storage.cfg": b"lvm: vms\n"})
+    record = await etcd_join.init(a.node.machine, "a", a.node.address, print)
+    for action, code in (("ACTIVATE", 69), ("DEACTIVATE", 0)):
+        assert a.settings.read_text() == a.lines
+        alarm = {"action": action, "memberID": record.ident, "alarm": "NOSPACE"}
+        await a.node.machine.cluster(record)._ask("maintenance/alarm", alarm, Nothing)
+        ran = await a.run(*again)
+        assert (ran.code, "copied from this node: storages" in ran.err) == (code, code == 0), ran.err
+    async with a.store() as store:
+        assert (await store.read("storage.cfg")).content == b"lvm: vms\n"
+    assert "already a member" in (await a.run("init", a.node.address)).err
+
+
+@needs_etcd
+async def test_a_join_that_was_interrupted_before_the_settings_can_run_again(shells: list[Shell]) -> None:
+    a, b = shells
+    await a.run("init", a.node.address)
+    token = await etcd_join.token(a.node.machine, "b", b.node.address, print, client=True)
+    await etcd_join.join(b.node.machine, "b", token, print)
+    assert (await b.run("join", token.text())).code == 0
+    assert load(b.settings, {}).store.startswith("etcd:")
 
 
 @needs_etcd

@@ -113,7 +113,8 @@ async def test_init_can_be_tried_again_after_a_failure(nodes: list[Node]) -> Non
     await _init(a)
     assert a.machine.authority.certificate.read_bytes() == authority
     assert (await etcd_join.members(a.machine))[0].healthy
-    await etcd_leave.leave(a.machine, say, force=True)
+    await etcd_leave.leave(a.machine, (said := []).append, force=True)
+    assert said == ["a is the last member, so the cluster ends"]
     assert a.environment.read_text() == "## comments only\n"
 
 
@@ -135,7 +136,10 @@ async def test_join_can_be_tried_again_after_etcd_had_joined(nodes: list[Node]) 
     token = await _token(a, b)
     await etcd_join.join(b.machine, "b", token, say)
     (b.machine.directory / "node.json").unlink()
-    await etcd_join.join(b.machine, "b", token, say)
+    with pytest.raises(StoreError, match="may need its vote"):
+        await _init(b)
+    await etcd_join.join(b.machine, "b", msgspec.structs.replace(token, expires=1), say)
+    assert "systemctl disable --now etcd" not in b.asked
     assert len(await etcd_join.members(b.machine)) == 2
 
 
@@ -152,6 +156,27 @@ async def test_join_after_a_failed_init_removes_its_authority(nodes: list[Node])
     shutil.copy(a.machine.authority.key, b.machine.authority.key)
     await _let_in(b, c)
     assert len(await etcd_join.members(c.machine)) == 3
+
+
+async def test_a_repeated_request_adds_the_same_learner(nodes: list[Node]) -> None:
+    a, b, _ = nodes
+    await _init(a)
+    cluster, peer = a.machine.cluster(a.machine.member()), f"https://{b.address}:2380"
+    assert (await cluster.add(peer)).ident == (await cluster.add(peer)).ident
+
+
+async def test_a_client_whose_promotion_was_interrupted_leaves_as_a_member_even_of_a_full_etcd(nodes) -> None:
+    a, b, _ = nodes
+    await _init(a)
+    token = await etcd_join.token(a.machine, "b", b.address, say, client=True)
+    client = await etcd_join.join(b.machine, "b", token, say)
+    member = await etcd_join.promote(b.machine, say)
+    b.machine.remember(client)
+    alarm = {"action": "ACTIVATE", "memberID": member.ident, "alarm": "NOSPACE"}
+    await a.machine.cluster(a.machine.member())._ask("maintenance/alarm", alarm, Nothing)
+    await etcd_leave.leave(b.machine, say)
+    assert not b.runs
+    assert [found.name for found in await etcd_join.members(a.machine)] == ["a"]
 
 
 async def test_a_member_cannot_join_again(nodes: list[Node]) -> None:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from pathfleet import saved
 from pathfleet.cli import confirm, local, render
-from pathfleet.cluster import config_record, etcd_join, etcd_leave, first_store
+from pathfleet.cluster import config_record, etcd_join, etcd_leave, first_store, store_files
 from pathfleet.cluster.etcd_join import MemberStatus
 from pathfleet.cluster.etcd_node import Machine, Record, file_errors
 from pathfleet.cluster.join_token import CLIENT, Token
@@ -59,7 +59,10 @@ def init_(ctx: click.Context, address: str, *, prints: bool) -> None:
     services.
     """
     node = local.settings(ctx).node
-    asyncio.run(_configure(ctx, etcd_join.init(MACHINE, node, address, _progress), prints=prints, copies=True))
+    begun = _unfinished(ctx)
+    resumes = begun and (begun.node, begun.address) == (node, address) and _is_first(begun)
+    created = etcd_join.refresh(MACHINE) if resumes else etcd_join.init(MACHINE, node, address, _progress)
+    asyncio.run(_configure(ctx, created, prints=prints))
 
 
 @cluster.command("token")
@@ -100,7 +103,21 @@ def join_(ctx: click.Context, token: str, *, prints: bool) -> None:
     if token == "-" and sys.stdin.isatty():  # noqa: S105 - a dash
         _progress("paste the token and press Enter:")
     given = Token.parse(saved.read_line() if token == "-" else token)  # noqa: S105 - a dash
-    asyncio.run(_configure(ctx, etcd_join.join(MACHINE, node, given, _progress), prints=prints))
+    with file_errors():
+        resumes = _unfinished(ctx) and MACHINE.files().certificate.read_text() == given.certificate
+    joined = etcd_join.refresh(MACHINE) if resumes else etcd_join.join(MACHINE, node, given, _progress)
+    asyncio.run(_configure(ctx, joined, prints=prints))
+
+
+def _unfinished(ctx: click.Context) -> Record | None:
+    """Return the record of this node if it is in a cluster that its settings do not use yet."""
+    return None if local.settings(ctx).store_url.startswith("etcd:") else MACHINE.record()
+
+
+def _is_first(record: Record) -> bool:
+    """Return whether this node created the cluster, and is still its only member."""
+    with file_errors():
+        return record.data == str(MACHINE.first_data) and len(record.endpoints) == 1
 
 
 @cluster.command("promote")
@@ -218,14 +235,14 @@ def _progress(text: str) -> None:
     render.say(f"cluster: {text}", err=True)
 
 
-async def _configure(ctx: click.Context, joined: Awaitable[Record], *, prints: bool, copies: bool = False) -> None:
+async def _configure(ctx: click.Context, joined: Awaitable[Record], *, prints: bool) -> None:
     """Write the settings of a new member and restart the services, or print the settings."""
     record = await joined
     changes = {"store": MACHINE.store_url(record.endpoints)}
     current = local.settings(ctx)
     own = _own_store(current)
     if own:
-        await _leave_own_store(current, changes["store"] if copies else None)
+        await _leave_own_store(current, changes["store"] if _is_first(record) else None)
     if current.api_listen is None:
         changes["api-listen"] = str(Endpoint(record.address, API_PORT))
     elif current.api_public is None:
@@ -274,16 +291,29 @@ async def _leave_own_store(current: Settings, new: str | None) -> None:
     """Copy what an admin set in this node's own store to a new one, or say that it no longer applies."""
     try:
         async with open_store(current.store_url) as own:
-            subjects = ", ".join(await first_store.subjects(own))
-            if new:
-                async with local.patient_store(replace(current, store=new)) as fresh:
-                    await first_store.copy(own, fresh)
-        if subjects and new:
-            _progress(f"copied from this node: {subjects}")
-        elif subjects:
-            _progress(f"replaced by those of the cluster: {subjects}")
+            subjects = await first_store.subjects(own)
     except StoreError as error:  # the node is already a member, so the command continues
-        _progress(f"cannot read or copy this node's own configuration: {error}")
+        _progress(f"cannot read this node's own configuration: {error}")
+        return
+    copied = await _copy(current, new) if new else set()
+    for text, is_copied in (("copied from this node", True), ("replaced by those of the cluster", False)):
+        if named := [subject for subject in subjects if (subject in copied) == is_copied]:
+            _progress(f"{text}: {', '.join(named)}")
+
+
+async def _copy(current: Settings, new: str) -> set[str]:
+    """Copy this node's own store to a new one, and return the subjects that are the same in both."""
+    try:
+        async with open_store(current.store_url) as own, local.patient_store(replace(current, store=new)) as fresh:
+            await first_store.copy(own, fresh)
+            ours, theirs = await store_files.read(own), await store_files.read(fresh)
+    except StoreError as error:
+        raise StoreError(
+            f"cannot copy this node's configuration to etcd: {error}; the node still uses its own store, so run the"
+            " command again"
+        ) from error
+    same = {name for name in ours.keys() & theirs.keys() if ours[name].content == theirs[name].content}
+    return {subject for name, subject in store_files.SUBJECTS.items() if name in same}
 
 
 def write_settings(file: Path, changes: dict[str, str]) -> None:

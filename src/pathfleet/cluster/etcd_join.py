@@ -70,12 +70,18 @@ async def init(machine: Machine, node: str, address: str, progress: Progress) ->
     """Create a cluster with this node as its only member. Raises StoreError, SettingsError."""
     address = _check_machine(machine, node, address)
     with file_errors():
+        if (joined := machine.service.joined_data()) and joined.exists():
+            raise StoreError(
+                "this node has begun to join a cluster, which may need its vote; run `pathfleet cluster join` again,"
+                f" or remove the node there with `pathfleet cluster leave {shlex.quote(node)} --force` and move"
+                f" {joined} away"
+            )
         machine.prepare()
         progress(f"certificates: {machine.directory}")
         await machine.authority.make()
         pair = await machine.authority.sign(node, address)
         machine.install(machine.authority.certificate.read_text("ascii"), pair)
-        data = machine.service.data_root / f"pathfleet-{machine.authority.identity}"
+        data = machine.first_data
         await machine.service.stop()
         if aside := set_aside(data):
             progress(f"moved the data of an earlier attempt to {aside}")
@@ -137,7 +143,8 @@ async def join(machine: Machine, node: str, given: Token, progress: Progress) ->
         raise SettingsError(f"the token is for node {given.node!r}, but this is {node!r}; create another token")
     _check_machine(machine, node, given.address, needs_etcd=given.ident != CLIENT)
     again = f"`pathfleet cluster token {shlex.quote(node)} {shlex.quote(given.address)}`"
-    if given.expires < time.time():
+    # a member that has started may have its vote, and cannot get another token
+    if given.expires < time.time() and (given.ident == CLIENT or not _data(machine, given.ident).exists()):
         raise SettingsError(f"the token has expired; check the clock, or create a new token: {again}")
     with file_errors():
         machine.prepare()
@@ -201,7 +208,6 @@ def _data(machine: Machine, ident: str) -> Path:
 
 async def _enter(machine: Machine, record: Record, members: tuple[Member, ...], progress: Progress) -> Record:
     """Start etcd as one of `members`, wait for its vote, and write the record."""
-    await machine.service.stop()
     names = {member.ident: member.name for member in members} | {record.ident: record.node}
     cluster = ",".join(f"{names[member.ident]}={peer}" for member in members for peer in member.peers)
     await _start(
@@ -253,8 +259,8 @@ def _check_machine(machine: Machine, node: str, address: str, *, needs_etcd: boo
             machine.service.check()
     if is_new and (record := machine.record()):
         raise StoreError(
-            f"this node is already a member ({record.node} at {record.address}); see `pathfleet cluster members`, or"
-            " remove it with `pathfleet cluster leave`"
+            f"this node is already a member ({record.node} at {record.address}); `pathfleet cluster settings`"
+            " completes its setup, and `pathfleet cluster leave` removes it"
         )
     with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as probe:
         try:

@@ -21,28 +21,27 @@ async def leave(machine: Machine, progress: Progress, *, force: bool = False) ->
 
     Raises StoreError if the other members would lose quorum. `force` skips that check.
     """
-    record = machine.member()
+    record = _membership(machine)
     with file_errors():
         if record.is_client:
             return [*filter(None, [set_aside(machine.directory)])]
         try:
-            record = await _removed(machine, record, force=force)
-            progress(f"removed {record.node} from the cluster")
+            record = await _removed(machine, record, progress, force=force)
         except StoreUnavailable as error:
             if not force:
                 raise _unconnected(error) from error
-            progress(f"no connection ({error}); run on another member: pathfleet cluster leave {record.node}")
+            progress(f"not removed ({error}); run on another member: pathfleet cluster leave {record.node}")
         await machine.service.stop()
         kept = [set_aside(Path(record.data))]
         machine.service.unconfigure()
-        kept.append(set_aside(machine.directory))
         await machine.service.reload()
+        kept.append(set_aside(machine.directory))  # last, because another run needs the record
     return [path for path in kept if path is not None]
 
 
 async def demote(machine: Machine, progress: Progress) -> Record:
     """Make this member a client. Raises StoreError if the other members would have no quorum."""
-    record = machine.member()
+    record = _membership(machine)
     with file_errors():
         members = await machine.cluster(record).members()
         if record.is_client:
@@ -50,12 +49,12 @@ async def demote(machine: Machine, progress: Progress) -> Record:
             return machine.remember(record, members)
         rest = [member for member in members if member.ident != record.ident and not member.learner]
         conditions = await machine.cluster(record).conditions(members)
-        if 2 * sum(conditions[member.ident].healthy is True for member in rest) <= len(rest):
+        if 2 * sum(conditions[member.ident].takes_part for member in rest) <= len(rest):
             raise StoreError(
                 f"without {record.node} the cluster has no quorum; repair the other members first, or run `pathfleet"
                 " cluster promote` on another node"
             )
-        record = await _removed(machine, record, force=True)
+        record = await _removed(machine, record, progress, force=True)
         await machine.service.stop()
         if kept := set_aside(Path(record.data)):
             progress(f"kept: {kept}")
@@ -69,7 +68,7 @@ async def leaving(machine: Machine, name: str | None, *, force: bool = False) ->
     """Return the node that `expel` would remove, or `leave` without a `name`, after their checks."""
     if name is not None:
         return (await _expelled(machine, name, force=force)).label
-    record = machine.member()
+    record = _membership(machine)
     if not (force or record.is_client):
         cluster = machine.cluster(record)
         try:
@@ -79,6 +78,15 @@ async def leaving(machine: Machine, name: str | None, *, force: bool = False) ->
         for mine in (member for member in members if member.ident == record.ident):
             _check_rest(members, await cluster.conditions(members), mine, force=False)
     return record.node
+
+
+def _membership(machine: Machine) -> Record:
+    """Return this node's record. After an interrupted `promote`, it is that of a member, whose etcd may vote."""
+    record = machine.member()
+    with file_errors():
+        if record.is_client and (data := machine.service.joined_data()):
+            return replace(record, ident=str(int(data.name.rpartition("-")[2], 16)), data=str(data))
+    return record
 
 
 def _unconnected(error: StoreUnavailable) -> StoreError:
@@ -113,13 +121,13 @@ async def _expelled(machine: Machine, name: str, *, force: bool) -> Member:
     if found.ident == record.ident:
         raise StoreError(f"{name} is this node; run `pathfleet cluster leave` without a name")
     conditions = await cluster.conditions(members)
-    if conditions[found.ident].healthy and not force:
+    if conditions[found.ident].takes_part and not force:
         raise StoreError(f"{name} is running; run `pathfleet cluster leave` there, or use --force")
     _check_rest(members, conditions, found, force=force)
     return found
 
 
-async def _removed(machine: Machine, record: Record, *, force: bool) -> Record:
+async def _removed(machine: Machine, record: Record, progress: Progress, *, force: bool) -> Record:
     """Remove this node from the cluster, if it is still a member, and return its updated record."""
     cluster = machine.cluster(record)
     members = await cluster.members()
@@ -129,8 +137,13 @@ async def _removed(machine: Machine, record: Record, *, force: bool) -> Record:
         _check_rest(members, await cluster.conditions(members), mine, force=force)
         # This node's own etcd stops when it is removed, possibly before it responds.
         others = tuple(name for name in record.endpoints if name != endpoint(record.address))
-        if others:
+        if any(member is not mine and not member.learner for member in members) and others:
             await Cluster(at(machine.address, others)).remove(mine.ident)
+            progress(f"removed {record.node} from the cluster")
+        else:
+            progress(f"{record.node} is the last member, so the cluster ends")
+    else:
+        progress(f"{record.node} was already removed from the cluster")
     return record
 
 
@@ -143,7 +156,7 @@ def _check_rest(
         return
     if not rest:
         raise StoreError(f"{leaving.label} is the last member; --force ends the cluster and keeps the data")
-    healthy = sum(conditions[member.ident].healthy is True for member in rest)
+    healthy = sum(conditions[member.ident].takes_part for member in rest)
     if healthy < len(rest) // 2 + 1:
         raise StoreError(
             f"without {leaving.label} the cluster has no quorum ({healthy} of the other {len(rest)} members are"

@@ -63,6 +63,11 @@ class Condition(Struct, frozen=True):
     #: Why it is not healthy.
     reason: str | None = None
 
+    @property
+    def takes_part(self) -> bool:
+        """Whether it works together with a quorum, even if etcd is full."""
+        return self.leader is not None
+
 
 class _Members(Struct):
     members: tuple[Member, ...] = ()
@@ -107,6 +112,10 @@ class Cluster:
         try:
             added = await self._ask("cluster/member/add", body, _Added, _CHANGE_SECONDS)
         except EtcdRefused as error:
+            # The request is repeated if its response is lost.
+            for member in await self.members():
+                if member.learner and not member.name and peer_url in member.peers:
+                    return member
             if _UNKNOWN not in str(error):
                 raise
             # etcd derives the id from the URL and the current second, and rejects the id of a removed member.
@@ -145,7 +154,7 @@ class Cluster:
             if not member.learner:  # learners reject reads
                 await alone._ask("kv/range", _READ, Nothing, _MEMBER_SECONDS)
             elif status.leader == "0":
-                reason = _NO_QUORUM
+                leader, reason = None, _NO_QUORUM
         except StoreUnavailable:  # a member notices only after an election that it has no leader
             leader, reason = None, reason if reason and status.leader != "0" else _NO_QUORUM
         return Condition(reason is None, leader, responds=True, reason=reason)

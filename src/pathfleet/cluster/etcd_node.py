@@ -67,6 +67,11 @@ class Machine(Struct, frozen=True):
         pair = self.directory / "node.crt", self.directory / "store.key"
         return Address((), tls=True, ca=self.authority.certificate, cert=pair[0], key=pair[1])
 
+    @property
+    def first_data(self) -> Path:
+        """The data directory of the member that creates the cluster."""
+        return self.service.data_root / f"pathfleet-{self.authority.identity}"
+
     def prepare(self) -> None:
         """Create the directory. Secret files in it have their own mode."""
         for directory in (self.directory.parent, self.directory):

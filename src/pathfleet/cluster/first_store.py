@@ -13,6 +13,8 @@ async def subjects(store: Store) -> tuple[str, ...]:
 
 
 async def copy(old: Store, new: Store) -> None:
-    """Copy all files to a new store. Raises StoreError."""
+    """Copy the files that a new store lacks, so that another run completes the copy. Raises StoreError."""
+    present = await store_files.read(new)
     for name, file in (await store_files.read(old)).items():
-        await new.swap(name, file.content, None)
+        if name not in present:
+            await new.swap(name, file.content, None)

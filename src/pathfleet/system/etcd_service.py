@@ -126,6 +126,12 @@ class EtcdService(Struct, frozen=True):
         write(self.environment, _HEAD + "".join(lines))
         self.keep_up()
 
+    def joined_data(self) -> Path | None:
+        """Return the data directory if pathfleet has configured this etcd to join an existing cluster."""
+        text = self.environment.read_text(errors="replace") if self._is_ours() else ""
+        found = re.search(r'^ETCD_DATA_DIR="(.*/pathfleet-[0-9a-f]+)"$', text, re.MULTILINE)
+        return Path(found[1]) if found and 'ETCD_INITIAL_CLUSTER_STATE="existing"' in text else None
+
     def stays_down(self) -> bool:
         """Return whether pathfleet set up this etcd, and systemd would not start it again after an error."""
         return os.access(self.environment, os.R_OK) and self._is_ours() and not os.path.lexists(self.drop_in)
