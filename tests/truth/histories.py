@@ -2,6 +2,7 @@
 
 Guests use the LUNs, and routes record the alerts. At the end a LUN leaves, and an admin follows the printed remedies.
 In a second chapter, two admins follow the procedures of the manual on a new cluster with the same SAN.
+In a third, admins remove disks and nodes, and are interrupted.
 
 `python -m tests.truth.histories 2000` runs the first 2,000, and `--seed N` shows one step by step.
 """
@@ -26,7 +27,7 @@ import msgspec
 
 from pathfleet.lab import san_file
 from pathfleet.lab.faults import PARTS, inflict
-from tests.truth import hardware, procedures, timelapse
+from tests.truth import hardware, procedures, removals, timelapse
 from tests.truth.guests import Guests
 from tests.truth.invariants import Outcome, Watcher
 from tests.truth.messages import Reader
@@ -34,7 +35,7 @@ from tests.truth.remedies import Desk
 from tests.truth.shapes import SHAPES, drawn, with_quirks
 from tests.truth.stepped import stepped
 
-CHAPTERS = ("faults", "admins")
+CHAPTERS = ("faults", "admins", "removals")
 _STEPS = 10
 #: Pauses between the readings after a step: at once, after the path checkers, and after all grace periods.
 _SETTLE = (1, 25, 35)
@@ -316,10 +317,13 @@ def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS):
     found = Outcome(log=[f"history {seed}, {shape}: {content}"])
 
     async def run(chapter, directory):
-        topology = san_file.expand(msgspec.convert(content, san_file.TopologyFile))
-        async with stepped(topology, directory, has_files=is_watched and chapter == "faults") as cluster:
+        san = removals.with_luns(content) if chapter == "removals" else content
+        topology = san_file.expand(msgspec.convert(san, san_file.TopologyFile))
+        async with stepped(topology, directory, has_files=is_watched and chapter != "admins") as cluster:
             if chapter == "admins":
                 await procedures.follow(cluster, directory, f"admins {seed}", found)
+            elif chapter == "removals":
+                await removals.Removals(cluster, directory, Random(f"removals {seed}"), found).run()
             else:
                 kind = partial(WatchedHistory, directory=directory) if is_watched else History
                 history = kind(cluster, random, has_quirks=has_quirks)
@@ -357,6 +361,7 @@ def main():
         for seed, found in zip(seeds, pool.map(run, seeds), strict=True):
             total.answers += found.answers
             total.procedures += found.procedures
+            total.removals += found.removals
             total.excuses += found.excuses
             rules.update(found.violations.keys())
             for rule, text in found.violations.items():
@@ -373,6 +378,8 @@ def main():
         print(f"remedies led to OK {total.procedures['ways out']} times")
     if total.procedures["tried"]:
         print("procedures:", ", ".join(f"{total.procedures[each]} {each}" for each in procedures.COUNTED))
+    if total.removals:
+        print("removals:", ", ".join(f"{total.removals[name]} {name}" for name in removals.COUNTED))
     for excuse, count in total.excuses.most_common():
         print(f"excused {count} times: {excuse}")
     return bool(rules)

@@ -25,12 +25,14 @@ class Outcome:
     """`violations`: the first of each rule. `answers`: those of `impact` while all nodes reported.
 
     `procedures`: how those of the admins went. `excuses`: how often their judge made each exception.
+    `removals`: how the commands that destroy something went.
     """
 
     violations: dict = field(default_factory=dict)
     answers: Counter = field(default_factory=Counter)
     procedures: Counter = field(default_factory=Counter)
     excuses: Counter = field(default_factory=Counter)
+    removals: Counter = field(default_factory=Counter)
     log: list = field(default_factory=list)
 
 

@@ -72,15 +72,6 @@ class Desk:
         assert (group, action) == ("routes", "test"), path
         return await self._reader.test(name)
 
-    def _follower(self, node):
-        settings = Settings(
-            node=node.name,
-            store=f"sqlite://{self._directory}/desk.db",
-            state_directory=str(self._directory / node.name),
-            multipathd_socket=node.multipathd_socket,
-        )
-        return executor.follower_of(settings, node.sysfs)
-
     @asynccontextmanager
     async def _shell(self):
         calls = {"do": self._do, "accept_luns": self._cluster.accept, "facts": self._facts}
@@ -90,7 +81,9 @@ class Desk:
                 patch.setattr(Peers, name, staticmethod(call))
             patch.setattr(Client, "post", staticmethod(self._post))
             async with Shell(self._cluster, self._directory).running() as shell, asyncio.TaskGroup() as tasks:
-                followers = [tasks.create_task(self._follower(node).serve()) for node in self._san.nodes.values()]
+                followers = [
+                    tasks.create_task(follower_of(node, self._directory).serve()) for node in self._san.nodes.values()
+                ]
                 yield shell
                 for task in followers:
                     task.cancel()
@@ -171,6 +164,17 @@ class Desk:
             has_disk = lun.wwid in kernel.maps or lun.wwid in kernel.nvme.readable()
             if self._guests.runs(host, lun) and not (has_disk and len(paths) == self._wired[host, lun]):
                 self._watcher.violated("harmful remedy", f"{lun.name} on {host} has {len(paths)} paths")
+
+
+def follower_of(node, directory):
+    """Return the part of a host's executor that applies the configuration. It needs a running `Shell`."""
+    settings = Settings(
+        node=node.name,
+        store=f"sqlite://{directory}/desk.db",
+        state_directory=str(directory / node.name),
+        multipathd_socket=node.multipathd_socket,
+    )
+    return executor.follower_of(settings, node.sysfs)
 
 
 def _commands(text):

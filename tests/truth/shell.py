@@ -56,7 +56,10 @@ class _Command:
 def _run(work):
     command = _command.get()
     command.asked.put(work)
-    return command.answered.get().result()
+    task = command.answered.get()
+    if task.cancelled():
+        raise KeyboardInterrupt
+    return task.result()
 
 
 class _Output(io.TextIOBase):
@@ -75,7 +78,7 @@ class Shell:
     def __init__(self, cluster, directory):
         self._cluster, self._loop = cluster, asyncio.get_running_loop()
         self._due, self._sooner, self._tick = [], asyncio.Event(), asyncio.Event()
-        self._waiting = 0
+        self._waiting, self._latest, self._interrupted = 0, None, None
         self._settings = directory / "desk.toml"
         places = ("state-directory", "api-socket", "executor-socket", "multipathd-socket", "sysfs")
         lines = [f'{name} = "{directory}/desk-{name}"' for name in places]
@@ -100,14 +103,23 @@ class Shell:
         sys.argv = ["pathfleet", "--config", str(self._settings), *map(str, arguments)]
         threading.Thread(target=contextvars.copy_context().run, args=(command.main,), daemon=True).start()
         while isinstance(asked := command.asked.get(), Coroutine):
-            task = asyncio.create_task(asked)
-            with suppress(PathfleetError):  # the command gets it; any other error is a defect
-                await task
+            task = self._latest = asyncio.create_task(asked)
+            try:
+                with suppress(PathfleetError):  # the command gets it; any other error is a defect
+                    await task
+            except asyncio.CancelledError:
+                if task is not self._interrupted:
+                    raise
             command.answered.put(task)
         _command.reset(token)
         if isinstance(asked, BaseException):
             raise asked
         return asked, command.output.getvalue()
+
+    def interrupt(self):
+        """Press Ctrl-C in the latest command."""
+        self._interrupted = self._latest
+        self._latest.cancel()
 
     async def _pause(self, seconds, result=None):
         command = _command.get()
