@@ -12,10 +12,11 @@ from typing import TypeVar
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, config_effects
+from pathfleet.cluster import config, config_effects, config_write, progress
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.nodes import Step, Stopped
 from pathfleet.cluster.proxmox_change import Timing, write
+from pathfleet.core import unfinished
 from pathfleet.core.config import configuration
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.tasks import Holders, MapUse, ReadSetup, Task
@@ -212,6 +213,27 @@ async def test_an_interrupted_change_is_undone(cluster: Cluster, word: str) -> N
         await work
     assert (cluster.file("multipath-overrides.conf"), cluster.file("multipath.cfg")) == (FORMER, plan.before.text)
     assert cluster.trials() == []
+
+
+@pytest.mark.parametrize("can_undo", [True, False])
+async def test_an_interrupted_change_is_unfinished_only_if_it_cannot_be_undone(
+    cluster: Cluster, can_undo: bool
+) -> None:
+    def interrupt() -> None:
+        work.cancel()
+        if not can_undo:
+            cluster.hosts = {}
+
+    plan, told = await planned(cluster), During("applied them", interrupt)
+    made = progress.Progress()
+    with progress.collected(made):
+        work = asyncio.create_task(config_write.write(cluster.store, cluster, plan, config_effects.Review(), told))
+    with pytest.raises(asyncio.CancelledError if can_undo else Stopped):
+        await work
+    assert made.has_changed != can_undo
+    assert [run.stopped for run in unfinished.salvage(cluster.file(unfinished.FILE).encode())] == [True] * (
+        not can_undo
+    )
 
 
 async def test_a_file_that_changed_meanwhile_is_not_overwritten(cluster: Cluster) -> None:

@@ -323,9 +323,12 @@ def test_a_killed_command_leaves_a_true_history_and_can_be_repeated_at_once(site
             assert entries, writes
         if entries and "not finished" not in str(entries) and "restore" not in line:
             assert effect(now) == effect(done), (writes, entries)
+        if line.startswith(("config", "store restore")) and effect(now) not in (effect(before), effect(done)):
+            assert unfinished.salvage(now.get(unfinished.FILE)), writes
         if effect(now) != effect(done):
             ran = site.types(line)
             assert (ran.code, effect(site.files())) == (0, effect(done)), (writes, ran)
+            assert not unfinished.salvage(site.files().get(unfinished.FILE)), writes
         assert site.types("store check").code == 0, writes
     assert writes > 1
 

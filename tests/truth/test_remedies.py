@@ -14,9 +14,11 @@ import click
 import pytest
 
 from pathfleet import cli, core
+from pathfleet.cli.client import Client
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.store import open_store, sqlite
+from tests.patience import until
 from tests.proxmox import demo as proxmox
 from tests.truth.admin import NVME, Admin, rehearse, site
 
@@ -114,6 +116,22 @@ async def _retirement_that_failed_halfway(admin):
     ):
         with admin.hurrying():
             await admin.types(f"storage retire {admin.wwid('spare')}", code=69)
+
+
+@case("work-unfinished", "storage grow")
+async def _agent_that_stopped_during_a_request(admin):
+    await admin.breaks("vm1", "resize", "20G", wait=1)
+    map_, client = admin.demo.san.node("pve1").kernel.maps[admin.wwid("vm1")], Client(admin.directory / "pve2.api")
+    async with (
+        open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store,
+        store.lock("storage-vm1"),
+    ):
+        path = "cluster", "multipath", "wwid", admin.wwid("vm1"), "grow"
+        request = asyncio.create_task(client.post(path, object, b"{}", deadline_seconds=30))
+        await until(lambda: map_.size == 20 << 30)
+        await admin.breaks("pve2", "agent", wait=20)
+        await asyncio.gather(request, return_exceptions=True)
+    await admin.repairs("pve2", "agent", wait=150)
 
 
 @case("store-file-damaged", "store repair", "store restore")

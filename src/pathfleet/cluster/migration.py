@@ -15,6 +15,7 @@ from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_effects import with_guests, with_users
 from pathfleet.cluster.config_plan import BadOverrides, Plan, for_proxmox, refuse_rejected
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
+from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
 from pathfleet.core.config.migration import Migration, migration
 from pathfleet.core.config.proxmox import out_of_reach
@@ -22,6 +23,7 @@ from pathfleet.core.config.renames import Rename
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.storage.proxmox_tasks import HandOver
 from pathfleet.core.storage.tasks import ReadSetup
+from pathfleet.core.unfinished import Work
 from pathfleet.errors import Refused
 from pathfleet.store import Store
 
@@ -82,6 +84,11 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
 
 async def migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> None:
     """Carry out a planned migration. It can run again after an error. Raises what `proxmox_change.write` does."""
+    async with tracked(store, Work("migrate")):
+        await _migrate(store, nodes, planned, tell)
+
+
+async def _migrate(store: Store, nodes: Nodes, planned: Planned, tell: Tell) -> None:
     before, after = planned.plan.before, planned.plan.after
     # The overrides first, because Proxmox VE removes the defaults from multipath.cfg when it writes that.
     for changed in (replace(before, overrides_content=after.overrides_content), after):

@@ -106,7 +106,7 @@ def _was_needless(task: object, answer: object) -> bool:
     return False
 
 
-def undone() -> None:
-    """Mark all effects so far as undone."""
-    for effect in current().effects:
+def undone(kept: int) -> None:
+    """Mark the effects as undone, except for the first `kept` ones."""
+    for effect in current().effects[kept:]:
         effect.state = "undone"

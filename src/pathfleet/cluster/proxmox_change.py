@@ -81,6 +81,7 @@ async def write(
     change = _Change(store, nodes, await proxmox.able_node(store), plan, tell, patience=timing.patience)
     is_watched = _for_multipathd(plan.before) != _for_multipathd(plan.after)
     watch = await _Watch.begun(store, nodes, plan, tell) if is_watched else None
+    earlier = len(progress.current().effects)
     try:
         if not no_canary:
             await finished(change.try_first(renames))
@@ -91,7 +92,7 @@ async def write(
     except BaseException:
         try:
             await change.undo()
-            progress.undone()
+            progress.undone(earlier)
         finally:
             with suppress(PathfleetError):  # the node ends the trial itself after some minutes
                 await change.end_trial()

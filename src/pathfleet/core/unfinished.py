@@ -51,6 +51,7 @@ _KINDS: Final = {
         {"NODES": "--nodes NODES", "CONTENT": "--content CONTENT", "SAFEREMOVE": "--saferemove"},
     ),
     "restore": _Kind("restoring the backup of TIME", "pathfleet store restore FILE"),
+    "migrate": _Kind("migrating the configuration", "pathfleet config migrate"),
     "configure": _Kind("changing the configuration to digest DIGEST"),
 }
 _OF_LATER_RELEASE: Final = _Kind("a command of a later release")
