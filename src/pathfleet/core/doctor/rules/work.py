@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
-from time import gmtime, strftime
+from datetime import UTC, datetime
 
 from pathfleet.core.doctor.findings import Examined, Match, is_plain, rule
 from pathfleet.core.unfinished import abandoned
@@ -24,7 +24,8 @@ def work_unfinished(examined: Examined) -> Iterator[Match]:
         work = run.work
         who = (f" {word} {name}" for word, name in (("of", run.author), ("on", run.node)) if name and is_plain(name))
         end = "stopped" if run.stopped else "was last seen running"
-        detail = f"the command{''.join(who)} {end} at {strftime('%Y-%m-%d %H:%M UTC', gmtime(run.time))}"
+        last_seen = datetime.fromtimestamp(min(run.time, examined.now), UTC)
+        detail = f"the command{''.join(who)} {end} at {last_seen:%F %H:%M} UTC"
         first = f"To continue, run `{work.command}`." if work.command else _UNKNOWN
         name = f"{work_unfinished.code}:{work.key}"
         last = f"If nothing is left to do, or you no longer want it, run `pathfleet accept {shlex.quote(name)}`."
