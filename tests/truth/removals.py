@@ -271,6 +271,8 @@ class Removals:
                 self._place(vm, None)
             inflict(self._san, fault, host)
             await self._after(f"{fault} {host}", self._random.choice((2, 30, 30, 400)))
+            if self._random.random() < 0.4:
+                await self._forget()
 
     async def _repair(self):
         if self._san.applied:
