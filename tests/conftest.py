@@ -56,6 +56,7 @@ _SLOW = (
     "truth/test_accept.py",
     "truth/test_remedies.py",
     "truth/test_unseen.py",
+    "truth/test_forget.py",
     "truth/test_one_lun.py",
     "cli/test_cluster.py",
     "cli/test_interruption.py",

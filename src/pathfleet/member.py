@@ -32,7 +32,7 @@ from pathfleet.cluster.access import Access, new_secret
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.etcd_upkeep import Upkeep
 from pathfleet.cluster.fabric_notes import keep_ids
-from pathfleet.cluster.forgotten import end_with_returns
+from pathfleet.cluster.forgotten import end_with_returns, follow_kept_users
 from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live, NoView
 from pathfleet.cluster.maintenance import end_expired
@@ -131,6 +131,7 @@ class Member:
             "acceptances": partial(end_with_problems, store, live),
             "alerts": alerts.run,
             "fabric-ids": partial(keep_ids, store, live),
+            "last-users": partial(follow_kept_users, store, live),
             "maintenance": partial(end_expired, store, live),
         }
         if store.is_proxmox:

@@ -1,11 +1,26 @@
 """One function finds the possible users of everything that a change destroys."""
 
+from contextlib import closing
+
+import pytest
+
+from pathfleet.cluster import forgotten, locks, lun_preview, storage
 from pathfleet.cluster.guard import who_may_use
+from pathfleet.cluster.nodes import InUse
+from pathfleet.cluster.retire import retire
+from pathfleet.cluster.volumes import Volumes
+from pathfleet.core.guests import last_known
 from pathfleet.core.guests.usage import Target
+from pathfleet.core.report import users
+from pathfleet.core.report.users import User
 from pathfleet.core.storage.tasks import Holder
-from pathfleet.errors import Unreachable
-from tests.cluster.hosts import WWID, Host, San
-from tests.cluster.test_guests import cluster
+from pathfleet.errors import CannotTell, Unreachable
+from pathfleet.store.pmxcfs import PmxcfsStore
+from tests.cluster.hosts import GIB, WWID, Host, San, Told, goes_down, opened
+from tests.cluster.test_guests import LVM, cluster
+from tests.fakes import MemoryStore
+from tests.store.conftest import require_libqb
+from tests.store.pmxcfs_cluster import Pmxcfs
 
 MOUNTED = (Holder("mount", "/srv", "dm-3"),)
 
@@ -20,3 +35,134 @@ async def test_each_target_has_the_users_on_its_nodes(tmp_path):
     assert [usage.users for usage in found] == [(mount, guest), (mount,), (guest,), ()]
     assert [len(usage.doubts) for usage in found] == [1, 0, 1, 1]
     assert san.told.count(("b", "Holders")) == 1
+
+
+ONLY_LUNS = "multipath: san\n"
+NEW = storage.Plan("new", WWID, "new", "a")
+
+
+async def falls_silent(store, kind, name, lun=WWID):
+    async with MemoryStore("b", store.memory) as other:
+        await other.put(users.KEY, users.encode([User(kind, name, frozenset([lun]))], 1))
+    goes_down(store.memory, "b")
+
+
+@pytest.mark.parametrize("without", [("b",), ()], ids=["left-out", "forgotten"])
+@pytest.mark.parametrize(
+    ("user", "volume", "needs_force"),
+    [
+        (("guest", "VM 100 (erp)"), "vm-100-disk-0", True),
+        (("guest", "VM 100 (erp)"), "vm-1000-disk-0", False),
+        (("guest", "VM 100 (erp)"), "data", True),
+        (("guest", "VM web"), "vm-100-disk-0", True),
+        (("guest", "VM web", "3600b"), "data", False),
+        (("mount", "/srv"), "data", True),
+        (("volume-group", "vms"), "data", False),
+    ],
+)
+async def test_a_last_known_user_keeps_the_volumes_that_it_may_have(user, volume, needs_force, without):
+    san = San(volumes={volume: GIB})
+    async with opened(san) as store:
+        await falls_silent(store, *user)
+        if not without:
+            await forgotten.remove(store, "b", 1)
+        here = Volumes(store, san, "a")
+        if needs_force:
+            with pytest.raises(InUse, match=user[1][:6]):
+                await here.free(f"vms:{volume}", Told(), without=without)
+        await here.free(f"vms:{volume}", Told(), without=without, force=needs_force)
+    assert not san.volumes
+
+
+@pytest.mark.parametrize("without", [("b",), ()], ids=["left-out", "forgotten"])
+async def test_a_last_known_user_keeps_its_lun(without):
+    san = San(disk=None)
+    async with opened(san, storages=ONLY_LUNS) as store:
+        await falls_silent(store, "guest", "VM web")
+        if not without:
+            await forgotten.remove(store, "b", 1)
+            with pytest.raises(InUse, match="VM web"):
+                await retire(store, san, WWID, Told(), only=["a"])
+        with pytest.raises(InUse, match="VM web"):
+            await retire(store, san, WWID, Told(), without=without)
+        with pytest.raises(InUse, match="VM web"):
+            await storage.make(store, san, NEW, without=without)
+        assert "VM web" in (await storage.making(store, san, NEW, without=without, force=True))[-1].what
+        assert (await retire(store, san, WWID, Told(), without=without, force=True)).unchecked == ("b",)
+
+
+async def test_a_last_known_guest_ends_with_its_configuration(tmp_path):
+    san = San(volumes={"vm-100-disk-0": GIB})
+    async with cluster(san, tmp_path, "", LVM) as store:
+        await falls_silent(store, "guest", "VM 100 (erp)")
+        await forgotten.forget(store, "b", 1)
+        here = Volumes(store, san, "a")
+        with pytest.raises(InUse, match=r"forgotten node b.* VM 100"):
+            await here.free("vms:vm-100-disk-0", Told(), without=("b",))
+        (tmp_path / "nodes/b/qemu-server/100.conf").unlink()
+        await here.free("vms:vm-100-disk-0", Told(), without=("b",))
+    assert not san.volumes
+
+
+async def test_a_damaged_file_may_have_a_user():
+    san = San(volumes={"data": GIB})
+    async with opened(san) as store:
+        await store.swap(last_known.FILE, b"{", None)
+        with pytest.raises(CannotTell, match="store repair"):
+            await Volumes(store, san, "a").free("vms:data", Told())
+
+
+async def test_a_silent_node_does_not_hide_a_known_user():
+    san = San({"a": Host(), "b": Host(active={"data"}), "c": Host()}, volumes={"data": GIB})
+    san.fails["c", "Holders"] = Unreachable("no reply")
+    async with opened(san) as store:
+        with pytest.raises(InUse, match="active on node b"):
+            await Volumes(store, san, "a").free("vms:data", Told())
+    async with opened(san, storages=ONLY_LUNS) as store:
+        with pytest.raises(InUse, match="node b: volume vms/data"):
+            await retire(store, san, WWID, Told())
+        with pytest.raises(InUse, match="node b: volume vms/data"):
+            await storage.make(store, san, NEW)
+
+
+async def test_a_user_that_comes_before_the_lock_stops_a_new_group():
+    san = San(disk=None)
+
+    def mount_after_the_first_check(*_):
+        san.hosts["b"].holders = MOUNTED if ("b", "Holders") in san.told else ()
+
+    san.before = mount_after_the_first_check
+    async with opened(san, storages=ONLY_LUNS) as store:
+        with pytest.raises(InUse, match="/srv"):
+            await storage.make(store, san, NEW)
+
+
+@pytest.mark.parametrize(
+    ("source", "is_named"),
+    [
+        ("pure:vm-100-disk-0", True),
+        ("gone:vm-100-disk-0", True),
+        ("/dev/sdq", True),
+        ("ceph:vm-100-disk-0", False),
+        ("local:100/a.raw", False),
+    ],
+)
+async def test_a_disk_that_may_be_on_any_lun_is_named(source, is_named, tmp_path):
+    san, said = San(disk=None), f"{source} of VM 100 (erp) on b"
+    async with cluster(san, tmp_path, f"scsi0: {source}", "purestorage: pure\n\nrbd: ceph\n") as store:
+        goes_down(store.memory, "b")
+        for texts in (
+            (await lun_preview.of_retiring(store, san, WWID, without=["b"])).warnings,
+            await storage.making(store, san, NEW, without=["b"]),
+            (await retire(store, san, WWID, Told(), without=["b"])).remarks,
+        ):
+            assert any(said in str(text) for text in texts) is is_named
+
+
+async def test_a_lun_is_locked_against_proxmox_ve_and_older_releases(tmp_path):
+    require_libqb()
+    with closing(Pmxcfs(tmp_path)) as pve:
+        pve.join("a")
+        async with PmxcfsStore(pve.mount, node="a", service=pve.service("a")) as store, locks.of_lun(store, "eui.0+A"):
+            held = {path.name for path in (pve.mount / "priv/lock").iterdir()}
+    assert held == {"domain-san-eui.0=2bA", "file-lun-eui-0-a"}

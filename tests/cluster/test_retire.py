@@ -1,5 +1,7 @@
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 
 from pathfleet.cluster import config, lun_preview
@@ -242,3 +244,20 @@ async def test_on_proxmox_ve_an_interrupted_run_continues() -> None:
         san.fails.clear()
         assert (await retire(store, san, WWID, Told())).paths == {"a": ("sda", "sdb"), "b": ("sda", "sdb")}
     assert san.hosts["b"].map is None
+
+
+@pytest.mark.parametrize("step", ["DeletePaths", "KeepRetired"])
+async def test_the_run_after_an_interruption_still_names_the_nodes_to_unmap(step: str) -> None:
+    san, told = San(disk=None), Told()
+
+    def interrupt(node: str, task: object) -> None:
+        if (node, type(task).__name__) == ("b", step):
+            raise asyncio.CancelledError
+
+    async with opened(san, storages="") as store:
+        san.before = interrupt
+        with pytest.raises(asyncio.CancelledError):
+            await retire(store, san, WWID, Told())
+        san.before = lambda *_: None
+        assert (await retire(store, san, WWID, told)).served == ("a", "b")
+    assert not [step for step in told.steps if "flushed" in step.what]

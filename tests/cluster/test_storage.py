@@ -28,7 +28,7 @@ async def test_an_lvm_storage_is_added_after_its_group() -> None:
     san = San()
     async with opened(san, storages=SAN) as store:
         await storage.make(store, san, PLAN)
-        assert san.told == [("a", "Holders"), ("b", "Holders"), ("a", "CreateGroup"), ("b", "NoticeGroup")]
+        assert san.told == [("a", "Holders"), ("b", "Holders")] * 2 + [("a", "CreateGroup"), ("b", "NoticeGroup")]
         found = (await storage.read(store)).storages.storages["vms"]
     assert found.properties == {
         "vgname": "vms",

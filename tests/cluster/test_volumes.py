@@ -187,7 +187,8 @@ async def test_all_storages_of_a_group_are_locked(monkeypatch: pytest.MonkeyPatc
         ):
             with pytest.raises(LockBusy, match="storage-Other"):
                 await late
-    assert {*san.told} == {("a", "ActivateMap")}
+    first_check_of_free = [("a", "Volumes"), ("a", "GroupStatus"), ("a", "Holders"), ("b", "Holders")]
+    assert san.told == [*first_check_of_free, ("a", "ActivateMap")]
 
 
 async def test_storages_that_change_before_the_lock_are_a_conflict() -> None:

@@ -257,3 +257,20 @@ def test_a_lost_namespace_with_users_is_retired_only_by_force():
         await is_ok(admin)
 
     rehearse(site(NVME, hosts=2).replace("count = 2\n        size", "count = 3\n        size"), work)
+
+
+def test_the_question_follows_the_checks_and_names_the_lun():
+    async def work(admin):
+        lun = admin.wwid("spare")
+        await configures(admin, f"lun add {lun} --alias old")
+        for line in ("storage retire {}", "storage add lvm new --vgname new --base {}"):
+            assert "[y/N]" not in (await admin.types(line.format(admin.wwid("vm1")), answers="y", code=69)).err
+            declined = await admin.types(line.format(lun), answers="n", code=69)
+            assert "planned steps" in declined.out
+            assert "[y/N]" in declined.err
+            assert f"({lun})" in declined.out + declined.err
+        for answers in ("", "", "y"):  # a misspelled WWID leaves no work to continue
+            assert "[y/N]" not in (await admin.types(f"storage retire {lun}0", answers=answers, code=69)).err
+        assert mapped(admin) == ["pve1", "pve2"]
+
+    rehearse(SAN, work)

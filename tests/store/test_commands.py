@@ -23,6 +23,7 @@ from pathfleet.core.alerts import record as alerts
 from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
 from pathfleet.core.fabric import notes, windows
+from pathfleet.core.guests import last_known
 from pathfleet.core.report import node
 from pathfleet.core.storage import storagecfg
 from pathfleet.store import aside_name
@@ -159,6 +160,7 @@ class Site:
             ran = self.types(line)
             assert ran.code == 0, (line, ran)
         self.put(renames.FILE, renames.encode({"pve1": {self.lun: ("mpatha", "old")}}))
+        self.put(last_known.FILE, b'{"nodes":{},"version":1}')
         self.put(forgotten.FILE, forgotten.encode({"former": 1}))
         self.put(unfinished.FILE, b'{"runs":[],"version":1}')
         shutil.copy("cluster.db", "whole.db")

@@ -23,3 +23,56 @@ def test_an_executor_does_not_bring_a_forgotten_node_back(fault):
         assert (await nodes())["pve2"]["apply"]["digest"]
 
     rehearse(site(hosts=2), work)
+
+
+FREE = "storage free vm2:vm-102-disk-0"
+
+
+def test_the_guests_of_a_forgotten_node_keep_their_disks():
+    async def work(admin):
+        await admin.breaks("pve2", "agent", wait=45)
+        assert "VM 102" in (await admin.types(FREE, code=69)).err
+        assert "VM 102" in (await admin.types("store forget pve2", answers="n", code=69)).err
+        assert "VM 102" in (await admin.types("store forget pve2 --yes")).out
+        await asyncio.sleep(45)
+        refused = (await admin.types(f"{FREE} --yes", code=69)).err
+        assert "VM 102" in refused
+        assert "`pathfleet store forget pve2 --force`" in refused
+        assert "VM 102" in (await admin.types(f"{FREE} --force --dry-run")).out
+        await admin.types("store forget pve2 --force")
+        await admin.types(FREE)
+
+    rehearse(site(hosts=2), work)
+
+
+def test_a_report_without_multipathd_rules_out_no_guest_until_the_node_is_back():
+    async def work(admin):
+        await admin.breaks("pve2", "dead", wait=70)
+        await admin.breaks("pve2", "agent", wait=45)
+        assert "may be in use" in (await admin.types(f"{FREE} --without pve2", code=69)).err
+        await admin.types("store forget pve2")
+        assert "may be in use" in (await admin.types(FREE, code=69)).err
+        await admin.types("store show pathfleet-last-users.json")
+        await admin.repairs("pve2", "dead")
+        await admin.repairs("pve2", "agent")
+        await asyncio.sleep(45)
+        assert "is active on node pve2" in (await admin.types(FREE, code=69)).err
+        await admin.types("store show pathfleet-last-users.json", code=69)
+
+    rehearse(site(hosts=2), work)
+
+
+def test_a_guest_that_another_node_reported_no_longer_counts_for_the_forgotten_one():
+    async def work(admin):
+        await admin.breaks("pve2", wait=45)
+        await admin.types("store forget pve2")
+        disks = [admin.demo.groups.by_name[group].volumes["vm-102-disk-0"] for group in ("vm1", "vm2")]
+        for hosts in ({"pve1"}, set()):
+            await admin.types(FREE, code=69)
+            for disk in disks:
+                disk.active = hosts
+            await admin.types("storage activate vm2:vm-100-disk-0")  # the lab then writes the files of the host again
+            await asyncio.sleep(70)
+        await admin.types(FREE)
+
+    rehearse(site(hosts=2), work)

@@ -56,7 +56,7 @@ class Growing(Struct, frozen=True, rename="kebab", forbid_unknown_fields=True):
 
 
 class Retiring(Growing, frozen=True):
-    """The options for retiring a LUN. `force`: even with a volume group on it."""
+    """The options for retiring a LUN. `force`: even with a volume group, or with users that only a report shows."""
 
     force: bool = False
     nodes: Annotated[tuple[str, ...], Meta(max_length=100, description="Retire the LUN only on these nodes.")] = ()

@@ -50,7 +50,8 @@ class ContentQuery(Struct, frozen=True):
 class NewStorage(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A new storage. The node that receives the request creates an lvm storage on the LUN `base`.
 
-    It checks whether any other node uses the LUN, except those in `without`.
+    It checks whether any other node uses the LUN, except those in `without`. `force`: even if the last report of a
+    left-out or forgotten node shows a user.
     """
 
     storage: Id
@@ -62,6 +63,7 @@ class NewStorage(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     saferemove: bool = False
     without: Names | UnsetType = UNSET
     digest: Digest | UnsetType = UNSET
+    force: bool | UnsetType = UNSET
 
 
 class StorageChange(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -115,7 +117,7 @@ class Resized(LogicalVolume, frozen=True):
 
 
 class FreeQuery(Struct, frozen=True, rename="kebab"):
-    """`without`: nodes to leave out. `force`: even if the last report of one shows the guest of the volume."""
+    """`without`: nodes to leave out. `force`: even if the last report of a left-out or forgotten node shows a user."""
 
     without: Names = ()
     dry_run: DryRun = False
@@ -153,7 +155,9 @@ async def add(call: Call, body: NewStorage) -> dict[str, str]:
         if missing := [key for key in ("base", "vgname") if key not in given]:
             raise Unfit(dict.fromkeys(missing, "is required"))
         plan = Plan(body.storage, node=call.asked_node, saferemove=body.saferemove, **given)
-        made = await storages_.make(store, Executors(call), plan, digest=digest, without=body.without or ())
+        made = await storages_.make(
+            store, Executors(call), plan, digest=digest, without=body.without or (), force=body.force is True
+        )
         added |= {"warning": "; ".join(made.warnings)} if made.warnings else {}
     else:
         await storages_.add(

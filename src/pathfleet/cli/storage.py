@@ -128,23 +128,36 @@ def multipath(
 @_content
 @click.option("--saferemove", is_flag=True, help="Overwrite volumes with zeros before freeing them.")
 @without_option
+@click.option("--force", is_flag=True, help="Use the LUN even if a left-out or forgotten node last reported a user.")
 @_digest
+@confirm.dry_run_option
+@confirm.yes_option
 @render.output_option()
 @click.pass_context
 def lvm(
     ctx: click.Context, name: str, *, base: str, vgname: str, nodes: str | None, content: str | None,
-    saferemove: bool, without: tuple[str, ...], digest: str | None, output: str,
+    saferemove: bool, without: tuple[str, ...], digest: str | None, output: str, force: bool = False,
+    dry_run: bool = False, yes: bool = False,
 ) -> None:  # fmt: skip
     """Create a shared volume group on a LUN, and add it as a storage.
 
     Refuses a LUN that has data, is in use on any node, is not on the allowlist, or has a single path. Uses an existing
-    group of this name on the LUN.
+    group of this name on the LUN. On a terminal, it asks for confirmation.
     """
     current = local.settings(ctx)
     nodes = nodes and with_members(ctx, {"nodes": nodes})["nodes"]
     plan = Plan(name, base, vgname, current.node, nodes, content or "images,rootdir", saferemove)
-    nodes_ = Peers(current)
-    made = local.in_store(ctx, lambda store: cluster_storage.make(store, nodes_, plan, digest=digest, without=without))
+    peers = Peers(current)
+    if dry_run or confirm.asks(yes=yes, output=output):
+        preview = partial(cluster_storage.making, nodes=peers, plan=plan, digest=digest, without=without, force=force)
+        planned = local.in_store(ctx, preview, writing=False)
+        render.show(planned, output, lambda: Follower(output).plan(planned))
+    if dry_run:
+        return
+    confirm.ask(f"Add storage {name}?", yes=yes, output=output)
+    made = local.in_store(
+        ctx, lambda store: cluster_storage.make(store, peers, plan, digest=digest, without=without, force=force)
+    )
     for warning in made.warnings:
         warn(warning)
     word = "found" if made.adopted else "created"

@@ -184,8 +184,8 @@ def _grown(done: Grown) -> Iterator[str]:
 @click.option(
     "--force",
     is_flag=True,
-    help="Retire the LUN even with a volume group on it, if a storage offers it to guests, or if it is a"
-    " lost namespace with users.",
+    help="Retire the LUN even with a volume group on it, if a storage offers it to guests, if it is a"
+    " lost namespace with users, or if a left-out or forgotten node last reported a user.",
 )
 @click.option("--node", "node_lists", multiple=True, metavar="NODE,...", help="Retire the LUN only on these nodes.")
 @without_option
@@ -213,24 +213,30 @@ def retire(
     """
     nodes = Peers(local.settings(ctx))
     only = [name.strip() for each in node_lists for name in each.split(",")]
+    asks = output == "table" and not yes and sys.stdin.isatty()
+    seen: Outlook | None = None
 
     async def plan(store: Store) -> list[Step]:
+        nonlocal seen
         known = await luns.spelled(store, wwid)
         seen = await lun_preview.of_retiring(store, nodes, known, without=without, force=force, only=only)
-        if dry_run:
+        if (dry_run or asks) and not await retiring.interrupted(store, known):
             await _refuse_unknown(store, known, seen)
+        if asks and seen.against and not dry_run:  # raise the same error as without a terminal
+            await retiring.checked(store, nodes, known, lambda _: None, without=without, force=force, only=only)
+            return [*seen.steps]  # the obstacle has just ended
         return _steps(seen, dry_run=dry_run)
 
     async def work(store: Store, tell: Tell) -> Retired:
         known = await luns.spelled(store, wwid)
         where = ", ".join(only) or "all nodes" + f" except {', '.join(without)}" * bool(without)
-        if output == "table" and not yes and sys.stdin.isatty() and not confirmed(f"Remove LUN {known} from {where}?"):
+        if asks and not confirmed(render.clean(f"Remove LUN {await luns.title(store, known)} from {where}?")):
             raise Refused("nothing was changed")
         return await retiring.retire(store, nodes, known, tell, without=without, force=force, only=only)
 
     async def look(store: Store) -> tuple[str, ...]:
         # all LUNs, because each node reconfigures
-        heed(found := (*await cautions(store), *unchecked(without, only)), None)
+        heed(found := seen.warnings if seen else (*await cautions(store), *unchecked(without, only)), None)
         return found
 
     _follow(ctx, plan, None if dry_run else work, output, _retired, look=look)

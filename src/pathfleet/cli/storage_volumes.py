@@ -181,7 +181,7 @@ def _print_size(row: Volume, output: str) -> None:
 @click.command()
 @click.argument("volume")
 @without_option
-@click.option("--force", is_flag=True, help="With --without: even if the node last reported the volume's guest.")
+@click.option("--force", is_flag=True, help="Free it even if a left-out or forgotten node last reported a user.")
 @confirm.dry_run_option
 @confirm.yes_option
 @render.output_option()

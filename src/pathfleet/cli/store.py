@@ -22,11 +22,14 @@ from pathfleet.cluster.check import check
 from pathfleet.cluster.config_effects import Changed
 from pathfleet.core import typed
 from pathfleet.core.fabric import notes, windows
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.guests import last_known
 from pathfleet.errors import NotFound, Refused
 from pathfleet.settings import Settings
 from pathfleet.store import Member, Store, checked_file, not_a_member, open_store, still_online
 
 _AFTER_REPAIR = {
+    last_known.FILE: "the guests of forgotten nodes are unknown now; check these nodes before you free a volume",
     windows.FILE: "open maintenance windows are forgotten; start them again before anyone takes out another part",
     notes.FILE: "fabrics may have other letters now, also in open maintenance windows; see `pathfleet fabric list`",
 }
@@ -174,37 +177,68 @@ def show_(ctx: click.Context, name: str) -> None:
 
 @store.command("forget")
 @click.argument("node")
+@click.option(
+    "--force", is_flag=True, help="Stop protecting the disks of its last known guests. The node must be off."
+)
 @confirm.dry_run_option
 @confirm.yes_option
 @click.pass_context
-def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool) -> None:
+def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool, force: bool = False) -> None:
     """Remove a node that is gone for good from the store.
 
     Refused while its agent runs. Should its agent run again, it is there again. On Proxmox VE, the node stays in the
-    cluster, and only its agent is forgotten. Exit code: 0, or 69.
+    cluster, and only its agent is forgotten. Its last known guests still count as users of their disks.
+
+    Exit code: 0, or 69.
     """
 
     async def work(opened: Store) -> str:
         members = (await opened.members()).nodes
-        name = typed.node(node, members)
+        kept = await forgotten.kept_users(opened) if force else {}
+        name = typed.node(node, {*members, *kept})
+        if name in kept and name not in members:
+            return await _drop_users(opened, name, kept[name], dry_run=dry_run, yes=yes)
         if name not in members:
             raise not_a_member(name, typed.hint(name, members))
         if opened.is_proxmox:
-            return await _forget_agent(opened, name, members[name], local.settings(ctx), dry_run=dry_run, yes=yes)
+            return await _forget_agent(
+                opened, name, members[name], local.settings(ctx), dry_run=dry_run, yes=yes, force=force
+            )
         if members[name].online:
             raise still_online(name)
+        users = _users_text(await forgotten.last_users(opened, name), force=force)
+        more = f". {users}" if users else ""
         if dry_run:
-            return f"would remove node {name} and its last report; nothing was changed"
-        confirm.ask(f"Remove node {render.clean(name)} and its last report?", yes=yes)
+            return f"would remove node {name} and its last report; nothing was changed{more}"
+        confirm.ask(render.clean(f"Remove node {name} and its last report? {users}".strip()), yes=yes)
         async with config_record.noted(opened, f"removed node {name} from the store"):
-            await forgotten.remove(opened, name, int(time.time()))
-        return f"removed node {name}; it returns if its agent starts again"
+            await forgotten.remove(opened, name, int(time.time()), keeps_users=not force)
+        return f"removed node {name}; it returns if its agent starts again{more}"
 
     render.say(local.in_store(ctx, work, writing=not dry_run))
 
 
+def _users_text(last: last_known.LastKnown, *, force: bool) -> str:
+    """Return the last known users of a node and the effect on them, "" without users."""
+    if not last.users:
+        return ""
+    effect = "Their disks are no longer protected" if force else "Freeing or retiring their disks needs --force"
+    return f"Its LUNs may still be in use by {listed(map(last_known.title, last.users), 20)}. {effect}."
+
+
+async def _drop_users(opened: Store, name: str, last: last_known.LastKnown, *, dry_run: bool, yes: bool) -> str:
+    """Drop the kept users of a node that is no longer a member, and return the result in words."""
+    users = _users_text(last, force=True)
+    if dry_run:
+        return f"would drop the last report of node {name}; nothing was changed. {users}"
+    confirm.ask(render.clean(f"Drop the last report of node {name}? {users}"), yes=yes)
+    async with config_record.noted(opened, f"dropped the last known users of node {name}"):
+        await forgotten.keep_users(opened, name, last_known.LastKnown())
+    return f"dropped the last report of node {name}. {users}"
+
+
 async def _forget_agent(
-    opened: Store, name: str, member: Member, current: Settings, *, dry_run: bool, yes: bool
+    opened: Store, name: str, member: Member, current: Settings, *, dry_run: bool, yes: bool, force: bool
 ) -> str:
     """Forget the agent of a Proxmox VE node, and return the result in words."""
     if name != current.node or current.api_socket_file.exists():  # an agent removes its socket when it stops
@@ -214,11 +248,12 @@ async def _forget_agent(
         if member.online is not False
         else f"If it is gone for good, also run `pvecm delnode {shlex.quote(name)}`."
     )
+    effect = f"{effect} {_users_text(await forgotten.last_users(opened, name), force=force)}".strip()
     if dry_run:
         return f"would forget the agent of node {name}; nothing was changed. {effect}"
     confirm.ask(render.clean(f"Forget the agent of node {name}? {effect}"), yes=yes)
     async with config_record.noted(opened, f"forgot the agent of node {name}"):
-        await forgotten.forget(opened, name, int(time.time()))
+        await forgotten.forget(opened, name, int(time.time()), keeps_users=not force)
     return f"forgot the agent of node {name} until it reports again. {effect}"
 
 

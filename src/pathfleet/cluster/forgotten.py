@@ -1,6 +1,7 @@
 """Forget the agent of a Proxmox VE node, which stays in the cluster, and end that when an agent reports it again.
 
-Other stores remove the node. There, the entry only keeps its executor from bringing it back.
+Other stores remove the node. There, the entry only keeps its executor from bringing it back. In every store, the
+last known users of its LUNs are kept for `cluster.guard`.
 """
 
 from __future__ import annotations
@@ -10,12 +11,14 @@ import logging
 from collections.abc import Mapping
 from typing import Final
 
-from pathfleet.cluster.live import Live
+from pathfleet.cluster import guests
+from pathfleet.cluster.live import Live, look
 from pathfleet.core import forgotten
 from pathfleet.core.guests import last_known
 from pathfleet.core.guests.last_known import LastKnown
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import KEY
+from pathfleet.core.report.users import GROUP
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Busy, PathfleetError
 from pathfleet.store import Member, Store, change_file
@@ -23,16 +26,18 @@ from pathfleet.store import Member, Store, change_file
 log = logging.getLogger(__name__)
 
 _RETURN_SECONDS: Final = 5.0
+_KEPT_SECONDS: Final = 20.0
 _REMOVED_KEPT: Final = 1000
 
 
-async def remove(store: Store, name: str, now: int) -> None:
+async def remove(store: Store, name: str, now: int, *, keeps_users: bool = True) -> None:
     """Remove a node from a store that manages its members, until its agent reports. Raises as `Store.forget`."""
 
     def change(content: bytes | None) -> bytes | None:
         latest = sorted(forgotten.decode(content).items(), key=lambda each: each[1])[-_REMOVED_KEPT:]
         return forgotten.encode({**dict(latest), name: now})
 
+    await keep_users(store, name, await last_users(store, name) if keeps_users else LastKnown())
     await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
     await store.forget(name)
 
@@ -41,6 +46,53 @@ async def kept_users(store: Store) -> dict[str, LastKnown]:
     """Return the users that forgotten nodes reported last. Raises StoreError, Malformed."""
     file = await store.read(last_known.FILE)
     return last_known.decode(file.content if file else None)
+
+
+async def last_users(store: Store, name: str) -> LastKnown:
+    """Return the guests, mounts and pools that may still use LUNs on a node. Raises StoreError, Malformed."""
+    columns = dict((await look(store)).columns)
+    last = last_known.of_node(columns.pop(name, None), (await kept_users(store)).get(name))
+    last = last_known.remaining({name: last}, columns.values(), await guests.configured(store))[name]
+    return LastKnown(last.time, tuple(user for user in last.users if user.kind != GROUP))
+
+
+async def keep_users(store: Store, name: str, last: LastKnown) -> None:
+    """Replace the kept users of a node. Raises StoreError, Malformed."""
+    await change_file(
+        store,
+        last_known.FILE,
+        lambda content: last_known.encode({**last_known.decode(content), name: last}),
+        form=last_known.FORM,
+    )
+
+
+async def follow_kept_users(store: Store, live: Live) -> None:
+    """Drop kept users that moved or were deleted, until cancelled. Otherwise, one would count again when it stops."""
+    has_users, logged = True, ""
+    while True:
+        await asyncio.sleep(_KEPT_SECONDS)
+        try:
+            if live.ready and not live.outage and (has_users or live.files.forgotten):
+                has_users = await _drop_moved(store, live)
+        except PathfleetError as error:
+            if str(error) != logged:
+                log.warning("last-users-still-kept error=%s", error)
+            logged = str(error)
+
+
+async def _drop_moved(store: Store, live: Live) -> bool:
+    """Return whether the store had kept users."""
+    if not (kept := await kept_users(store)):
+        return False
+    configured = await guests.configured(store)
+    if (rest := last_known.still_kept(kept, live.columns, configured)) != kept:
+        await change_file(
+            store,
+            last_known.FILE,
+            lambda content: last_known.encode(rest) if last_known.decode(content) == kept else content,
+            form=last_known.FORM,
+        )
+    return True
 
 
 async def is_removed(store: Store, name: str) -> bool:
@@ -59,7 +111,7 @@ async def refuse_reporting(store: Store, name: str, member: Member, now: int) ->
         )
 
 
-async def forget(store: Store, name: str, now: int) -> None:
+async def forget(store: Store, name: str, now: int, *, keeps_users: bool = True) -> None:
     """Ignore what pathfleet has reported from a node. This node also clears it. Raises StoreError, Malformed."""
     members, values = (await store.members()).nodes, await store.values(name)
     until = max(now, forgotten.last_report(values))
@@ -68,6 +120,7 @@ async def forget(store: Store, name: str, now: int) -> None:
         known = {node: time for node, time in forgotten.decode(content).items() if node in members}
         return forgotten.encode({**known, name: until})
 
+    await keep_users(store, name, await last_users(store, name) if keeps_users else LastKnown())
     await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
     if name == store.node:  # then older releases lose them too
         for key in values.keys() - _of_proxmox(values).keys():

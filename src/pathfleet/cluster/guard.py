@@ -43,7 +43,6 @@ from pathfleet.core.storage.tasks import Holder, Holders, MapUse
 from pathfleet.core.storage.volumes import owner_in
 from pathfleet.errors import CannotTell, Malformed, PathfleetError, Unreachable
 from pathfleet.store import Store
-from pathfleet.store.guest_files import GuestStore
 
 _NAMED: Final = 5
 
@@ -67,7 +66,7 @@ async def who_may_use(
             replies.append(uses)
             silent |= errors
         unreachable |= {node: error for node, error in silent.items() if isinstance(error, Unreachable)}
-        found.append(Usage(target, replies[0], silent, _holders(target, replies)))
+        found.append(Usage(target, replies[0] if replies else {}, silent, _holders(target, replies)))
     records = await _records(store)  # after the replies, which can take a minute
     return [records.complete(usage) for usage in found]
 
@@ -82,7 +81,7 @@ def _holders(target: Target, replies: Iterable[Mapping[str, MapUse]]) -> dict[st
 
 
 async def _records(store: Store) -> _Records:
-    view, configured = await live.look(store), await guests.read(store) if isinstance(store, GuestStore) else None
+    view, configured = await live.look(store), await guests.configured(store)
     storages = view.files.storages.storages
     try:  # after the view, because `store forget` writes the file before it removes the values
         return _Records(view, storages, configured, await forgotten.kept_users(store))
@@ -114,9 +113,9 @@ class _Records(Struct, frozen=True, dict=True):
 
     def _lost(self, usage: Usage) -> Iterator[tuple[str, tuple[User, ...]]]:
         """Yield the users of a namespace that is gone from a node. Only its agent has them."""
-        wwid = usage.target.luns[0]
         mapless = (self.view.columns.get(node) for node, use in usage.uses.items() if not use.device)
-        for node, told in reported_users(column for column in mapless if column and wwid in column.nvme.had).items():
+        lost = (column for column in mapless if column and usage.target.luns[0] in column.nvme.had)
+        for node, told in reported_users(lost).items():
             if users := tuple(user for user in told.users if self._may_use(user, usage.target)):
                 yield node, users
 

@@ -2,18 +2,10 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Collection
+from typing import TYPE_CHECKING
 
-from pathfleet.cluster import live
-from pathfleet.cluster.nodes import InUse
-from pathfleet.core import typed
-from pathfleet.core.fabric.naming import listed
-from pathfleet.core.matrix.matrix import age
-from pathfleet.core.quantities import duration_text
-from pathfleet.core.report.users import GUEST
-from pathfleet.core.storage.volumes import owner_in
-from pathfleet.store import Store
+from pathfleet._released import names_of
 
 
 def unchecked(without: Collection[str], only: Collection[str] = (), *, what: str = "LUN") -> tuple[str, ...]:
@@ -25,31 +17,5 @@ def unchecked(without: Collection[str], only: Collection[str] = (), *, what: str
     return (text,) if without and not only else ()
 
 
-async def freeing(
-    store: Store, volid: str, luns: Collection[str], without: Collection[str], *, force: bool
-) -> tuple[str, ...]:
-    """Return the warnings against freeing a volume on these LUNs, with their users in the nodes' last reports.
-
-    Unless `force`, raises InUse if the guest of the volume is among them. A report does not name volumes.
-    """
-    if not without:
-        return ()
-    columns, owner = (await live.look(store)).columns, owner_in(volid.partition(":")[2])
-    warnings = [*unchecked(without, what="volume")]
-    for node in typed.in_order({typed.node(name, columns) for name in without} & columns.keys()):
-        told, seconds = columns[node].published.users, age(columns[node], int(time.time()))
-        users = told.users if told else ()
-        report = f"the last report of {node}" + ("" if seconds is None else f", {duration_text(seconds)} ago,")
-        own = [each.name for each in users if owner and each.kind == GUEST and each.name.split()[1:2] == [str(owner)]]
-        if own and not force:
-            raise InUse(
-                f"volume {volid} may be in use, nothing was changed: {report} shows that {listed(own)} runs there;"
-                f" repair its agent, or use --force if you are sure that {node} is off or the guest is stopped"
-            )
-        if others := [
-            each.name if each.kind == GUEST else f"{each.kind.replace('-', ' ')} {each.name}"
-            for each in users
-            if not each.luns.isdisjoint(luns)
-        ]:
-            warnings.append(f"{report} shows {listed(others)} on the LUN of the volume")
-    return tuple(warnings)
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 import time
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
 from typing import Final
 
 from pathfleet.core.storage import storagecfg
@@ -58,9 +58,17 @@ async def of_group(store: Store, vgname: str) -> AsyncIterator[Held]:
 
 @asynccontextmanager
 async def of_lun(store: Store, wwid: str) -> AsyncIterator[Held]:
-    """Lock a LUN, to create a volume group on it. Raises StoreError."""
-    async with store.lock(f"lun-{_part(wwid)}", wait_seconds=_TURN_SECONDS):
-        yield Held()
+    """Lock a LUN, to create a volume group on it. Raises StoreError.
+
+    Proxmox VE wipes and initializes a LUN under `domain-san-WWID` (`with_lun_lock` in PVE::Storage::SAN). Releases up
+    to 0.4 take only `lun-WWID`.
+    """
+    key = re.sub(rb"[^A-Za-z0-9_.:-]", lambda found: b"=%02x" % found[0][0], wwid.encode()).decode()
+    theirs = store.lock(f"domain-san-{key}"[:250], wait_seconds=_TURN_SECONDS) if store.is_proxmox else None
+    async with theirs or nullcontext():
+        held = Held() if theirs else None
+        async with store.lock(f"lun-{_part(wwid)}", wait_seconds=_TURN_SECONDS):
+            yield held or Held()
 
 
 async def storages_of(store: Store, vgname: str) -> list[str]:

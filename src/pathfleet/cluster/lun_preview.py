@@ -11,7 +11,7 @@ from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
-from pathfleet.cluster.retire import Scope, refuse, refuse_storages, scope_of, storages_on
+from pathfleet.cluster.retire import Scope, refuse_known, refuse_storages, scope_of, storages_on, users_of
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
@@ -24,7 +24,7 @@ class Outlook(Struct, frozen=True, rename="kebab"):
     """The use of a LUN on each node, the storages on it, and the planned steps.
 
     `cannot_tell` has the errors of nodes that did not respond, `against` the reasons why the change would be refused.
-    `warnings` names open maintenance windows, LUNs that lack paths, and nodes that are left out.
+    `warnings` names open maintenance windows, LUNs that lack paths, nodes that are left out, and possible users.
     """
 
     wwid: str
@@ -61,19 +61,20 @@ async def of_retiring(
 ) -> Outlook:
     """Preview retiring a LUN. Raises Unfit, StoreError."""
     scope = await scope_of(store, wwid, without=without, only=only)
-    uses, _ = seen = await ask(nodes, scope.where, tasks.Holders(wwid))
+    usage = await users_of(store, nodes, wwid, scope)
+    uses, _ = seen = usage.uses, usage.silent
     against = []
     try:
         await refuse_storages(store, wwid, scope)
     except PathfleetError as error:
         against.append(str(error))
     try:
-        await refuse(store, wwid, uses, force=force, scope=scope)
+        await refuse_known(store, usage, scope, force=force)
     except PathfleetError as error:
         against.append(str(error))
     current = await config.read(store)
     steps = _retiring(scope, uses, by_proxmox=current.by_proxmox, has_entry=wwid in current.configuration.wwids)
-    warnings = *await cautions(store), *unchecked(scope.without)
+    warnings = *await cautions(store), *unchecked(scope.without), *(() if against else usage.warnings)
     return await _outlook(store, wwid, seen, steps, against, warnings=warnings)
 
 

@@ -271,6 +271,12 @@ async def known_names(store: Store) -> list[tuple[str, str | None]]:
     return [*maps, *((wwid, None if alias in taken else alias) for wwid, alias in aliases)]
 
 
+async def title(store: Store, wwid: str) -> str:
+    """Return a LUN as `NAME (WWID)`, or as its WWID if it has no name. Raises StoreError."""
+    names = sorted({name for known, name in await known_names(store) if known == wwid and name and name != wwid})
+    return f"{', '.join(names[:3])} ({wwid})" if names else wwid
+
+
 def map_names(values: Mapping[str, bytes]) -> dict[str, str]:
     """Return the names of the maps in a node's last report, by WWID. A map without a name has its WWID as name."""
     try:

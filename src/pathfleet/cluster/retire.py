@@ -10,19 +10,20 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from shlex import quote
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, guests, live, locks, luns, proxmox
+from pathfleet._released import names_of
+from pathfleet.cluster import config, guard, live, locks, luns, proxmox
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_record import noted, recorded
-from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, by_node, names, stop, users_by_node
-from pathfleet.core import typed
+from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, by_node, names, stop
+from pathfleet.core import typed, unfinished
 from pathfleet.core.config.configuration import set_wwid
-from pathfleet.core.matrix.column import reported_luns, reported_users
-from pathfleet.core.report.users import GUEST
+from pathfleet.core.guests.usage import Target, Usage
+from pathfleet.core.matrix.column import reported_luns
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
 from pathfleet.core.storage.storagecfg import Unfit
@@ -39,7 +40,7 @@ class Retired(Struct, frozen=True, rename="kebab"):
     """A retired LUN with its deleted paths by node. `remarks`: remaining steps, besides unmapping it on the array.
 
     `served`: the nodes that had a usable path, to which the array still maps the LUN. `keeping`: other nodes that
-    have or need it. `unchecked`: the nodes that were left out, and may still use it.
+    have or need it. `unchecked`: the nodes that were left out or forgotten, and may still use it.
     """
 
     wwid: str
@@ -66,6 +67,10 @@ class Scope(Struct, frozen=True):
     def includes(self, nodes: Collection[str] | None) -> bool:
         """Return whether the LUN leaves any of these nodes. None stands for all."""
         return not self.keeping or nodes is None or any(node in nodes for node in self.where)
+
+    def target(self, wwid: str) -> Target:
+        """Return the question for the guard. Unless a node keeps the LUN, the users on all nodes lose it."""
+        return Target((wwid,), self.where if self.keeping else None)
 
 
 _EVERYWHERE: Final = Scope(())
@@ -108,25 +113,52 @@ async def retire(
 ) -> Retired:
     """Retire a LUN on every node except those `without`, or `only` on some.
 
-    `force`: even with a volume group that no guest needs, or with the users of a namespace that is gone.
+    `force`: even with a volume group that no guest needs, or with users that only a report shows.
     Raises InUse, Refused or Unfit before any change, Stopped with the node that failed, NotFound, StoreError.
     """
-    scope = await scope_of(store, wwid, without=without, only=only)
-    await refuse_storages(store, wwid, scope)
-    uses, errors = await ask(nodes, scope.where, tasks.Holders(wwid))
-    if errors:
-        raise stop("checking whether the LUN is in use", errors, tell)
-    await refuse(store, wwid, uses, force=force, scope=scope)
+    scope, usage = await checked(store, nodes, wwid, tell, without=without, force=force, only=only)
     alias = (await config.read(store)).configuration.aliases.get(wwid)
     what = f"retired LUN {f'{alias} ({wwid})' if alias else wwid}" + (f" on {', '.join(scope.where)}" if only else "")
-    work = Work("retire", {"WWID": wwid, "ONLY": ",".join(scope.where) if only else ""})
+    earlier = await interrupted(store, wwid)
+    served = _served(usage.uses, earlier)
+    work = Work("retire", {"WWID": wwid, "ONLY": ",".join(scope.where) if only else "", "SERVED": ",".join(served)})
     async with noted(store, what, rejections=(NotFound,), work=work):
-        return await _remove(store, nodes, wwid, uses, tell, scope=scope)
+        retired = await _remove(store, nodes, usage, tell, scope=scope, continues=bool(earlier))
+    return replace(retired, served=served)
 
 
-async def _remove(
-    store: Store, nodes: Nodes, wwid: str, uses: Mapping[str, MapUse], tell: Tell, *, scope: Scope
-) -> Retired:
+async def interrupted(store: Store, wwid: str) -> list[Work]:
+    """Return the retirements of a LUN that are not finished. Raises StoreError."""
+    file = await store.read(unfinished.FILE)
+    runs = unfinished.salvage(file.content if file else None)
+    return [run.work for run in runs if (run.work.kind, run.work.names.get("WWID")) == ("retire", wwid)]
+
+
+def _served(uses: Mapping[str, MapUse], earlier: Iterable[Work]) -> tuple[str, ...]:
+    """Return the nodes to which the array maps a LUN. Where an earlier run deleted the disks, its result counts."""
+    before = {node for work in earlier for node in work.names.get("SERVED", "").split(",")}
+    return tuple(
+        node
+        for node, use in uses.items()
+        if use.usable or (not use.device and use.paths[len(use.stale) :]) or (not use.paths and node in before)
+    )
+
+
+async def checked(
+    store: Store, nodes: Nodes, wwid: str, tell: Tell, *, without: Collection[str], force: bool, only: Collection[str]
+) -> tuple[Scope, Usage]:
+    """Run all checks of `retire` and raise their errors, but change nothing."""
+    scope = await scope_of(store, wwid, without=without, only=only)
+    await refuse_storages(store, wwid, scope)
+    usage = await users_of(store, nodes, wwid, scope)
+    await refuse_known(store, usage, scope, force=force)
+    if usage.silent:
+        raise stop("checking whether the LUN is in use", usage.silent, tell)
+    return scope, usage
+
+
+async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, *, scope: Scope, continues: bool) -> Retired:
+    wwid, uses = usage.target.luns[0], usage.uses
     where, by_proxmox = [*uses], (await config.read(store)).by_proxmox
     for node, use in uses.items():
         tell(Step(node, "does not use the LUN" if use.device else "has no map of the LUN"))
@@ -142,18 +174,16 @@ async def _remove(
     was_expected, remarks = await _expect_no_more(nodes, wwid, where, tell)
     # a misspelled WWID must not be blacklisted, but a node that was down may have nothing left of a real one
     is_known = any(wwid in each.maps or wwid in each.had for each in view.columns.values())
-    if not (paths or was_allowed or retired.paths or was_expected or is_known):
+    if not (paths or was_allowed or retired.paths or was_expected or is_known or continues):
         hint = await luns.hint(store, wwid)
         raise NotFound(f"nothing to retire: LUN {wwid} is not on the allowlist, and no node has it or misses it{hint}")
     remarks += (f"node {node}: when it is back, {_AGAIN.format(quote(wwid), quote(node))}" for node in scope.without)
     if not any(wwid in each.nvme.had for each in view.columns.values()):
         for_good = [node for node in where if node not in scope.on_demand]
         remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
-    served = tuple(
-        node for node, use in uses.items() if use.usable or (not use.device and use.paths[len(use.stale) :])
-    )
-    left = *retired.remarks, *remarks
-    return replace(retired, remarks=left, served=served, keeping=scope.keeping, unchecked=scope.without)
+    left = *retired.remarks, *remarks, *usage.warnings
+    unchecked = tuple(typed.in_order({*scope.without, *(seen.node for seen in usage.last_seen)}))
+    return replace(retired, remarks=left, keeping=scope.keeping, unchecked=unchecked)
 
 
 async def refuse_storages(store: Store, wwid: str, scope: Scope = _EVERYWHERE) -> None:
@@ -197,47 +227,35 @@ async def storages_on(store: Store, uses: Mapping[str, MapUse]) -> tuple[str, ..
     return tuple([name for group in groups for name in await locks.storages_of(store, group)])
 
 
-async def refuse(
-    store: Store, wwid: str, uses: Mapping[str, MapUse], *, force: bool, scope: Scope = _EVERYWHERE
-) -> None:
-    """Raise what `guests.refuse_lun` and `refuse_used` raise, and Refused if the LUN's entry cannot be changed."""
+async def users_of(store: Store, nodes: Nodes, wwid: str, scope: Scope) -> Usage:
+    """Return the possible users of a LUN, with the replies of the nodes that it leaves. Raises Unfit, StoreError."""
+    (usage,) = await guard.who_may_use(store, nodes, [scope.target(wwid)], without=scope.without)
+    uses = {node: use for node, use in usage.uses.items() if node in scope.where}
+    return replace(
+        usage, uses=uses, silent={node: error for node, error in usage.silent.items() if node in scope.where}
+    )
+
+
+async def refuse_known(store: Store, usage: Usage, scope: Scope, *, force: bool) -> None:
+    """Raise InUse, Refused or CannotTell if a LUN cannot be retired, even if all silent nodes responded."""
+    wwid, uses = usage.target.luns[0], usage.uses
     current = await config.read(store)
     if wwid in current.configuration.wwids and (current.by_proxmox or scope.keeping):
         await _planned(store, wwid, scope)
-    await guests.refuse_lun(store, wwid, uses, force=force, only=scope.where if scope.keeping else ())
+    _refuse_users(usage, force=force)
     if not force:
-        _refuse_lost(await live.look(store), wwid, [node for node, use in uses.items() if not use.device])
+        guard.refuse_offered(usage, "use --force, because no guest has this LUN now")
     # LVM cannot read a LUN without a path, but Proxmox VE may have reported its group
     unread = (await config.users(store)).get(wwid, ()) if not any(use.usable for use in uses.values()) else ()
     storages = await _within(store, (*await storages_on(store, uses), *unread), scope)
     if scope.keeping:  # a group stays on the LUN for the other nodes
         uses = {node: replace(use, holders=use.users) for node, use in uses.items()}
-        refuse_used(wwid, uses, (), force=force)
+        _refuse_state(wwid, uses, (), force=force)
         if storages and not force:
             raise InUse(_offered(wwid, storages, scope))
     else:
-        refuse_used(wwid, uses, storages, force=force)
-
-
-def _refuse_lost(view: live.Live, wwid: str, nodes: Collection[str]) -> None:
-    """Raise InUse if a namespace is gone from these nodes but has users. Only the agent knows them."""
-    lost = (each for node, each in view.columns.items() if node in nodes and wwid in each.nvme.had)
-    users = {
-        node: ", ".join(used)
-        for node, known in reported_users(lost).items()
-        if (
-            used := [
-                each.name if each.kind == GUEST else f"{each.kind.replace('-', ' ')} {each.name}"
-                for each in known.users
-                if wwid in each.luns
-            ]
-        )
-    }
-    if users:
-        raise InUse(
-            f"LUN {wwid} is gone but still in use, nothing was changed: {by_node(users)}. Map it again on the array,"
-            " or stop what uses it and run the same again after 30 s. Use --force if these no longer need it"
-        )
+        _refuse_state(wwid, uses, storages, force=force)
+    guard.refuse_unread(usage, f"LUN {wwid}")
 
 
 async def _planned(store: Store, wwid: str, scope: Scope) -> Plan:
@@ -247,26 +265,27 @@ async def _planned(store: Store, wwid: str, scope: Scope) -> Plan:
     return await config.plan(store, lambda text: set_wwid(text, wwid, {"nodes": ",".join(scope.keeping)}))
 
 
-def refuse_used(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...], *, force: bool) -> None:
-    """Raise InUse if any node uses the LUN, and Refused if any of its maps is cut off from its array.
-
-    Unless `force`, a volume group with volumes, or one of the `storages`, also counts as use.
-    """
-    if any(use.native for use in uses.values()):
+def _refuse_users(usage: Usage, *, force: bool) -> None:
+    wwid, uses = usage.target.luns[0], usage.uses
+    if any(use.native for use in uses.values()) and not usage.configured:
         raise Refused(
             f"LUN {wwid} is an NVMe namespace, which a node cannot remove, nothing was changed; stop its users, unmap"
             f" it on the array, then {_ACCEPT.format(wwid)} on each node"
         )
-    if users := {node: use.users for node, use in uses.items() if use.users}:
-        hangs = (
+    advice = (
+        "Stop or unmount what uses it, deactivate its volumes there (`pathfleet storage deactivate VOLUME`), then run"
+        " the same again"
+    )
+    if any(use.users and use.device and use.stale for use in uses.values()):
+        advice += (
             f". If I/O waits in the map of a LUN that is gone, `multipathd disablequeueing map {quote(wwid)}` fails"
             " it. LVM cannot read such a LUN, so deactivate each volume with `dmsetup remove /dev/GROUP/VOLUME`"
         )
-        raise InUse(
-            f"LUN {wwid} is in use, nothing was changed: {users_by_node(users)}. Stop or unmount what uses it,"
-            " deactivate its volumes there (`pathfleet storage deactivate VOLUME`), then run the same again"
-            + (hangs if any(uses[node].device and uses[node].stale for node in users) else "")
-        )
+    guard.refuse_users(usage, f"LUN {wwid}", force=force, advice=advice)
+
+
+def _refuse_state(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...], *, force: bool) -> None:
+    """Raise Refused if a map is cut off from its array. Unless `force`, raise InUse for volumes or `storages`."""
     if cut_off := [node for node, use in uses.items() if use.is_cut_off]:
         disks = {node: " ".join(path.device for path in uses[node].paths) for node in cut_off}
         raise Refused(
@@ -335,7 +354,7 @@ def _narrowed(scope: Scope) -> str:
 async def _forget(nodes: Nodes, wwid: str, where: list[str], tell: Tell) -> None:
     answers, errors = await ask(nodes, where, Unlist(wwid, forget=True))
     for node in answers:
-        tell(Step(node, "removed the LUN from the allowlist"))
+        tell(Step(node, "no longer has the LUN on its allowlist"))
     if errors:
         raise stop("removing the LUN from the allowlist", errors, tell)
 
@@ -377,3 +396,7 @@ async def _expect_no_more(nodes: Nodes, wwid: str, where: list[str], tell: Tell)
         for node, error in errors.items()
     ]
     return any(answers.values()), remarks
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

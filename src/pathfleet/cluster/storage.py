@@ -8,15 +8,17 @@ from shlex import quote
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, guests, locks, luns, namespaces, proxmox
+from pathfleet.cluster import config, guard, guests, locks, luns, namespaces, proxmox
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.left_out import unchecked
-from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, ask, names, refuse_silent, users_by_node
+from pathfleet.cluster.nodes import Nodes, Step, Stopped, ask, names, refuse_silent
 from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
 from pathfleet.core.config import configuration, properties
 from pathfleet.core.config.record import changed_values
 from pathfleet.core.fabric.naming import listed
+from pathfleet.core.guests.usage import Target, Usage
+from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import proxmox_tasks, storagecfg, tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage, Storages, Unfit
 from pathfleet.core.storage.tasks import MadeGroup
@@ -189,20 +191,51 @@ class Plan(Struct, frozen=True):
         return found | {key: value for key, value in more.items() if value is not None}
 
 
+async def making(
+    store: Store,
+    nodes: Nodes,
+    plan: Plan,
+    *,
+    digest: str | None = None,
+    without: Collection[str] = (),
+    force: bool = False,
+) -> list[Step]:
+    """Return the steps of `make` after its checks for users, and change nothing."""
+    wwid = await _fitting(store, replace(plan, base=await _base(store, plan)), digest)
+    usage = await _unused(store, nodes, Target((wwid,), keeping=plan.vgname), without, force=force)
+    use = usage.uses.get(plan.node, tasks.MapUse(None))
+    lun = f"LUN {await luns.title(store, wwid)}" + (f" of {size_text(use.size)}" if use.size else "")
+    create = f"create group {plan.vgname} on {lun}, if it is blank and has two usable paths"
+    return [
+        Step(plan.node, f"use the existing group {plan.vgname} on {lun}" if plan.vgname in use.groups else create),
+        Step(None, f"add storage {plan.name}"),
+        *(Step(None, f"warning: {warning}") for warning in (*unchecked(without), *usage.warnings)),
+    ]
+
+
 async def make(
-    store: Store, nodes: Nodes, plan: Plan, *, digest: str | None = None, without: Collection[str] = ()
+    store: Store,
+    nodes: Nodes,
+    plan: Plan,
+    *,
+    digest: str | None = None,
+    without: Collection[str] = (),
+    force: bool = False,
 ) -> MadeGroup:
     """Create the volume group of an lvm storage on its base, or adopt an existing one, then add the storage.
 
     Checks all nodes except those `without`. Raises Refused, Unreachable, Conflict, StoreError or the executor's error
-    before any change, and Stopped if the group exists but the storage could not be added.
+    before any change, and Stopped if the group exists but the storage could not be added. `force`: even with users
+    that only a report shows.
     """
     plan = replace(plan, base=await _base(store, plan))
     wwid = await _fitting(store, plan, digest)
-    uses = await _refuse_users(store, nodes, plan.vgname, wwid, without)
+    target = Target((wwid,), keeping=plan.vgname)
+    await _unused(store, nodes, target, without, force=force)  # a node that hangs would outlast the lock
     others = [node for node in await names(store, without) if node != plan.node]
     async with locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname), tracked(store, _work(plan)):
         await _fitting(store, plan, digest)
+        usage = await _unused(store, nodes, target, without, force=force)
         held.begin()
         made = await nodes.do(plan.node, tasks.CreateGroup(wwid, plan.vgname))
         try:
@@ -217,6 +250,7 @@ async def make(
         f"node {node} may not see group {plan.vgname} yet: {errors[node]}; run `pvscan --cache` there"
         for node in typed.in_order(errors)
     )
+    uses = usage.uses
     offering = plan.nodes.split(",") if plan.nodes else uses
     lacking = (
         f"node {node} has no map of LUN {wwid}, so the storage does not work there; map the LUN to it, or leave it"
@@ -224,7 +258,7 @@ async def make(
         for node in typed.in_order(uses)
         if node in offering and not uses[node].device
     )
-    return replace(made, warnings=(*unchecked(without), *lacking, *unseen))
+    return replace(made, warnings=(*unchecked(without), *usage.warnings, *lacking, *unseen))
 
 
 def _work(plan: Plan) -> Work:
@@ -276,24 +310,15 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     return wwid
 
 
-async def _refuse_users(
-    store: Store, nodes: Nodes, vgname: str, wwid: str, without: Collection[str]
-) -> Mapping[str, tasks.MapUse]:
-    """Raise InUse if any node or guest uses the LUN, because the blank disk of a guest looks like an unused one.
-
-    If the group exists on it, the storage adopts it, and its volumes may be in use. Return what each node has.
-    """
-    uses, errors = await ask(nodes, await names(store, without), tasks.Holders(wwid))
-    refuse_silent(f"whether LUN {wwid} is in use", errors)
-    await guests.refuse_lun(store, wwid, uses, keeping=vgname)
-    users = {node: use.users for node, use in uses.items() if use.users}
-    holders = [holder for use in uses.values() for holder in use.holders if holder.kind == "group"]
-    if users and vgname not in {holder.name.partition(" ")[0] for holder in holders}:
-        raise InUse(
-            f"LUN {wwid} is in use, nothing was changed: {users_by_node(users)}. Stop that first, or choose another"
-            " LUN"
-        )
-    return uses
+async def _unused(store: Store, nodes: Nodes, target: Target, without: Collection[str], *, force: bool) -> Usage:
+    """Raise InUse if any node or guest uses the LUN, because the blank disk of a guest looks like an unused one."""
+    (usage,) = await guard.who_may_use(store, nodes, [target], without=without)
+    what = f"LUN {target.luns[0]}"
+    guard.refuse_users(usage, what, force=force, advice="Stop that first, or choose another LUN")
+    guard.refuse_offered(usage, "choose another LUN")
+    refuse_silent(f"whether {what} is in use", usage.silent)
+    guard.refuse_unread(usage, what)
+    return usage
 
 
 async def on_node(store: Store, name: str, node: str) -> Storage:

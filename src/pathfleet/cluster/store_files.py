@@ -13,6 +13,7 @@ from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes, windows
+from pathfleet.core.guests import last_known
 from pathfleet.core.storage import storagecfg
 from pathfleet.store import File, Store, keep_aside
 from pathfleet.store.large import extras
@@ -30,12 +31,34 @@ SUBJECTS: Final = {
 #: The files of a backup.
 LASTING: Final = (*SUBJECTS, record.FILE, notes.FILE)
 #: The others describe work in progress. Restored later, they would skip a canary, rename maps or repeat messages.
-ALL: Final = (*LASTING, rollout.FILE, renames.FILE, alerts.FILE, windows.FILE, forgotten.FILE, unfinished.FILE)
+ALL: Final = (
+    *LASTING,
+    rollout.FILE,
+    renames.FILE,
+    alerts.FILE,
+    windows.FILE,
+    forgotten.FILE,
+    unfinished.FILE,
+    last_known.FILE,
+)
 
 #: Files that people edit have no form: they can be empty, and have errors by line.
 FORMS: Final[Mapping[str, Form[Any]]] = {
     each.FILE: each.FORM
-    for each in (access, routes, mutes, record, notes, rollout, renames, alerts, windows, forgotten, unfinished)
+    for each in (
+        access,
+        routes,
+        mutes,
+        record,
+        notes,
+        rollout,
+        renames,
+        alerts,
+        windows,
+        forgotten,
+        unfinished,
+        last_known,
+    )
 }
 
 

@@ -11,12 +11,14 @@ from shlex import quote
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from pathfleet.cluster import config, guests, left_out, locks, namespaces, storage
+from pathfleet.cluster import config, guard, guests, left_out, locks, namespaces, storage
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
+from pathfleet.core.guests.usage import Target
 from pathfleet.core.paths.listing import MapRow
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks, volumes
@@ -188,8 +190,6 @@ class Volumes:
         place, name = await self._found(volid)
         self._rate(place)
         volume, warnings = await self._unused(place, name, without, force=force)
-        if volume.open:
-            raise InUse(f"volume {volid} is in use on node {self._here}, nothing was changed; stop that first")
         verb = "overwrite and free" if place.properties.get("saferemove") == "1" else "free"
         whose = f", a disk of guest {guest}" if (guest := volumes.owner_in(name)) else ""
         what = f"{verb} volume {volid} of {size_text(volume.size)}{whose}; its data is lost"
@@ -198,28 +198,33 @@ class Volumes:
     async def _unused(
         self, place: Storage, name: str, without: tuple[str, ...], *, force: bool
     ) -> tuple[LogicalVolume, list[Step]]:
-        """Return a volume that can be freed, and the warnings about the nodes `without`."""
+        """Return a volume that can be freed, and the warnings about nodes that were not checked."""
         group = storage.group_of(place)
         volume = await self._changeable(group, name)
-        known = (await storage.read(self._store)).storages.storages
-        await guests.refuse_volume(self._store, known, f"{group}/{name}", f"{place.id}:{name}")
-        luns = await self._luns(group)
-        if active := [node for node in await self._active_on(group, name, luns, without) if node != self._here]:
-            raise InUse(
-                f"volume {place.id}:{name} is active on node {', '.join(active)}, nothing was changed; deactivate it"
-                " there"
-            )
-        warnings = await left_out.freeing(self._store, f"{place.id}:{name}", luns, without, force=force)
+        status = await self._nodes.do(self._here, tasks.GroupStatus(group))
+        target = Target(tuple(disk.wwid for disk in status.disks if disk.wwid), volume=f"{group}/{name}")
+        (usage,) = await guard.who_may_use(self._store, self._nodes, [target], without=without)
+        what = f"volume {place.id}:{name}"
+        if volume.open and not usage.configured:
+            raise InUse(f"{what} is in use on node {self._here}, nothing was changed; stop that first")
+        # LVM deactivates a closed volume on the node that removes it
+        elsewhere = {node: held for node, held in usage.holders.items() if node != self._here}
+        guard.refuse_users(replace(usage, holders=elsewhere), what, force=force)
+        guard.refuse_unread(usage, what)
+        _all_luns(status, self._here)
+        refuse_silent("whether the volume is active", usage.silent)
+        warnings = *left_out.unchecked(without, what="volume"), *usage.warnings
         return volume, [Step(None, f"warning: {each}") for each in warnings]
 
     async def free(self, volid: str, tell: Tell, *, without: tuple[str, ...] = (), force: bool = False) -> None:
         """Free an inactive volume. With `saferemove`, rename it to `del-NAME` and overwrite it first.
 
-        To continue after an interruption, free `del-NAME`. `force`: even if a node `without` last reported its guest.
+        To continue after an interruption, free `del-NAME`. `force`: even with users that only a report shows.
         """
         place, name = await self._found(volid)
         group = storage.group_of(place)
         rate = self._rate(place)
+        await self._unused(place, name, without, force=force)  # a node that hangs would outlast the lock
         async with AsyncExitStack() as record:
             async with locks.of_group(self._store, group) as held:
                 volume, warnings = await self._unused(place, name, without, force=force)

@@ -42,7 +42,7 @@ _VALUES: Final[Mapping[str, Callable[[bytes], object]]] = {
 }
 #: Proxmox VE has no JSON files in this directory, and none of its locks has such a name.
 _JSON: Final = re.compile(r"[a-z]+(-[a-z]+){0,4}\.json")
-_LOCK: Final = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*|storage-[A-Za-z0-9._-]+")
+_LOCK: Final = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*|storage-[A-Za-z0-9._-]+|domain-san-[A-Za-z0-9_.:=-]+")
 #: Limits for the space that the agent can use.
 _FILES: Final = 16
 _LOCKS: Final = 16

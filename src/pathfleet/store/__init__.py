@@ -44,8 +44,11 @@ PROXMOX_REPORTER = Path("/usr/share/perl5/PVE/MultipathNotification.pm")
 
 _TRIES = 10
 _KEY = re.compile(r"[a-z0-9][a-z0-9.-]{0,127}")
-#: Names of files and locks. The lock of a storage contains the storage's id, which may have capital letters.
-_FILE = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}(/[a-z0-9][a-z0-9._-]{0,63})?|storage-[A-Za-z0-9._-]{1,192}")
+#: Names of files and locks. The locks of storages and LUNs have the names that Proxmox VE gives them.
+_FILE = re.compile(
+    r"[a-z0-9][a-z0-9._-]{0,63}(/[a-z0-9][a-z0-9._-]{0,63})?|storage-[A-Za-z0-9._-]{1,192}"
+    r"|domain-san-[A-Za-z0-9_.:=-]{1,239}"
+)
 
 
 class File(Struct, frozen=True):

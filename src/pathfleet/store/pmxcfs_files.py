@@ -151,7 +151,8 @@ class ClusterFiles:
 
     def _lock_directory(self, name: str) -> Path:
         """Return the directory that Proxmox VE uses for the same lock."""
-        return self._locks / (name if name.startswith("storage-") else f"file-{re.sub('[./]', '_', name)}")
+        is_plain = name.startswith(("storage-", "domain-san-"))
+        return self._locks / (name if is_plain else f"file-{re.sub('[./]', '_', name)}")
 
     @contextmanager
     def _explained(self, name: str) -> Iterator[None]:

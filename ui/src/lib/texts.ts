@@ -892,7 +892,7 @@ export const texts = {
         openLong: (name: string) => `Retire the LUN ${name}…`,
         title: (name: string) => `Retire the LUN ${name}`,
         about: "Removes the LUN from all nodes, so that you can unmap it on the array. Its data does not change.",
-        force: "Retire it even if it has a volume group; the data stays on the LUN",
+        force: "Retire it even if it has a volume group, or a node that is not checked last reported a user; the data stays on the LUN",
         aboutWithout: (nodes: string) => `Removes the LUN from all nodes except ${nodes}. Its data does not change.`,
         verb: "Retire on all nodes",
         verbWithout: (nodes: string) => `Retire without ${nodes}`,

@@ -79,17 +79,31 @@ def of_node(column: Column | None, kept: LastKnown | None) -> LastKnown:
     """Return the users in the last report of a node, with those `kept` from before unless it replaces them."""
     if column is None:
         return kept or LastKnown()
-    found = [*kept.users] if kept and not replaces_kept(column) else []
+    found = [*kept.users] if kept and not _replaces_kept(column) else []
     with suppress(KeyError, Malformed):  # the raw value, because the view ignores that of an earlier run of the agent
         found += users.decode(column.published.values[users.KEY]).users
     if not _names_all(column) and (luns := frozenset((*column.maps, *column.had))):
         found.append(User(UNNAMED, "", luns))
-    time = kept.time if kept and not column.published.info else column.spoke_at
+    info = column.published.info
+    time = max(info.time, column.spoke_at or 0) if info else kept.time if kept else column.spoke_at
     return LastKnown(time, tuple(dict.fromkeys(found)))
 
 
-def replaces_kept(column: Column) -> bool:
-    """Return whether the agent of a forgotten node has returned and reported all its users."""
+def still_kept(
+    kept: Mapping[str, LastKnown], columns: Mapping[str, Column], configured: Guests | None
+) -> dict[str, LastKnown]:
+    """Return the remaining users of the forgotten nodes that have not reported their users again."""
+
+    def is_back(column: Column | None, last: LastKnown) -> bool:
+        info = column.published.info if column else None
+        return bool(column and info and info.time > (last.time or 0) and _replaces_kept(column))
+
+    away = {node: last for node, last in kept.items() if not is_back(columns.get(node), last)}
+    return remaining(away, (column for node, column in columns.items() if node not in away), configured)
+
+
+def _replaces_kept(column: Column) -> bool:
+    """Return whether the agent of a node has looked for users, and reported them all."""
     info = column.published.info
     has_looked = column.published.users or (info and info.time - info.start > _START_SECONDS)
     return bool(has_looked) and _names_all(column)

@@ -82,7 +82,7 @@
       {#if outlook}<LunOutlook {outlook} />{:else if !why}<p class="dim">{t.asking}</p>{/if}
       {#if why}<Notice kind="error" title={t.unasked}>{why}</Notice>{/if}
       <Silent reasons={silent} bind:without />
-      {#if kind === "retire" && hasGroup}<label><input type="checkbox" bind:checked={force} /> {t.retire.force}</label>{/if}
+      {#if kind === "retire" && (hasGroup || except || force)}<label><input type="checkbox" bind:checked={force} /> {t.retire.force}</label>{/if}
       {#if kind === "retire"}
         <Field label={texts.storage.typeIt(wwid)}>
           {#snippet children(control)}<input {...control} class="mono" bind:value={word} autocomplete="off" spellcheck="false" />{/snippet}
