@@ -53,6 +53,7 @@ async def falls_silent(store, kind, name, lun=WWID):
     [
         (("guest", "VM 100 (erp)"), "vm-100-disk-0", True),
         (("guest", "VM 100 (erp)"), "vm-1000-disk-0", False),
+        (("guest", "VM 100 (erp)"), "del-vm-101-disk-0", False),
         (("guest", "VM 100 (erp)"), "data", True),
         (("guest", "VM web"), "vm-100-disk-0", True),
         (("guest", "VM web", "3600b"), "data", False),

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pathfleet.cluster import config, lun_preview
+from pathfleet.cluster import config, lun_preview, progress
 from pathfleet.cluster.nodes import InUse, Stopped
 from pathfleet.cluster.retire import retire
 from pathfleet.core.storage.storagecfg import Unfit
@@ -248,7 +248,11 @@ async def test_on_proxmox_ve_an_interrupted_run_continues() -> None:
 
 @pytest.mark.parametrize("step", ["DeletePaths", "KeepRetired"])
 async def test_the_run_after_an_interruption_still_names_the_nodes_to_unmap(step: str) -> None:
-    san, told = San(disk=None), Told()
+    class Counting(San):
+        async def do(self, node, task):
+            return await progress.of_task(node, task, super().do(node, task))
+
+    san, told = Counting(disk=None), Told()
 
     def interrupt(node: str, task: object) -> None:
         if (node, type(task).__name__) == ("b", step):

@@ -40,7 +40,7 @@ from pathfleet.core.matrix.column import reported_luns, reported_users
 from pathfleet.core.report.users import GROUP, User
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.storage.tasks import Holder, Holders, MapUse
-from pathfleet.core.storage.volumes import owner_in
+from pathfleet.core.storage.volumes import DOOMED, owner_in
 from pathfleet.errors import CannotTell, Malformed, PathfleetError, Unreachable
 from pathfleet.store import Store
 
@@ -123,7 +123,7 @@ class _Records(Struct, frozen=True, dict=True):
         is_on_lun = not user.luns.isdisjoint(target.luns)
         if target.volume is None:
             return is_on_lun
-        owner = owner_in(target.volume.partition("/")[2])
+        owner = owner_in(target.volume.partition("/")[2].removeprefix(DOOMED))
         if last_known.number_of(user) == str(owner):  # it may have got the disk after the report
             return True
         return is_on_lun and last_known.may_have_volume(user, owner, has_configurations=self.configured is not None)
