@@ -58,6 +58,7 @@ class Cluster:
                 host.unit,
                 Files(host.etc, host.state),
                 Wwids(host.etc, host.state, late_seconds=0),
+                sysfs=host.node.sysfs,
                 watch=Watch(host.multipathd, FAST),
                 pvesh=Pvesh(self.pvesh),
                 reporter=installed,

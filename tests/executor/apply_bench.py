@@ -88,6 +88,10 @@ class Host:
         for map_ in self.node.kernel.maps.values():
             map_.open = False
 
+    def lose_disks(self, lun: str) -> None:
+        """Remove all path devices of a LUN, whose map stays because it is open."""
+        self.node.kernel.delete([*self.node.kernel.by_wwid[wwid(self, lun)]])
+
     def reconfigurations(self) -> int:
         return self.node.daemon.reconfigurations  # type: ignore[attr-defined,no-any-return]
 

@@ -6,17 +6,21 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.core.config.render import Wanted
+from pathfleet.errors import Refused
 from pathfleet.executor.apply import NOT_RUNNING, Applier
 from pathfleet.system.dropins import Attempt, Files
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.multipathd_unit import MultipathdUnit
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.wwids import Wwids
-from tests.executor.apply_bench import HASTY, UNLISTED, Host, lab, wanted, wwid
+from tests.executor.apply_bench import FAST, HASTY, UNLISTED, Host, lab, wanted, wwid
+from tests.patience import until
 
 GOOD = wanted("defaults {\n\tno_path_retry 7\n}\n")
+QUEUE = wanted("defaults {\n\tno_path_retry queue\n}\n")
 OTHER = wanted("defaults {\n\tno_path_retry 9\n}\n")
 
 
@@ -40,6 +44,39 @@ async def test_an_applied_configuration_is_effective_and_readable_for_all_users(
     assert file.read_text() == GOOD.drop_ins.baseline
     assert file.stat().st_mode & 0o777 == 0o644
     assert await host.applier.has(GOOD)
+
+
+async def test_an_apply_waits_while_a_map_queues_without_disks(host: Host) -> None:
+    await host.applier.apply(QUEUE)
+    host.lose_disks("vm1")
+    before = host.tree(), host.reconfigurations()
+    outcome = await host.applier.apply(GOOD)
+    assert (outcome.digest, outcome.stops) == (QUEUE.digest, False)
+    assert (host.tree(), host.reconfigurations()) == before
+    (remedy,) = re.findall("`multipathd (.*)`", outcome.error or "")
+    await host.multipathd.ask(remedy)
+    assert (await host.applier.apply(GOOD)).error is None
+
+
+async def test_a_rollback_waits_if_the_san_fails_during_an_apply(host: Host) -> None:
+    before = host.tree()
+    host.started_anew(timing=replace(FAST, steady=0.5, settled=0.01))
+    applying = asyncio.create_task(host.applier.apply(QUEUE))
+    await until(lambda: host.node.daemon.configuration.defaults.get("no_path_retry") == "queue")
+    host.lose_disks("vm1")
+    assert "which multipathd reads later" in ((await applying).error or "")
+    with pytest.raises(Refused, match="a rollback waits"):
+        await host.started_anew().recover()
+    assert host.reconfigurations() == 1
+    await host.multipathd.ask("disablequeueing maps")
+    assert await host.applier.recover()
+    assert (host.tree(), host.reconfigurations()) == (before, 2)
+
+
+async def test_a_blacklisted_map_that_queues_does_not_hold_up_its_rollback(host: Host) -> None:
+    await host.applier.apply(QUEUE)
+    hiding = wanted(QUEUE.drop_ins.baseline or "", overrides='blacklist {\n\twwid ".*"\n}\n')
+    assert ((await host.applier.apply(hiding)).error or "").endswith("; rolled back")
 
 
 async def test_an_unchanged_configuration_does_not_reconfigure_multipathd(host: Host) -> None:

@@ -47,6 +47,7 @@ class Node:
             reporter=self.reporter,
             applied_seconds=0.05,
             trial_seconds=trial,
+            sysfs=self.host.node.sysfs,
         )
 
     async def _run(self, program: str, *arguments: str, **_: object) -> Exited:
@@ -72,6 +73,19 @@ async def test_a_trial_that_a_crash_left_is_removed_at_the_next_start(node: Node
     await node.work().remove_leftover()
     assert not node.trial.exists()
     assert "no_path_retry 9" not in await node.host.multipathd.effective()
+
+
+async def test_no_trial_reconfigures_while_a_map_queues_without_disks(node: Node) -> None:
+    work, host = node.work(), node.host
+    await work.do(TrySettings("defaults {\n\tno_path_retry queue\n}\n"))
+    host.lose_disks("vm1")
+    count = host.reconfigurations()
+    await work.remove_leftover()
+    with pytest.raises(Refused, match="I/O is queued without a path"):
+        await work.do(TrySettings(RETRY))
+    assert (node.trial.exists(), host.reconfigurations()) == (False, count)
+    await host.multipathd.ask("disablequeueing maps")
+    await until(lambda: host.reconfigurations() == count + 1)
 
 
 async def test_a_trial_ends_with_the_executor(node: Node) -> None:

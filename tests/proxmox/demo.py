@@ -136,6 +136,7 @@ class Cluster(Demo):
             executor.Unit(self._directory / "control", node.name),
             Files(node.directory, state),
             Wwids(node.directory, state),
+            sysfs=node.sysfs,
             pvesh=Pvesh(pvesh.Pvesh(store)),
             run=partial(_forget, node.directory / "wwids"),
             reporter=reporter(node.name),

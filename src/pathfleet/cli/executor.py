@@ -88,7 +88,9 @@ async def _run(current: Settings, directory: Path) -> None:
     work = StoreWork(store) if isinstance(store, PmxcfsStore) else None
     follower = follower_of(current, directory)
     watch = Watch(multipathd, planned=PlannedLosses(follower.store))
-    proxmox = ProxmoxWork(multipathd, MultipathdUnit(), files, wwids, watch=watch, handed_over=follower.wake)
+    proxmox = ProxmoxWork(
+        multipathd, MultipathdUnit(), files, wwids, watch=watch, handed_over=follower.wake, sysfs=Sysfs(sysfs)
+    )
     retired = Retirements(Multipathd(current.multipathd_socket), files, wwids)
     tasks = Executor(
         maps, GroupWork(maps), look, read, storage=current.storage_tasks, proxmox=proxmox.do, retired=retired

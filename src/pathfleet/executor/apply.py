@@ -19,8 +19,8 @@ from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept
 from pathfleet.core.config.render import DropIns, Wanted
 from pathfleet.core.paths.health import Verdict
-from pathfleet.errors import CannotTell, NotInstalled, NotRunning, StoreError
-from pathfleet.executor import naming
+from pathfleet.errors import CannotTell, NotInstalled, NotRunning, Refused, StoreError
+from pathfleet.executor import naming, stranded
 from pathfleet.executor.naming import Naming
 from pathfleet.executor.retired import Retirements
 from pathfleet.executor.verify import Failed, Unit, Watch
@@ -73,6 +73,7 @@ class Applier:
         self._unit = unit
         self._files = files
         self._wwids = wwids
+        self._sysfs = sysfs
         self._naming = Naming(files, sysfs)
         self._watch = watch or Watch(multipathd)
         self.retired = Retirements(multipathd, files, wwids)
@@ -123,14 +124,24 @@ class Applier:
         journal = await asyncio.to_thread(self._files.journal)
         return journal.applied is not None and _verified(journal, wanted)
 
+    async def why_wait(self) -> str | None:
+        """Return why multipathd must not reconfigure now, None if it can."""
+        return await stranded.why_wait(self._multipathd, self._sysfs)
+
     async def recover(self) -> str | None:
-        """Undo an interrupted apply, and return the result, None if there was none. Raises DiskTrouble."""
+        """Undo an interrupted apply, and return the result, None if there was none.
+
+        Raises DiskTrouble, and Refused while that would endanger queued I/O.
+        """
         if not (await asyncio.to_thread(self._files.journal)).interrupted:
             return None
         with self._files.locked():
             attempt = (await asyncio.to_thread(self._files.journal)).attempt
             if attempt is None or attempt.waits:
                 return None
+            if why := await self.why_wait():
+                await asyncio.to_thread(self._restore)  # for a restart of multipathd
+                raise Refused(f"a rollback waits: {why}")
             failure = Failed("an apply was interrupted", gone=attempt.daemon_ran and not await self._watch.alive())
             return await self._undo(failure, ran=attempt.daemon_ran)
 
@@ -176,6 +187,8 @@ class Applier:
         except CannotTell as error:
             return Outcome(await self.digest(), f"not applied, nothing was changed: {error}")
         why = await asyncio.to_thread(naming.why_not_reconfigure, self._files, wanted.drop_ins, before.version)
+        maps, leaving = (verdict.map for verdict in before.verdicts.values()), before.owned - wanted.wwids
+        why = why or map_changes.why_wait(await asyncio.to_thread(stranded.among, maps, self._sysfs, leaving))
         if why and before.pid is not None:  # the configuration is not the cause, so other nodes go on
             return Outcome(await self.digest(), f"not applied, nothing was changed: {why}")
         wanted, before = named.wanted, replace(before, names=named.maps)
@@ -260,6 +273,9 @@ class Applier:
     async def _undo(self, failure: Failed, *, ran: bool, before: Mapping[str, Verdict] | None = None) -> str:
         """Restore the previous files; return the failure and the result of the rollback in one sentence."""
         try:
+            if ran and not (failure.gone or failure.hung) and (why := await self.why_wait()):
+                await asyncio.to_thread(self._restore)  # the attempt stays, so `recover` does the rest
+                return f"{failure}; restored the previous files, which multipathd reads later: {why}"
             gone = await asyncio.to_thread(self._restore)
         except DiskTrouble as error:
             return f"{failure}; cannot restore the previous files, trying again: {error}"

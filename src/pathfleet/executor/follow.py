@@ -174,7 +174,10 @@ class Follower:
 
     async def _allow_again(self, wwids: frozenset[str], cluster: Cluster) -> None:
         configured = configuration.parse(cluster.content.decode(errors="replace"))
-        if allowed := [wwid for wwid in wwids if is_allowed(configured, wwid, self._node)]:
+        allowed = [wwid for wwid in wwids if is_allowed(configured, wwid, self._node)]
+        if allowed and (why := await self._applier.why_wait()):
+            log.warning("luns-stay-retired reason=%s next=trying-again", why)
+        elif allowed:
             try:
                 await self._applier.retired.lift(allowed)
             except DiskTrouble as error:
@@ -223,7 +226,7 @@ class Follower:
                     log.warning("apply-recovered what=%s", recovered)
                 self._yields = True
             return Outcome(await self._applier.installed())
-        except DiskTrouble as error:
+        except (DiskTrouble, Refused) as error:
             return await self._unchanged(str(error))
 
     async def _in_turn(self, plan: Wanted, cluster: Cluster) -> Outcome | None:

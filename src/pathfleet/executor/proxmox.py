@@ -25,6 +25,7 @@ from pathfleet.core.paths.health import Verdict
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, Ended, HandOver, TrySettings, Unlist
 from pathfleet.core.storage.tasks import Done
 from pathfleet.errors import Busy, CannotTell, NotRunning, Refused, StoreError
+from pathfleet.executor import stranded
 from pathfleet.executor.naming import why_not_reconfigure
 from pathfleet.executor.verify import Failed, Unit, Watch
 from pathfleet.store import PROXMOX_REPORTER
@@ -35,6 +36,7 @@ from pathfleet.system.lvm import run_tool
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Runner
 from pathfleet.system.pvesh import Pvesh
+from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.wwids import Wwids
 
 log = logging.getLogger(__name__)
@@ -80,7 +82,9 @@ class ProxmoxWork:
         applied_seconds: float = _APPLIED_SECONDS,
         trial_seconds: float = _TRIAL_SECONDS,
         handed_over: Callable[[], None] = lambda: None,
+        sysfs: Sysfs | None = None,
     ) -> None:
+        self._sysfs = sysfs or Sysfs()
         self._multipathd = multipathd
         self._unit = unit
         self._files = files
@@ -93,6 +97,8 @@ class ProxmoxWork:
         self._trial_seconds = trial_seconds
         self._handed_over = handed_over
         self._expiry: asyncio.Task[None] | None = None
+        #: A reconfigure that waits until it endangers no queued I/O.
+        self._postponed: asyncio.Task[None] | None = None
         #: Held while multipathd reads changed files and is checked.
         self._verifying = asyncio.Lock()
         #: What Proxmox VE had applied before the last change. It can return, even if it has errors.
@@ -109,6 +115,8 @@ class ProxmoxWork:
             yield
         finally:
             await self.remove_leftover("the executor stops")
+            if self._postponed is not None and self._postponed.cancel():
+                log.warning("not-reconfigured next=run `multipathd reconfigure` when all maps have a path")
 
     async def do(self, task: AnyProxmoxTask) -> object:
         """Run a task. Raises PathfleetError."""
@@ -202,12 +210,13 @@ class ProxmoxWork:
     async def _before(self, then: DropIns) -> tuple[int, dict[str, Verdict]]:
         """Return the process of multipathd and its maps by WWID.
 
-        Raises Refused if it does not run, or would not survive its local files with the settings in `then`.
+        Raises Refused if it does not run, could fail queued I/O, or would not survive its local files with `then`.
         """
         try:
             async with self._watch.looking():
                 version = await self._multipathd.version()
-                if why := await asyncio.to_thread(why_not_reconfigure, self._files, then, version):
+                why = await asyncio.to_thread(why_not_reconfigure, self._files, then, version)
+                if why := why or await stranded.why_wait(self._multipathd, self._sysfs):
                     raise Refused(f"nothing was changed: {why}")
                 return await self._watch.pid(), map_changes.verdicts(await self._multipathd.maps())
         except NotRunning as error:
@@ -232,6 +241,8 @@ class ProxmoxWork:
         except Failed as failure:
             log.warning("change-undone reason=%s", failure)
             await asyncio.to_thread(undo)
+            if not (failure.gone or failure.hung) and (why := await self._postpone()):
+                raise Refused(f"{failure}; restored the files, which multipathd reads later: {why}") from failure
             try:
                 left = await self._watch.come_back(self._unit, failure, before, ())
             except (Failed, StoreError) as error:
@@ -269,6 +280,8 @@ class ProxmoxWork:
         async with self._verifying:
             with self._files.locked():
                 await asyncio.to_thread(self._files.write_trial, None)
+                if await self._postpone():
+                    return
                 try:
                     await self._multipathd.reconfigure()
                 except NotRunning:  # it ran when the trial began
@@ -276,6 +289,24 @@ class ProxmoxWork:
                     await self._unit.start()
                 except CannotTell as error:
                     log.info("trial-removed multipathd=%s", error)
+
+    async def _postpone(self) -> str | None:
+        """Return why multipathd must not reconfigure now, and then reconfigure it as soon as it can."""
+        why = await stranded.why_wait(self._multipathd, self._sysfs)
+        if why and (self._postponed is None or self._postponed.done()):
+            log.warning("not-reconfigured reason=%s next=trying-again", why)
+            self._postponed = asyncio.create_task(self._reconfigure_later())
+        return why
+
+    async def _reconfigure_later(self) -> None:
+        with contextlib.suppress(NotRunning):  # it reads the files when it starts
+            while True:
+                await asyncio.sleep(self._applied_seconds)
+                with contextlib.suppress(CannotTell):
+                    async with self._verifying:
+                        if not await asyncio.to_thread(stranded.among, await self._multipathd.maps(), self._sysfs):
+                            await self._multipathd.reconfigure()
+                            return
 
     async def remove_leftover(self, why: str = "the executor stopped during it") -> None:
         """Remove a trial that no caller ends. If that fails, try again later."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection, Iterable, Mapping
 
 from pathfleet.core.paths.health import Facts, Health, Verdict, judge
@@ -35,6 +36,16 @@ def renamed(names: Mapping[str, str], after: Mapping[str, Verdict]) -> tuple[str
     """Return a phrase for each map that does not have its name in `names` anymore."""
     found = ((name, after[wwid].map) for wwid, name in names.items() if wwid in after)
     return tuple(f"map {name} is now called {map_.name}" for name, map_ in found if map_.name != name)
+
+
+def why_wait(stranded: Collection[str]) -> str | None:
+    """Return why these maps, which queue I/O without a path, forbid a reconfigure. None without maps."""
+    if not stranded:
+        return None
+    return (
+        f"I/O is queued without a path for {some(stranded)}, and a reconfigure of multipathd can fail it; restore a"
+        f" path, or give up that I/O with `multipathd disablequeueing map {shlex.quote(min(stranded))}`"
+    )
 
 
 def some(phrases: Collection[str]) -> str:

@@ -1,0 +1,41 @@
+"""Find the maps whose queued I/O a `reconfigure` endangers.
+
+multipathd builds its maps from the disks that it finds. It takes any other map for invalid (coalesce_maps in
+multipathd/main.c). Since 0.10.4 and 0.11.2 it fails the queued I/O of such a map. Older releases forget its
+`no_path_retry`, so that the I/O waits indefinitely.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterable
+
+from pathfleet.core.config import map_changes
+from pathfleet.core.paths.maps import Map
+from pathfleet.errors import CannotTell, NotRunning
+from pathfleet.system.multipathd import Multipathd
+from pathfleet.system.sysfs import Sysfs
+
+_SECONDS = 2.0
+
+
+def among(maps: Iterable[Map], sysfs: Sysfs, leaving: Collection[str] = ()) -> tuple[str, ...]:
+    """Return the names of the maps that queue I/O, and have no disk left or are `leaving` the allowlist."""
+    queueing = {wwid: verdict for wwid, verdict in map_changes.verdicts(maps).items() if verdict.queueing}
+    disks = (sysfs.luns() if queueing else None) or {}
+    names = []
+    for wwid, verdict in queueing.items():
+        # multipathd also shows no paths for a blacklisted map, which only a reconfigure repairs
+        has_disk = verdict.total or wwid in disks or sysfs.map_slaves(verdict.map.sysfs)
+        if not has_disk or (verdict.total and wwid in leaving):
+            names.append(verdict.map.name)
+    return tuple(sorted(names))
+
+
+async def why_wait(multipathd: Multipathd, sysfs: Sysfs) -> str | None:
+    """Return why multipathd must not reconfigure now. None if it can, or has failed and needs its previous files."""
+    try:
+        maps = await multipathd.maps(deadline_seconds=_SECONDS)
+    except (NotRunning, CannotTell):
+        return None
+    return map_changes.why_wait(await asyncio.to_thread(among, maps, sysfs))
