@@ -68,6 +68,30 @@ def offered(text):
     return command
 
 
+async def test_a_first_change_names_what_it_replaces_and_hides_and_asks(tmp_path, monkeypatch):
+    defaults = 'defaults = { find_multipaths = "yes", user_friendly_names = "yes" }'
+    file = tmp_path / "vendor.conf"
+    file.write_text('blacklist {\n\tdevice {\n\t\tvendor "!NETAPP"\n\t\tproduct ".*"\n\t}\n}\n')
+    changes = {
+        "config set recheck-wwid=yes": "on pve1, pve2: this first configuration replaces find_multipaths on with",
+        "config lun add db": "replaces user_friendly_names yes with no",
+        f"config overrides set {file}": "on pve1, pve2: blacklist device '!NETAPP' '.*' (overrides) hides log:",
+    }
+    async with running(defaults + ONTAP_AND_LIO, tmp_path / "lab") as cluster:
+        with monkeypatch.context() as patch:
+            patch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda _: True, raising=False)
+            for command, warning in changes.items():
+                ran = await cluster.run(command)
+                assert warning in " ".join(ran.err.split())
+                assert "Write this for the whole cluster?" in ran.err
+                assert ran.code
+            assert "map log has users: node pve1: " in ran.err
+        assert "first run `pathfleet config import`" not in (await cluster.run("config import --dry-run")).err
+        script = await cluster.run("config set recheck-wwid=yes")
+        assert (script.code, "first run `pathfleet config import`" in script.err) == (0, True)
+        assert "first configuration" not in (await cluster.run("config set failback=manual --dry-run")).err
+
+
 async def test_a_default_that_built_in_entries_outrank_is_named_with_a_command_that_works(tmp_path):
     async with running(ONTAP_AND_LIO, tmp_path) as cluster:
         planned = json.loads((await cluster.run("config set no-path-retry=30 --dry-run -o json")).out)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, config_effects, guests, lun_preview, storage
+from pathfleet.cluster import config, config_effects, config_users, guests, lun_preview, storage
 from pathfleet.cluster.nodes import InUse
 from pathfleet.cluster.retire import retire
 from pathfleet.cluster.volumes import Volumes
@@ -237,7 +237,17 @@ async def test_without_pmxcfs_there_is_no_answer_instead_of_no_guest(tmp_path: P
 async def test_a_rename_names_the_guests_that_need_the_name(line: str, name: str, said: str, tmp_path: Path) -> None:
     async with cluster(San(), tmp_path, line) as store:
         found = await config_effects.with_guests(store, [Rename(node, WWID, name, "new") for node in "ab"])
+        (guarded,) = await config_users.of_renamed(store, San(), {"b": [Kept(WWID, name, "new")]})
     assert ["; ".join(each.used_by) for each in found] == ["", said]
+    assert "; ".join(guarded.used_by) == said
+
+
+async def test_a_guest_is_named_among_more_maps_than_nodes_are_queried_about(tmp_path: Path) -> None:
+    async with cluster(San(), tmp_path, "scsi0: /dev/mapper/m39") as store:
+        found = await config_users.of_renamed(store, San(), {"b": [Kept(f"36{n}", f"m{n}", "x") for n in range(40)]})
+    guest, doubt = found[-1].used_by
+    assert guest == "VM 100 (erp) needs the old name for scsi0"
+    assert doubt == "unknown: the change affects too many maps"
 
 
 async def test_users_that_were_not_looked_up_are_unknown() -> None:
@@ -280,7 +290,7 @@ async def test_a_lun_that_leaves_the_allowlist_names_its_guests(is_owned: bool, 
     san = Owning()
     async with cluster(san, tmp_path, f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{WWID}") as store:
         seen = await config_effects.review(store, san, await config.plan_removal(store, WWID))
-    assert ("VM 100 (erp) on b as scsi0 refers to a LUN that loses its map" in seen.warnings) is is_owned
+    assert ("has users: VM 100 (erp) on b as scsi0" in " ".join(seen.warnings)) is is_owned
 
 
 @pytest.mark.parametrize("line", ["[PENDING]\nscsi1: vms:disk", "[old]\nvmstate: vms:disk", "scsi1: /dev/vms/disk"])

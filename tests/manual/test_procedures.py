@@ -77,6 +77,7 @@ async def first_hour(page, lab):
     await page.runs("impact san-a", 1)
     await page.runs("alerts test")
     assert "Test message from pathfleet" in await lab.mails.next()
+    await page.runs("config import")
 
 
 async def concepts(page, lab):

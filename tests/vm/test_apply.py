@@ -204,6 +204,41 @@ def harmless(row: properties.Property) -> str:
     return properties.check(row.name, found, wwid=None if row.in_defaults else lun(2))
 
 
+@pytest.mark.parametrize(
+    ("text", "luns"),
+    [
+        (f"blacklist {{\nprotocol iscsi\n}}\nblacklist_exceptions {{\nwwid {lun(0)}\n}}\n", (0, 1)),
+        ("blacklist {\nproperty ID_BUS\n}\n", (0, 1)),
+        (f"blacklist {{\nproperty SUBSYSTEM\nprotocol fcp\ndevnode ^sdz\nwwid {lun(1)}\n}}\n", (1,)),
+    ],
+    ids=["protocol", "property", "wwid"],
+)
+def test_the_preview_names_the_maps_that_multipathd_hides(
+    machine: Machine, cluster: Cluster, text: str, luns: tuple[int, ...]
+) -> None:
+    machine.put(text.encode(), "/root/hiding.conf")
+    (hidden,) = json.loads(cluster.config("overrides set /root/hiding.conf --dry-run -o json"))["review"]["hidden"]
+    machine.run(f"cp /root/hiding.conf {ETC}/conf.d/ && ask reconfigure")
+    until(machine, f"ask show daemon | grep -q idle && ! test -e /dev/mapper/{lun(1)}")
+    assert hidden["cause"]["is-sure"]
+    assert hidden["maps"].keys() == {lun(0), lun(1)} - cluster.maps().keys() == {*map(lun, luns)}
+
+
+def test_a_change_waits_while_a_map_queues_without_disks(machine: Machine, cluster: Cluster) -> None:
+    cluster.write(OVERRIDES, "overrides {\n\tno_path_retry 600\n}\n")
+    cluster.wait_applied()
+    machine.run(f"dmsetup create holder --table '0 8 linear /dev/mapper/{lun(1)} 0'")
+    try:
+        machine.run("for disk in $(san devices 1); do echo 1 > /sys/block/$disk/device/delete; done")
+        until(machine, f"ask show map {lun(1)} json | grep -q '\"paths\" *: 0'")
+        assert b"I/O is queued without a path" in cluster.tries("set failback=manual").stderr
+        assert "I/O is queued without a path" in cluster.failed()
+        assert json.loads(machine.run(f"ask show map {lun(1)} json").stdout)["map"]["queueing"].endswith(" sec")
+    finally:
+        machine.run("iscsiadm -m session --rescan && dmsetup remove --retry holder")
+    cluster.wait_applied()
+
+
 def test_an_invalid_override_is_rejected_with_its_line(machine: Machine, cluster: Cluster) -> None:
     before = machine.run(FINGERPRINT).stdout
     machine.put(b'blacklist {\n    devnode "^(sd[a"\n}\n', "/root/bad.conf")

@@ -32,6 +32,8 @@ MOVED: Final = {
     "cli.local:seen": "library",
     "cli.remarks:Remark": "_released.matrix",
     "cli.remarks:remarks": "_released.matrix",
+    "cluster.config_effects:with_guests": "_released.map_users",
+    "cluster.config_effects:with_users": "_released.map_users",
     "cluster.expected_luns:ExpectedLuns": "_released.expected_luns",
     "cluster.guests:refuse_lun": "_released.guard",
     "cluster.guests:refuse_volume": "_released.guard",

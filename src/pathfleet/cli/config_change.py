@@ -121,11 +121,14 @@ def _confirm(plan: Plan, how: How, planned: Changed) -> tuple[Rename, ...]:
     elif review.renames:
         if not (how.yes or (how.output == "table" and confirmed("Rename these maps?"))):
             raise Refused("nothing was changed, because the change renames maps; confirm that with --yes")
-    elif (
-        _removes(plan) or review.dangers or review.cautions or any(each.about == "queueing" for each in review.effects)
-    ):
+    elif _removes(plan) or _can_harm(review) or (plan.is_first and review.unknown):
         confirm.ask("Write this for the whole cluster?", yes=how.yes or how.agreed, output=how.output)
     return review.renames
+
+
+def _can_harm(review: Review) -> bool:
+    changes_queueing = any(effect.about == "queueing" for effect in review.effects)
+    return changes_queueing or bool(review.dangers or review.cautions or review.hidden or review.replaced)
 
 
 def _removes(plan: Plan) -> bool:

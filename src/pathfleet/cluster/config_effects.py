@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Mapping
-from typing import Final
+from functools import cache
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import guests, luns, proxmox
+from pathfleet._released import names_of
+from pathfleet.cluster import config_users, luns, proxmox
 from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, ask
 from pathfleet.core import typed
 from pathfleet.core.config import effects, renames
 from pathfleet.core.config.effects import Configured, Effect, Effects, Setup
+from pathfleet.core.config.hiding import Hiding
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept, Seen
 from pathfleet.core.config.outranking import Outranked
@@ -28,8 +31,9 @@ from pathfleet.store import Store
 
 #: The end of the error for an alias that is taken.
 CHOOSE_ANOTHER: Final = "; choose another one"
-#: With more renames, the users of the maps are not looked up.
-_USED_BY: Final = 32
+#: A warning names this many maps or nodes. The review has all.
+_NAMED: Final = 64
+_IMPORT: Final = "to start from the settings and the names of a node, first run `pathfleet config import` there"
 _OLDER: Final = "its release of pathfleet does not report effects, and renames maps without a confirmation"
 
 _REBUILD: Final = (
@@ -58,15 +62,45 @@ class OutrankedOn(Struct, frozen=True, rename="kebab"):
         return f"{self.setting} (on {some(self.nodes)})"
 
 
+class HiddenOn(Struct, frozen=True, rename="kebab"):
+    """Running maps that a change hides on each of some nodes. `maps` has their names by WWID."""
+
+    nodes: list[str]
+    maps: dict[str, str]
+    cause: Hiding
+
+    def __str__(self) -> str:
+        return f"on {_named(self.nodes)}: {self.cause.text(_named(self.maps.values()))}"
+
+
+class ReplacedOn(Struct, frozen=True, rename="kebab"):
+    """A running value of some nodes that the first configuration replaces."""
+
+    nodes: list[str]
+    keyword: str
+    before: str
+    after: str
+
+    def __str__(self) -> str:
+        what = f"{self.keyword} {self.before} with {self.after}"
+        return f"on {_named(self.nodes)}: this first configuration replaces {what}"
+
+
+def _named(names: Collection[str]) -> str:
+    more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
+    return ", ".join(typed.in_order(names)[:_NAMED]) + more
+
+
 class Review(Struct, frozen=True, rename="kebab"):
     """All effects. Maps get the new names in `renames` only if you confirm them.
 
     `unknown` has the nodes whose effects are unknown, with the reason. `outranked` has the changed settings that some
     maps do not use. `on-one-node` has the new LUNs of the allowlist that only one of several nodes has, with that
-    node. `dangers` has by node the lines of local files that do harm when multipathd reads them again. `cautions`
-    names open maintenance windows, LUNs that lack paths, and guests that lose a map. `implied` are those of the
+    node. `dangers` has by node the local lines and the maps that make a reconfigure harmful. `cautions`
+    names open maintenance windows, LUNs that lack paths, and users of hidden maps. `implied` are those of the
     `renames` that Proxmox VE does even if a script does not confirm them: they follow from `nodes`, or their node does
     not respond. `initramfs` has the nodes that get new LUNs, and whose initramfs has a copy of the allowlist.
+    `hidden` has the running maps that the change hides, and `replaced` the values that a first configuration replaces.
     """
 
     effects: tuple[OnNodes, ...] = ()
@@ -78,17 +112,20 @@ class Review(Struct, frozen=True, rename="kebab"):
     cautions: tuple[str, ...] = ()
     implied: tuple[Rename, ...] = ()
     initramfs: tuple[str, ...] = ()
+    hidden: tuple[HiddenOn, ...] = ()
+    replaced: tuple[ReplacedOn, ...] = ()
 
     @property
     def warnings(self) -> tuple[str, ...]:
-        """The sentences for `outranked`, `dangers`, `cautions` and `initramfs`."""
+        """The sentences for `outranked`, `dangers`, `hidden`, `cautions` and `initramfs`."""
         on: dict[str, list[str]] = {}
         for node, dangers in self.dangers.items():
             for danger in dangers:
                 on.setdefault(danger, []).append(node)
         dangers_on = (f"on {some(nodes)}: {danger}" for danger, nodes in on.items())
         rebuild = [f"on {some(self.initramfs)}: {_REBUILD}"] if self.initramfs else []
-        return *map(str, self.outranked), *dangers_on, *self.cautions, *rebuild
+        hidden = (str(maps) for maps in self.hidden if not maps.cause.is_local)  # the others are dangers
+        return *map(str, self.outranked), *dangers_on, *hidden, *self.cautions, *rebuild
 
 
 class Changed(Struct, frozen=True, rename="kebab"):
@@ -113,7 +150,8 @@ async def preview(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None 
     lines = await asyncio.to_thread(plan.diff)
     after, seen = plan.after, await review(store, nodes, plan, naming=naming)
     digests = after.digest, after.overrides_digest, after.combined_digest
-    warnings = *plan.warnings, *seen.warnings
+    offer = [_IMPORT] if seen.replaced else []
+    warnings = *plan.warnings, *map(str, seen.replaced), *offer, *seen.warnings
     return Changed(False, *digests, lines, warnings, seen, after.by_proxmox)
 
 
@@ -148,16 +186,20 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
     renamed = {node: each.renames for node, each in found.items()}
     if plan.after.by_proxmox and errors:
         renamed |= await _renamed_by_reports(store, plan, errors)
-    new = await with_guests(store, await with_users(nodes, renamed))
+    new = await config_users.of_renamed(store, nodes, renamed)
     unknown = {node: _why(error) for node, error in errors.items()} | dict.fromkeys(older, _WITHOUT_PROXMOX)
     added = plan.after.configuration.wwids.keys() - plan.before.configuration.wwids.keys() if len(answers) > 1 else ()
     alone = {wwid: min(nodes_of[wwid]) for wwid in sorted(added) if len(nodes_of.get(wwid, ())) == 1}
     dangers = {node: each.dangers for node, each in found.items() if each.dangers}
+    hidden = _hidden(answers, found)
+    replaced = await asyncio.to_thread(_replaced, plan, answers) if plan.is_first else ()
     against = await cautions(store) if plan.changes or new else ()
-    against += await guests.without_maps(store, await asyncio.to_thread(_going, plan, answers))
+    against += await config_users.of_hidden(store, nodes, _going(hidden))
     implied, stale = _implied(plan, new, errors), await _with_initramfs(store, plan, answers)
     told = found | await asyncio.to_thread(_by_name, plan, answers, found, await luns.given_names(store))
-    return Review(_together(told), new, unknown, _outranked(found), alone, dangers, against, implied, stale)
+    return Review(
+        _together(told), new, unknown, _outranked(found), alone, dangers, against, implied, stale, hidden, replaced
+    )
 
 
 def _by_name(
@@ -195,14 +237,35 @@ async def _with_initramfs(store: Store, plan: Plan, answers: Mapping[str, Setup]
     return tuple(node for node, found in told if found and found.boot and found.boot.initramfs)
 
 
-def _going(plan: Plan, answers: Mapping[str, Setup]) -> dict[str, dict[str, str]]:
-    """Return by node and WWID the names of the maps that only the allowlist keeps, and that leave it."""
-    if plan.before.content == plan.after.content:
-        return {}
-    found = {}
+def _hidden(answers: Mapping[str, Setup], found: Mapping[str, Effects]) -> tuple[HiddenOn, ...]:
+    """Return the hidden maps, together if they have the same cause and the same nodes."""
+    on: dict[tuple[Hiding, str, str], list[str]] = {}
+    for node, of_node in found.items():
+        for wwid, cause in of_node.hidden.items():
+            on.setdefault((cause, wwid, answers[node].names.maps[wwid]), []).append(node)
+    alike: dict[tuple[Hiding, tuple[str, ...]], dict[str, str]] = {}
+    for (cause, wwid, name), nodes in on.items():
+        alike.setdefault((cause, tuple(nodes)), {})[wwid] = name
+    return tuple(HiddenOn([*nodes], maps, cause) for (cause, nodes), maps in alike.items())
+
+
+def _replaced(plan: Plan, answers: Mapping[str, Setup]) -> tuple[ReplacedOn, ...]:
+    configured = cache(_configured)
+    on: dict[tuple[str, str, str], list[str]] = {}
     for node, setup in answers.items():
-        gone = plan.before.luns(node).wwids.keys() - plan.after.luns(node).wwids.keys()
-        found[node] = {wwid: name for wwid, name in setup.names.maps.items() if wwid in gone and wwid in setup.owned}
+        only = node if plan.after.by_proxmox else None
+        before, after = (configured(files, setup.version, only) for files in (plan.before, plan.after))
+        for value in effects.replaced(setup, before, after):
+            on.setdefault(value, []).append(node)
+    return tuple(ReplacedOn(nodes, *value) for value, nodes in on.items())
+
+
+def _going(hidden: Collection[HiddenOn]) -> dict[str, dict[str, str]]:
+    """Return by node and WWID the names of the maps that may lose all paths."""
+    found: dict[str, dict[str, str]] = {}
+    for maps in hidden:
+        for node in maps.nodes if maps.cause.is_whole else ():
+            found.setdefault(node, {}).update(maps.maps)
     return found
 
 
@@ -299,30 +362,10 @@ def _together(found: Mapping[str, Effects]) -> tuple[OnNodes, ...]:
     return tuple(OnNodes(nodes, effect.about, effect.what, len(nodes) == len(found)) for effect, nodes in on.items())
 
 
-async def with_users(nodes: Nodes, renamed: Mapping[str, Collection[Kept]]) -> tuple[Rename, ...]:
-    """Return the renames of some maps by node, with the users of each map."""
-    new = tuple(Rename(node, each.wwid, each.name, each.wanted) for node, maps in renamed.items() for each in maps)
-    if len(new) > _USED_BY:
-        return tuple(replace(each, used_by=(f"unknown: more than {_USED_BY} renames",)) for each in new)
-    return tuple(await asyncio.gather(*(_with_users(nodes, each) for each in new)))
-
-
-async def with_guests(store: Store, found: Collection[Rename]) -> tuple[Rename, ...]:
-    """Return the renames with the guests that need the old names, running or not. Raises StoreError."""
-    if not found:
-        return ()
-    needing = await guests.of_map_names(store)
-    return tuple(replace(each, used_by=(*each.used_by, *needing(each.node, each.before))) for each in found)
-
-
-async def _with_users(nodes: Nodes, rename: Rename) -> Rename:
-    try:
-        use = await nodes.do(rename.node, tasks.Holders(rename.wwid))
-    except PathfleetError as error:
-        return replace(rename, used_by=(f"unknown: {error}",))
-    return replace(rename, used_by=tuple(map(str, use.users)))
-
-
 def _why(error: PathfleetError) -> str:
     # an older executor does not support this task
     return _OLDER if isinstance(error, Malformed) else str(error)
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -127,6 +127,14 @@ class Plan(Struct, frozen=True):
         """Whether there is anything to write."""
         return self.before != self.after or self.creates
 
+    @property
+    def is_first(self) -> bool:
+        """Whether nodes get their first file, or their first baseline after only overrides."""
+        before, after = self.before, self.after
+        if before.wanted_digest is None:
+            return after.wanted_digest is not None
+        return not after.by_proxmox and before.configuration.empty and not after.configuration.empty
+
     def diff(self) -> list[str]:
         """Return the unified diff of the drop-ins and the allowlist of the nodes."""
         before, after = _files(self.before), _files(self.after)

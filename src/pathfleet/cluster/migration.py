@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import config, proxmox, proxmox_change
 from pathfleet.cluster.caution import cautions
-from pathfleet.cluster.config_effects import with_guests, with_users
 from pathfleet.cluster.config_plan import BadOverrides, Plan, for_proxmox, refuse_rejected
+from pathfleet.cluster.config_users import of_renamed
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
@@ -78,7 +78,7 @@ async def plan(store: Store, nodes: Nodes) -> Planned:
     staying |= {node: _TOO_OLD for node in left if node in older}
     changed, handing = Plan(before, after), tuple(node for node in left if node not in older)
     against = await cautions(store) if changed.changes or handing else ()
-    renames = await with_guests(store, await with_users(nodes, found.renames))
+    renames = await of_renamed(store, nodes, found.renames)
     return Planned(changed, found, handing, staying, against, renames)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
@@ -12,12 +13,14 @@ from msgspec.structs import replace
 from pathfleet.core.config import fatal, names, proxmox
 from pathfleet.core.config.effective import merged
 from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.hiding import Paths
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Seen
 from pathfleet.core.config.render import DropIns, Wanted
 from pathfleet.core.facts import without_keys
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
+from pathfleet.executor import stranded
 from pathfleet.system import examine_disks
 from pathfleet.system.disk import told
 from pathfleet.system.dropins import TRIAL, Files
@@ -26,6 +29,12 @@ from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.wwids import Wwids
 
 _BINDINGS = "bindings"
+_PROPERTY = re.compile(r"^E:([^=\n]+)=", re.MULTILINE)
+#: The properties that libudev adds to those in its record of a disk.
+_UNRECORDED = (
+    *("CURRENT_TAGS", "DEVLINKS", "DEVNAME", "DEVPATH", "DEVTYPE", "DISKSEQ"),
+    *("MAJOR", "MINOR", "SUBSYSTEM", "TAGS", "USEC_INITIALIZED"),
+)
 
 
 class Named(Struct, frozen=True):
@@ -150,9 +159,11 @@ async def read_setup(multipathd: Multipathd, files: Files, wwids: Wwids, sysfs: 
     disks, _ = await asyncio.to_thread(examine_disks.disks, root, {}, {})
     maps: tuple[Map, ...] = ()
     effective = version = None
+    protocols: dict[str, str] = {}
     try:
         maps, effective = await multipathd.maps(), without_keys(await multipathd.effective())
         version = await multipathd.version()
+        protocols = await multipathd.protocols()
     except (NotRunning, CannotTell):
         pass  # the files show what it will use
     return Setup(
@@ -164,7 +175,22 @@ async def read_setup(multipathd: Multipathd, files: Files, wwids: Wwids, sysfs: 
         effective,
         version,
         {map_.uuid: map_.revision for map_ in maps if map_.revision},
+        await asyncio.to_thread(_paths, sysfs, Sysfs(root.parent / "run/udev/data"), protocols),
+        await asyncio.to_thread(stranded.among, maps, sysfs),
     )
+
+
+def _paths(sysfs: Sysfs, udev: Sysfs, protocols: Mapping[str, str]) -> tuple[Paths, ...]:
+    """Return what a blacklist can match in the paths of the kernel's maps."""
+    alike: dict[tuple[str | None, tuple[str, ...] | None], dict[str, tuple[str, ...]]] = {}
+    for wwid, map_ in (sysfs.multipath_maps() or {}).items():
+        for device in map_.slaves or ():
+            record = udev.content(f"b{sysfs.text(f'block/{device}/dev')}") or b""
+            recorded = _PROPERTY.findall(record.decode(errors="replace"))
+            properties = tuple(sorted({*recorded, *_UNRECORDED})) if recorded else None
+            devices = alike.setdefault((protocols.get(device), properties), {})
+            devices[wwid] = (*devices.get(wwid, ()), device)
+    return tuple(Paths(devices, *shared) for shared, devices in alike.items())
 
 
 def _without_keys(found: Seen) -> Seen:

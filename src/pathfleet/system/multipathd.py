@@ -135,6 +135,11 @@ class Multipathd:
         """
         return (await self.ask(f"del map {named(name)}")).startswith(b"ok")
 
+    async def protocols(self) -> dict[str, str]:
+        """Return the protocol of each path device, such as `scsi:fcp`. Releases before 0.7.8 report none."""
+        reply = (await self.ask('show paths raw format "%d=%P"')).decode(errors="replace")
+        return dict(re.findall(r"^(\S+)=(\S+)$", reply, re.MULTILINE))
+
     async def effective(self, *, deadline_seconds: float | None = None) -> str:
         """Return the effective configuration for the current devices and maps."""
         reply = (await self.ask("show config local", deadline_seconds=deadline_seconds)).decode(errors="replace")

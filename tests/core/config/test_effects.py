@@ -6,6 +6,7 @@ import pytest
 
 from pathfleet.core.config import effects, names
 from pathfleet.core.config.effects import Configured, Setup
+from pathfleet.core.config.hiding import Hiding, Paths
 from pathfleet.core.config.names import Kept, Seen
 from pathfleet.core.config.render import DropIns
 
@@ -84,9 +85,75 @@ def test_new_and_removed_maps_are_reported() -> None:
 
 def test_change_to_strict_is_reported() -> None:
     node = setup("\tfind_multipaths greedy\n", listed=(W1,))
-    fresh, lost = told(node, NOTHING, defaults(), "luns")
+    (fresh,) = told(node, NOTHING, defaults(), "luns")
     assert "only if they are on the allowlist (find_multipaths was greedy)" in fresh
-    assert "disappear after a restart, because their LUNs are not on the allowlist: mpathb" in lost
+    assert effects.of(node, NOTHING, defaults(), confirmed={}).hidden == {W2: Hiding("find_multipaths")}
+    assert not effects.of(node, NOTHING, defaults("\tfind_multipaths yes\n"), confirmed={}).hidden
+
+
+def hide(*lines: str) -> str:
+    return "blacklist {\n" + "\n".join(lines) + "\n}\n"
+
+
+def spare(*lines: str) -> str:
+    return hide(*lines).replace("blacklist", "blacklist_exceptions")
+
+
+def array(vendor: str) -> str:
+    return f'device {{\nvendor "{vendor}"\n}}'
+
+
+BUILT_IN = hide('devnode "!^sd[a-z]"') + spare('property "(SCSI_IDENT_|ID_WWN)"')
+PATHS = (
+    Paths({W1: ("sda", "sdb")}, "scsi:fcp", ("ID_BUS", "ID_SERIAL", "ID_WWN", "SCSI_TPGS")),
+    Paths({W2: ("sdc", "sdd")}, "scsi:iscsi", ("ID_SERIAL", "ID_WWN")),
+)
+
+
+def hidden(node: Setup, old: str, new: str) -> dict[str, str]:
+    before, after = (Configured(DropIns(None, text), frozenset()) for text in (old, new))
+    found = effects.of(node, before, after, confirmed={}).hidden.items()
+    return {wwid: "maybe" if not why.is_sure else "all" if why.is_whole else "some" for wwid, why in found}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("", hide("wwid 31$"), {W2: "all"}),
+        ("", hide('wwid "!31$"'), {W1: "all"}),
+        ("", hide(array(".*")) + spare(array("PURE")), {W2: "all"}),
+        ("", hide(array("PURE")) + spare(f"wwid {W1}"), {W1: "all"}),
+        ("", "devices {\ndevice {\nvendor PURE\nproduct x\nproduct_blacklist Flash\n}\n}\n", {W1: "all"}),
+        ("", hide("devnode ^sd[a-c]$"), {W1: "all", W2: "some"}),
+        ("", hide("devnode ^sda", "devnode ^sdb"), {W1: "all"}),
+        ("", hide("devnode ^(ram|loop)"), {}),
+        ("", hide("protocol iscsi"), {W2: "all"}),
+        ("", hide("property ID_BUS"), {W1: "all"}),
+        ("", hide("property SCSI_TPGS"), {}),
+        (hide("wwid .*") + spare("wwid 30$", "wwid 31$"), hide("wwid .*") + spare("wwid 30$"), {W2: "all"}),
+        (hide("wwid .*") + spare("wwid ^36"), "", {}),
+        (hide("wwid 31$"), hide("wwid 31$", "wwid other"), {}),
+        (BUILT_IN, "", {}),
+    ],
+)
+def test_a_change_names_the_running_maps_that_it_hides(old: str, new: str, expected: dict[str, str]) -> None:
+    assert hidden(setup(effective=BUILT_IN + old, paths=PATHS), old, new) == expected
+
+
+def test_a_removed_exception_exposes_a_map_to_a_local_blacklist() -> None:
+    local, old = hide(array("PURE")), spare(array("PURE"))
+    node = Setup(Seen({W1: "db"}, earlier=(local,)), arrays=ARRAYS, effective=local + old)
+    assert (hidden(node, old, old), hidden(node, old, "")) == ({}, {W1: "all"})
+
+
+def test_the_first_exception_by_property_hides_disks_without_it() -> None:
+    assert hidden(setup(paths=PATHS), "", spare("property ID_BUS")) == {W2: "all"}
+
+
+@pytest.mark.parametrize("line", ["devnode sda", "protocol fcp", "property ID_BUS", array("PURE")])
+def test_without_facts_a_new_entry_may_hide_each_map(line: str) -> None:
+    assert hidden(setup(effective=BUILT_IN, arrays={}), "", hide(line)) == {W1: "maybe", W2: "maybe"}
+    assert hidden(setup(effective=BUILT_IN + hide(line), arrays={}), hide(line), hide(line)) == {}
 
 
 def test_only_renames_of_this_change_or_of_the_named_lun_need_confirmation() -> None:

@@ -99,6 +99,15 @@ def hidden_by_files(
                 yield f"blacklist wwid {found.line.value[:100]!r} ({name[:100]}, line {found.line.line})", found.wwids
 
 
+def matches(patterns: Iterable[str], texts: Sequence[str]) -> dict[str, dict[str, bool]]:
+    """Return by pattern and text whether they match. Leaves out the texts for which that is unknown."""
+    search, found = _Search(), {}
+    for pattern in dict.fromkeys(patterns):
+        verdicts = zip(texts, search.verdicts(Assignment("", pattern), texts), strict=True)
+        found[pattern] = {text: verdict == "yes" for text, verdict in verdicts if verdict != "unsure"}
+    return found
+
+
 def has_new_rules(texts: Iterable[str], effective: str) -> bool:
     """Return whether files blacklist by something other than the WWID, with a value that multipathd has not read."""
     for tree in (reading.of_file(text) for text in texts if "blacklist" in text):

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import blacklist, fatal, names, outranking, proxmox, reservations
+from pathfleet.core.config import fatal, hiding, names, outranking, proxmox, reservations
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
-from pathfleet.core.config.map_changes import some
+from pathfleet.core.config.hiding import Hiding, Paths
+from pathfleet.core.config.map_changes import some, why_wait
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
 from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
 from pathfleet.core.config.properties import STRICT
@@ -20,6 +21,9 @@ from pathfleet.core.paths.maps import Map
 _RETRY = "no_path_retry"
 _POLICY = ("defaults", "find_multipaths")
 _POLLING_SECONDS = 5
+#: Every baseline sets these, even if no change names them.
+_IMPLIED = (_POLICY, ("defaults", "user_friendly_names"))
+_WWIDS_FILE = "/etc/multipath/wwids"
 
 
 class Setup(Struct, frozen=True, rename="kebab"):
@@ -28,6 +32,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     `listed` are the LUNs on its allowlist, `owned` those that pathfleet added. The node has disks of `luns`. `arrays`
     has vendor and product of each map by WWID, and `revisions` those that are known. `effective` is the reply to `show
     config local` without reservation keys, None if multipathd does not respond. `version` is that of multipath-tools.
+    `paths` are those of the maps. `stranded` names the maps that queue I/O and have no disk left.
     """
 
     names: Seen
@@ -38,6 +43,8 @@ class Setup(Struct, frozen=True, rename="kebab"):
     effective: str | None = None
     version: str | None = None
     revisions: dict[str, str] = {}
+    paths: tuple[Paths, ...] = ()
+    stranded: tuple[str, ...] = ()
 
     def model(self, wwid: str) -> Model:
         """Return the model of a LUN that has a map."""
@@ -63,8 +70,8 @@ class Effect(Struct, frozen=True):
 class Effects(Struct, frozen=True):
     """All effects on a node. `renames` need a confirmation. In `taken`, another device already has the name.
 
-    `outranked` has the changed settings that some maps do not use. `dangers` has the lines of local files that do
-    harm when multipathd reads them again.
+    `outranked` has the changed settings that some maps do not use. `dangers` has what does harm when multipathd
+    reads its files again. `hidden` has by WWID the running maps that it then hides.
     """
 
     effects: tuple[Effect, ...]
@@ -72,6 +79,7 @@ class Effects(Struct, frozen=True):
     taken: tuple[Kept, ...] = ()
     outranked: tuple[Outranked, ...] = ()
     dangers: tuple[str, ...] = ()
+    hidden: dict[str, Hiding] = {}
 
 
 def of(
@@ -90,8 +98,9 @@ def of(
     effects = (*_names(setup, then), *_queueing(setup, before, after), *_luns(setup, before, after))
     effects += tuple(_left_out(setup, before, after))
     free, taken = tuple(kept for kept in fresh if kept.taken is None), tuple(kept for kept in fresh if kept.taken)
-    dangers = _dangers(setup, after, "the node does not apply the change until you correct this")
-    return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,))
+    hidden = _unlisted(setup, before, after, setup.owned) | _blacklisted(setup, before, after, DropIns())
+    dangers = _dangers(setup, after, hidden, "the node does not apply the change until you correct this")
+    return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,), hidden)
 
 
 def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
@@ -109,8 +118,10 @@ def of_proxmox(setup: Setup, before: Configured, after: Configured) -> Effects:
     effects = *_queueing(setup, before, after), *_luns(setup, before, after)
     if staying:
         effects += (Effect("names", f"maps keep their names until `pathfleet config migrate`: {some(staying)}"),)
-    dangers = _dangers(setup, after, "correct this first, because Proxmox VE reconfigures multipathd")
-    return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,))
+    leaving = (before.wwids - after.wwids).intersection(setup.owned)
+    hidden = _unlisted(setup, before, after, leaving) | _blacklisted(setup, before, after, setup.names.ours)
+    dangers = _dangers(setup, after, hidden, "correct this first, because Proxmox VE reconfigures multipathd")
+    return Effects(effects, free, taken, _outranked(setup, before, after), (*dangers,), hidden)
 
 
 def _by_devices(setup: Setup, seen: Seen, before: Configured, after: Configured, *, but: set[str]) -> Iterator[Kept]:
@@ -125,17 +136,55 @@ def _by_devices(setup: Setup, seen: Seen, before: Configured, after: Configured,
                 yield Kept(wwid, name, new)
 
 
-def _dangers(setup: Setup, after: Configured, if_fatal: str) -> Iterator[str]:
+def _dangers(setup: Setup, after: Configured, hidden: Mapping[str, Hiding], if_fatal: str) -> Iterator[str]:
     if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
         # an older executor sends no paths, and reconfigures nevertheless
         yield f"{some(stopping)}; {if_fatal if setup.names.paths else 'correct this first'}"
-    maps = setup.names.maps
-    for line, wwids in blacklist.hidden_by_files(setup.names.files, after.drop_ins.overrides or "", maps):
-        yield (
-            f"{line} hides {some(sorted(maps[wwid] for wwid in wwids))}: multipathd removes such a map, or stops "
-            "managing it if it is in use, and that can stop the rollout; remove the line, or if you want this, first "
-            "run `multipathd reconfigure` there"
-        )
+    if why := why_wait(setup.stranded):
+        yield f"{why}; {if_fatal}"
+    for cause in dict.fromkeys(hidden.values()):
+        if cause.is_local:
+            yield cause.text(some(sorted(setup.names.maps[wwid] for wwid in hidden if hidden[wwid] == cause)))
+
+
+def _blacklisted(setup: Setup, before: Configured, after: Configured, staying: DropIns) -> dict[str, Hiding]:
+    return hiding.by_blacklist(
+        {wwid: setup.model(wwid) for wwid in setup.names.maps},
+        setup.paths,
+        effective=setup.effective,
+        local=setup.names.files,
+        before=(before.drop_ins.baseline, before.drop_ins.overrides, setup.names.ours.overrides),
+        after=(after.drop_ins.baseline, after.drop_ins.overrides, staying.overrides),
+    )
+
+
+def _unlisted(setup: Setup, before: Configured, after: Configured, owned: Collection[str]) -> dict[str, Hiding]:
+    """Return the maps that `wwids` lacks afterward. Only `strict` ends a running map for that (should_multipath)."""
+    others = setup.names.maps.keys() - after.wwids
+    found = dict.fromkeys(sorted(others.intersection(owned)), Hiding("allowlist"))
+    if unlisted := sorted(others.difference(setup.listed, owned)):
+        then = _settings(setup, before, after)[1]
+        if then.get(_POLICY) == STRICT and then.get(("defaults", "wwids_file"), _WWIDS_FILE) == _WWIDS_FILE:
+            found |= dict.fromkeys(unlisted, Hiding("find_multipaths"))
+    return found
+
+
+def replaced(setup: Setup, before: Configured, after: Configured) -> list[tuple[str, str, str]]:
+    """Return keyword, running and new value where a change replaces a local value, or one that every baseline sets."""
+    now, then = map(Resolver, _settings(setup, before, after))
+    own = merged((*setup.names.earlier, *setup.names.later))
+    models = {Model(), *map(setup.model, setup.names.maps)}
+    found = set()
+    for key in merged((after.drop_ins.baseline, after.drop_ins.overrides)):
+        keyword = key[-1]
+        if keyword in ("alias", "reservation_key") or key[0].startswith("blacklist"):  # these have their own effects
+            continue
+        luns = [(key[1], setup.model(key[1]))] if key[0] == "multipaths" else [("", model) for model in models]
+        for wwid, model in luns:
+            was, will = now.choose(wwid, model, keyword), then.choose(wwid, model, keyword)
+            if was.value and will.value and was.value != will.value and (was.key in own or key in _IMPLIED):
+                found.add((keyword, was.value, will.value))
+    return sorted(found)
 
 
 def _outranked(setup: Setup, before: Configured, after: Configured) -> tuple[Outranked, ...]:
@@ -245,6 +294,3 @@ def _policy(setup: Setup, now: str, then: str, after: Configured) -> Iterator[Ef
     elif then != now:
         what = f"new LUNs get a map only if they are on the allowlist (find_multipaths was {now})"
         yield Effect("luns", f"{what}; if LUNs appear on demand, run `pathfleet config set find-multipaths={now}`")
-        if lost := sorted(name for wwid, name in maps.items() if wwid not in {*setup.listed, *after.wwids}):
-            what = "maps that disappear after a restart, because their LUNs are not on the allowlist"
-            yield Effect("luns", f"{what}: {some(lost)}; add them with `pathfleet config lun add WWID`")
