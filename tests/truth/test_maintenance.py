@@ -362,9 +362,9 @@ async def test_a_silent_node_may_still_run_its_guests(site):
     assert refused.guests == ("pve3 does not report, so guests may run there; its last report has VM 103",)
     await site.start("pve3")
     found = await site.start("switch:A/1")
-    assert (found.window, found.impact.answer, "VM 103" in found.impact.reason) == (None, "cannot-tell", True)
+    assert (found.window, found.impact.answer, found.impact.users[0].name) == (None, "no", "VM 103")
     answers = site.live.fabric.document(with_answers=True).answers
-    assert (answers["switch:A/1"], answers["switch:B/2"]) == ("cannot-tell", "without-spare")
+    assert (answers["switch:A/1"], answers["switch:B/2"]) == ("no", "without-spare")
     site.alerts.clear()
     await site.start("switch:A/1", force=True)
     await site.passes()

@@ -18,7 +18,7 @@ from pathfleet.core.fabric import observation
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Portals, Session, Unmapped
 from pathfleet.core.fabric.outage_log import Log
-from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
+from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, USABLE, Initiator, Pair, Target
 from pathfleet.core.paths.health import Facts, Verdict, usable
 from pathfleet.core.paths.maps import device_names
 from pathfleet.core.paths.ports import Port
@@ -112,6 +112,11 @@ class Connections:
         self._known, self._written = Known(), Memory()
         self._kept: object = None
         self._load()
+        usable_over = {pairs: dict.fromkeys(pairs, "u") for pairs in {*self._known.luns.values()}}
+        #: The last letters of each LUN. The file has only its connections, which at best are all usable.
+        self._letters: Mapping[str, Mapping[Pair, str]] = {
+            wwid: usable_over[of] for wwid, of in self._known.luns.items()
+        }
 
     @property
     def has_looked(self) -> bool:
@@ -240,15 +245,18 @@ class Connections:
         bare |= {verdict.map.uuid: 0 for verdict in verdicts or () if verdict.unmanaged}
         expected |= bare
         expected |= {wwid: expected.get(wwid, 0) - surplus for wwid, surplus in paths.surplus.items()}
+        last = {} if complete else {wwid: paths for wwid, paths in self._letters.items() if wwid not in letters}
+        failed = {pair for paths in last.values() for pair, letter in paths.items() if letter not in USABLE}
         found = observation.observe(
-            self._all_sessions(devices), letters, expected, before, read.idle, unmapped=mapless
+            self._all_sessions(devices), letters, expected, before, read.idle, unmapped=mapless, failed=failed
         )
+        self._letters = {**last, **found.luns} if last else found.luns
         self._known = now = found.known
         if bare or not complete:  # for when the maps are known again
             self._known = Known(
                 {**before.initiators, **now.initiators}, {**before.targets, **now.targets}, {**before.luns, **now.luns}
             )
-        return replace(found, unmapped=unmapped, unnamed=paths.unnamed)
+        return replace(found, unmapped=unmapped, unnamed=paths.unnamed, last=last)
 
     def _all_sessions(self, devices: Mapping[Pair, tuple[str, Port]]) -> Iterator[Session]:
         """Yield the sessions and the other connections of these devices, with the port groups of their targets."""

@@ -24,11 +24,13 @@ _STEP_SECONDS: Final = 2.0
 
 async def publish_users(store: Store, snapshot: Callable[[], Snapshot | None], read: Reader) -> None:
     """Write the users whenever the store has others, until cancelled."""
-    pause = 1.0
+    pause, devices = 1.0, dict[str, str]()
     while True:
         pause = 1.0 if await _namespaces_change(snapshot, pause) else min(2 * pause, READ_SECONDS)
         if current := snapshot():
-            found = await waiting.begun(partial(read, current.devices))
+            # the kernel keeps the maps and their users while multipathd does not work
+            devices = {**devices, **current.devices} if current.failing else current.devices
+            found = await waiting.begun(partial(read, devices))
             with suppress(PathfleetError):  # the publisher of the report logs the errors of the store
                 await _publish(store, found)
 

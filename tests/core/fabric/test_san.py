@@ -72,7 +72,7 @@ def test_a_node_that_does_not_report_is_a_cause_itself_and_no_witness(how: str) 
     fabric = Fabric()
     fabric.follow(columns(published, *(["pve1"] if how == "offline" else [])), NOW)
     assert titles(fabric) == ["pve1 does not report"]
-    assert fabric.impact(["switch:B/2"]).answer == "cannot-tell"
+    assert [fabric.impact([part]).answer for part in ("switch:A/1", "switch:B/2")] == ["cannot-tell", "no"]
 
 
 def test_stale_connections_beside_a_current_report_prove_nothing() -> None:

@@ -52,6 +52,7 @@ __all__ = [
     "UsedDisk",
     "build",
     "controller_id",
+    "group_of",
     "members",
     "union",
 ]
@@ -325,17 +326,21 @@ def _luns(testimony: Testimony, start: int) -> Iterator[LunGroup]:
     left_out = untried(report, wwids, testimony.left_out) if testimony.left_out else {}
     for profile, luns in profiles_of(report, wwids):
         if luns:
-            paths, usable, marginal, returning, standby = (
-                _places(profile, letters) << start for letters in (None, USABLE, MARGINAL, RETURNING, STANDBY)
-            )
-            refused = tuple(
-                (state, _places(profile, one) << start) for one, state in REFUSED.items() if one in profile
-            )
+            group = group_of(testimony.node, profile, luns, start)
             alike = defaultdict[int, list[str]](list)
             for wwid in luns if left_out else ():
                 alike[left_out.get(wwid, 0) << start].append(wwid)
             for over, own in alike.items() or [(0, luns)]:
-                yield LunGroup(testimony.node, tuple(own), paths, usable, marginal, returning, standby, refused, over)
+                yield replace(group, luns=tuple(own), untried=over)
+
+
+def group_of(node: str, profile: str, luns: tuple[str, ...], start: int) -> LunGroup:
+    """Return the LUNs with one profile. `start` is the number of the node's first connection."""
+    paths, usable, marginal, returning, standby = (
+        _places(profile, letters) << start for letters in (None, USABLE, MARGINAL, RETURNING, STANDBY)
+    )
+    refused = tuple((state, _places(profile, one) << start) for one, state in REFUSED.items() if one in profile)
+    return LunGroup(node, luns, paths, usable, marginal, returning, standby, refused)
 
 
 def _gaps(testimony: Testimony, start: int) -> Iterator[Gap]:

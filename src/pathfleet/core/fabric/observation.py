@@ -35,6 +35,7 @@ from pathfleet.core.paths import nvme
 from pathfleet.core.paths.health import Verdict, ends_of, usable
 from pathfleet.core.paths.maps import Path
 from pathfleet.core.paths.ports import Port
+from pathfleet.core.report.examination import marks
 from pathfleet.core.reuse import Reused, by_object
 from pathfleet.core.wire import Content
 
@@ -130,6 +131,7 @@ class Observation(Struct, frozen=True):
     """All connections of a node with their state, and each LUN's letters over them.
 
     `unmapped`: disks with their connection. `unnamed`: the number of usable paths without one.
+    `last`: the last letters of the LUNs that cannot be read now.
     """
 
     known: Known
@@ -138,6 +140,7 @@ class Observation(Struct, frozen=True):
     unmapped: Sequence[tuple[Unmapped, Pair | None]] = ()
     unnamed: int = 0
     measured: Measured = UNMEASURED
+    last: Mapping[str, Mapping[Pair, str]] = {}
 
     def failing(self) -> dict[Pair, bool]:
         """Return the connections that carry nothing, and whether the initiator port of each has lost its link."""
@@ -201,8 +204,19 @@ class Observation(Struct, frozen=True):
             luns,
             unsteady=[place for place, pair in enumerate(pairs) if pair in unsteady],
             limit=limit,
-            further=self._further({pair: place for place, pair in enumerate(pairs)}, log),
+            further=self._further({pair: place for place, pair in enumerate(pairs)}, log) | self._last(pairs, limit),
         )
+
+    def _last(self, pairs: list[Pair], limit: int) -> Content:
+        """Return the field `last` within a quarter of the value. Where room is short, it has no marks."""
+        alike = defaultdict[str, list[str]](list)
+        for wwid, profile in by_object(lambda letters: _profile(letters, pairs, ()), self.last).items():
+            alike[profile].append(wwid)
+        named = sorted((profile, marks(luns)) for profile, luns in alike.items())
+        for rows in (named, [(profile, "") for profile, _ in named]):
+            if rows and report.fits({"last": rows}, limit // 4):
+                return {"last": rows}
+        return {}
 
 
 def _profile(letters: Mapping[Pair, str], pairs: Iterable[Pair], back: Collection[Pair | str]) -> str:
@@ -225,12 +239,14 @@ def observe(
     ports: Iterable[Initiator] = (),
     *,
     unmapped: Iterable[str] = (),
+    failed: Iterable[Pair] = (),
 ) -> Observation:
     """Return the current and the lost connections of a node.
 
     `letters`: by WWID, those of each path, empty for a LUN whose map is gone. A LUN with fewer paths than `expected`
     keeps the connections that it had: over these it is gone. `ports`: the present state of ports without a session.
     `unmapped`: LUNs with disks but no map. They have no paths, but keep the connections whose failure shows without.
+    `failed`: those that had failed for LUNs that cannot be read now. They are kept in the same way.
     """
     sessions, ports = [*sessions], [*ports]
     luns = dict(letters)
@@ -244,7 +260,7 @@ def observe(
             if pair not in states:
                 states[pair] = GONE if letter == "g" else UNTOLD
     unlinked = {port.name for port in ports if port.link == DOWN}
-    for pair in {pair for wwid in unmapped for pair in before.luns.get(wwid, ())}.difference(states):
+    for pair in {pair for wwid in unmapped for pair in before.luns.get(wwid, ())}.union(failed).difference(states):
         # over IP, the boot may not have tried the login, and SAS lists no sessions
         if pair[0] in unlinked or ((port := before.initiators.get(pair[0])) and port.transport == "fc"):
             states[pair] = GONE

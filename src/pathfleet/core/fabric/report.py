@@ -166,7 +166,7 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     from an agent that reports neither `outages` nor `bare` nor `omitted`.
 
     `even`: connections that are measured as fast as their siblings. `pauses`: for each connection, the seconds that
-    its I/O waits when it drops.
+    its I/O waits when it drops. `last`: the last profiles of LUNs that cannot be read now, each with their marks.
     """
 
     time: Time
@@ -185,6 +185,7 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     impaired: tuple[Impaired, ...] = ()
     even: tuple[_Place, ...] = ()
     pauses: tuple[Count | None, ...] = ()
+    last: tuple[tuple[str, str], ...] = ()
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
@@ -252,7 +253,7 @@ def decode(value: bytes) -> FabricReport:
     ports = (len(found.initiators), len(found.targets))
     if any(initiator >= ports[0] or target >= ports[1] for initiator, target, _ in found.nexuses):
         raise Malformed(f"`{KEY}` names a port that it does not have")
-    if any(len(profile) != len(found.nexuses) for profile in found.profiles):
+    if any(len(profile) != len(found.nexuses) for profile in (*found.profiles, *dict(found.last))):
         raise Malformed(f"`{KEY}` has a profile that does not fit its connections")
     if any(not _CUT <= place < len(found.profiles) for place, _ in found.luns):
         raise Malformed(f"`{KEY}` names a profile that it does not have")

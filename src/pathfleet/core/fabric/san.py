@@ -19,6 +19,7 @@ from pathfleet.core.fabric.downtime import Stopwatch
 from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, UsedDisk, build, members, union
 from pathfleet.core.fabric.host import Host, silence
 from pathfleet.core.fabric.impact import SILENT_NODES, Impact, answers, impact, with_users
+from pathfleet.core.fabric.last_known import LastKnown
 from pathfleet.core.fabric.lookup import find, find_lun
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
@@ -58,6 +59,7 @@ class Fabric:
         self._seen: Seen | None = None
         self._arrays: Mapping[str, str] = {}
         self._titles: Mapping[str, str] = {}
+        self._followed_at = 0.0
         #: When the store failed. No cause settles after that.
         self._lost_at: float | None = None
         #: The time of the causes until the next `follow`, if newer reports may be waiting for it.
@@ -165,6 +167,11 @@ class Fabric:
         hosts = (self._hosts[node] for node in held if node in self._columns and not self._tells(node))
         return Silent(self._graph, hosts, self._seen.causes if self._seen else ())
 
+    def _last_known(self) -> LastKnown:
+        partly = (told for told in self._known.values() if told.lacks or not told.current)
+        nodes = ((told, self._columns[told.node], self._hosts[told.node]) for told in partly)
+        return LastKnown(self._graph, nodes, self._seen.causes if self._seen else (), self._followed_at)
+
     @property
     def planned(self) -> Planned:
         """The open maintenance windows with their progress."""
@@ -228,7 +235,7 @@ class Fabric:
         `is_first`: not all nodes have been read yet, so it is unknown when a cause began. `is_store_lost`: the columns
         are out of date.
         """
-        self.pinned_at = None
+        self.pinned_at, self._followed_at = None, now
         self._lost_at = (self._lost_at or now) if is_store_lost else None
         known = {name: found for name, column in columns.items() if (found := self._testimony(column, now))}
         troubles = tuple(_troubles(columns.values(), is_store_lost=is_store_lost))
@@ -313,6 +320,7 @@ class Fabric:
         doubted = {*told} if self._distrust else self._silent().endangering(parts)
         doubted |= {part.id for part in parts if self.trouble and not part.node}
         told |= {part: "cannot-tell" for part in doubted if told[part] != "no"}
+        told |= self._last_known().refusals(parts)
         return replace(found, answers=told)
 
     def listing(self) -> list[tuple[str, ...]]:
@@ -325,8 +333,9 @@ class Fabric:
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self._in_doubt)
         if found.reason == SILENT_NODES and any(map(self._broken_daemon, found.unknown)):
             found = replace(found, reason="; ".join(self.why_unknown(found.unknown)))
-        names = self.names
-        found = self._silent().doubted(with_users(found, names.users, names.blocking), parts)
+        names, found = self.names, self._last_known().added_to(found, parts)
+        last_users = reported_users(replace(column, doubt=None) for column in self._columns.values() if column.doubt)
+        found = self._silent().doubted(with_users(found, {**last_users, **names.users}, names.blocking), parts)
         nodes = (part.name for part in parts if part.kind == "node")
         found = with_reboots(
             found, (_rebooting(self._columns[node], self._graph) for node in nodes if node in self._columns), names
