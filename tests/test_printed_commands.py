@@ -13,7 +13,6 @@ PLAIN = {
     ("core/fabric/maintenance.py", "number"),
     ("cli/overview.py", "option"),
     ("cli/store.py", "copy"),
-    ("core/config/effects.py", "now"),
     ("core/fabric/texts.py", "name"),
     ("system/pvesh.py", "path"),
     ("cli/alerts.py", "name"),
@@ -39,4 +38,4 @@ def test_values_in_printed_commands_are_quoted():
         for value in values_in_commands(text)
     }
     assert len(found) > len(PLAIN)
-    assert {each for each in found if not re.match(r"(shlex\.)?(quote|join)\(", each[1])} - PLAIN == set()
+    assert {each for each in found if not re.match(r"(shlex\.)?(quote|join|argument)\(", each[1])} - PLAIN == set()

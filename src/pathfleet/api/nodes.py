@@ -16,7 +16,7 @@ from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.path_names import named_map
 from pathfleet.core.paths.health import Flag
-from pathfleet.core.paths.listing import MapRow
+from pathfleet.core.paths.listing import MapRow, with_known_commands
 from pathfleet.errors import NotFound, PathfleetError, Unreachable
 
 T = TypeVar("T")
@@ -57,6 +57,7 @@ async def maps(call: Call, node: str) -> list[MapRow]:
     """Return the maps of the node. The list is empty if it has none, and the status is 503 if they are unknown."""
     is_own = node == call.service.node
     found = own_maps(call) if is_own else await forwarded(call, node, ("disks", "multipath"), list[MapRow])
+    found = found if is_own else [*map(with_known_commands, found)]
     return [named_map(row, node, call.service.live.notes) for row in found]
 
 
@@ -71,7 +72,8 @@ async def one_map(call: Call, node: str, wwid: str) -> MapRow:
     """Return the map with this WWID, alias or given name."""
     notes = call.service.live.notes
     if node != call.service.node:
-        return named_map(await forwarded(call, node, ("disks", "multipath", wwid), MapRow), node, notes)
+        row = await forwarded(call, node, ("disks", "multipath", wwid), MapRow)
+        return named_map(with_known_commands(row), node, notes)
     found = _readable(call, call.service.maps().maps)
     names = [(row.wwid, name) for row in found for name in (row.alias, row.device, notes.lun_name(row.wwid))]
     meant = typed.lun(wwid, names)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
@@ -18,6 +17,7 @@ from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.lun_status import LunOnNode, LunStatus
 from pathfleet.core.matrix.matrix import State
+from pathfleet.core.pasting import argument
 from pathfleet.core.paths.health import rank
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
@@ -56,7 +56,7 @@ def _look(current: Settings, name: str, agent: OwnAgent) -> LunStatus:
 
 
 def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
-    width, rest = render.terminal_width(), f"pathfleet status --all {shlex.quote(found.label)}"
+    width, rest = render.terminal_width(), f"pathfleet status --all {argument(found.label, 'LUN')}"
     problems = (*found.problems, *found.advice)
     lines = [*_head(found, width)]
     lines += problem_lines(problems, found.harm, width, details=details, rest=None if everything else rest)

@@ -6,7 +6,6 @@ The maps of an agent need no collector, so it is imported late.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable
 
 import click
@@ -16,6 +15,7 @@ from msgspec.structs import replace
 from pathfleet.api.own_agent import OwnAgent, sources_mark
 from pathfleet.cli import local, render
 from pathfleet.core import typed
+from pathfleet.core.pasting import argument
 from pathfleet.core.paths import glossary
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.listing import Answer, MapRow, PathRow
@@ -234,7 +234,7 @@ def _advice(row: MapRow) -> Iterable[str]:
         meanings = [(word, glossary.OF_NAMESPACES.get(word, meaning)) for word, meaning in meanings]
         yield from (f"the kernel does not reconnect a lost controller; run `{each}`" for each in row.nvme.reconnect)
     for word, meaning in meanings:
-        yield f"{word}: {meaning}".replace("WWID", shlex.quote(row.wwid))
+        yield f"{word}: {meaning}".replace("WWID", argument(row.wwid, "WWID"))
     for group in row.path_groups:
         for path in group.paths:
             if path.remedy:

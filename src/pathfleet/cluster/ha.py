@@ -7,13 +7,13 @@ requested, keeps them away even over a reboot.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterable
 from typing import Final
 
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core.pasting import argument
 from pathfleet.decoding import decoded
 from pathfleet.store import Store
 
@@ -63,4 +63,4 @@ async def _held(store: Store, components: Iterable[str]) -> dict[str, bool | Non
 
 
 def _command(verb: str, node: str) -> str:
-    return f"ha-manager crm-command node-maintenance {verb} {shlex.quote(node)}"
+    return f"ha-manager crm-command node-maintenance {verb} {argument(node, 'NODE')}"

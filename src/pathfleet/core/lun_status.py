@@ -20,6 +20,7 @@ from pathfleet.core.fabric.lun_paths import LunPath
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State, age
+from pathfleet.core.pasting import argument
 from pathfleet.core.report.users import Users
 from pathfleet.core.view import View
 from pathfleet.errors import BadRequest, NotFound
@@ -134,7 +135,7 @@ def _not_found(view: View, name: str) -> str:
     if not columns:
         return "no node has reported yet; start the service pathfleet-agent on each node"
     if (node := typed.node(text, columns)) in columns:
-        return f"{text} is a node, not a LUN: `pathfleet node {shlex.quote(node)}` shows it"
+        return f"{text} is a node, not a LUN: `pathfleet node {argument(node, 'NODE')}` shows it"
     with suppress(NotFound):
         view.fabric.named(text)
         return f"{text} is a part of the SAN, not a LUN: `pathfleet impact {shlex.quote(text)}` shows what needs it"

@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.boot.facts import Session, Text
+from pathfleet.core.boot.facts import NETWORKS, Session, Text
 from pathfleet.core.wire import Count
 
 #: The codes of the rules.
@@ -64,6 +64,10 @@ _KINDS: Final = {
     ),
 }
 _SAFE: Final = re.compile(r"(?:[A-Za-z0-9_/:][A-Za-z0-9_/.:+%@=-]*)?")
+_UNITS: Final = r"(open-iscsi|iscsi|iscsi-starter|iscsid|nvmf-autoconnect|multipathd)\.service"
+#: By kind, the only names and values that a node finds. Others would let a writer of the store choose a unit or file.
+_NAMES: Final = {"disabled": _UNITS, "masked": _UNITS, "wwids": r"[^/]*", "netdev": r"/.*", "name": r"/.*"}
+_VALUES: Final = {"sessions": r"[0-9]{1,2}", "name": r"/dev/(mapper|disk/by-id)/\w[^/]*"}
 
 
 class Fault(Struct, frozen=True, omit_defaults=True):
@@ -98,11 +102,22 @@ class Fault(Struct, frozen=True, omit_defaults=True):
         return _KINDS[self.kind][1].format_map(words) if self.code else self.kind
 
     @property
+    def _is_safe(self) -> bool:
+        to = self.session
+        of_session = to.transport, to.target, to.address, to.port, to.iface, to.source
+        return bool(
+            all(map(_SAFE.fullmatch, (self.name, self.value, *of_session)))
+            and "/" not in "".join(of_session)  # iscsiadm makes file names of them
+            and (self.kind != "unlisted" or to.transport in NETWORKS)
+            and re.fullmatch(_NAMES.get(self.kind, ".*"), self.name)
+            and re.fullmatch(_VALUES.get(self.kind, ".*"), self.value)
+        )
+
+    @property
     def command(self) -> str:
         """The lasting change. Empty if no command makes it, or if a name is not safe in a root shell."""
         to, form = self.session, _KINDS[self.kind][2] if self.code else ""
-        names = (self.name, self.value, to.transport, to.target, to.address, to.port, to.iface, to.source)
-        if not all(map(_SAFE.fullmatch, names)) or ("{value}" in form and not self.value):
+        if not self._is_safe:
             return ""
         options = {"transport": to.transport, "traddr": to.address, "trsvcid": to.port}
         options |= {"host-traddr": to.source, "host-iface": to.iface, "ctrl-loss-tmo": "-1"}

@@ -16,6 +16,7 @@ from pathfleet.core.config.names import Kept, Names, Renames, Seen
 from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
 from pathfleet.core.config.properties import STRICT
 from pathfleet.core.config.render import DropIns
+from pathfleet.core.pasting import argument
 from pathfleet.core.paths.maps import Map
 
 _RETRY = "no_path_retry"
@@ -293,4 +294,5 @@ def _policy(setup: Setup, now: str, then: str, after: Configured) -> Iterator[Ef
         yield Effect("luns", f"{which} get a map unless a blacklist hides them (find_multipaths was {now}){affected}")
     elif then != now:
         what = f"new LUNs get a map only if they are on the allowlist (find_multipaths was {now})"
-        yield Effect("luns", f"{what}; if LUNs appear on demand, run `pathfleet config set find-multipaths={now}`")
+        keep = f"`pathfleet config set find-multipaths={argument(now, 'VALUE')}`"
+        yield Effect("luns", f"{what}; if LUNs appear on demand, run {keep}")

@@ -15,6 +15,7 @@ from pathfleet.core.config import syntax
 from pathfleet.core.config.effective import Settings, merged
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.config.syntax import Assignment, Section, Tree
+from pathfleet.core.pasting import argument
 
 #: The old and the new name of LUNs, by WWID.
 Renames = Mapping[str, tuple[str, str]]
@@ -64,7 +65,7 @@ class Kept(Struct, frozen=True, rename="kebab"):
     taken: str | None = None
 
     def __str__(self) -> str:
-        command = f"pathfleet config alias {self.wwid} {self.wanted}"
+        command = f"pathfleet config alias {argument(self.wwid, 'WWID')} {argument(self.wanted, 'NAME')}"
         return f"LUN {self.wwid} keeps the name {self.name}: `{command}` renames it"
 
 

@@ -63,6 +63,8 @@ _OWN_REMEDIES: Final = (
 )
 #: Names that are safe to paste into a root shell.
 _PLAIN: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+-]{0,127}")
+#: The placeholders that a published match can fill. Any other capital word may be an option or a unit.
+_FILLED_BY_NODES: Final = ("DEV", "GROUP", "VOLUME", "SECONDS", "WATCHDOG", "MSGWAIT", "STONITH")
 
 
 class Match(Struct, frozen=True):
@@ -501,7 +503,8 @@ class Rule(Struct, frozen=True):
                 for mark in examination.split(each.luns):
                     nodes.setdefault(mark, []).append(node)
             elif (each.subject, node) not in known:
-                told = each.kind, each.subject, each.seen, (node,), each.names
+                names = {key: name for key, name in each.names.items() if key in _FILLED_BY_NODES}
+                told = each.kind, each.subject, each.seen, (node,), names
                 yield Match(*told, severity=each.severity, key=each.key, is_advice=each.advice)
         for (detail, severity, is_advice), nodes in alike.items():  # 1,000 nodes can have the same for all their LUNs
             for wwid, of in ((wwid, of) for mark, of in nodes.items() for wwid in examined.luns_of([mark])):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import re
-import shlex
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice, product
@@ -36,6 +35,7 @@ from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.users import used_by
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.pasting import argument
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.core.typed import hint, in_order
@@ -354,7 +354,7 @@ def _with_demand(problem: Problem, examined: Examined) -> Problem:
         return problem
     cells = [(node, each.luns) for each in problem.cells for node in each.nodes]
     if cells and all(_may_be_unplugged(examined, node, luns) for node, luns in cells):
-        accept = f"pathfleet accept {shlex.quote(problem.id)}"
+        accept = f"pathfleet accept {argument(problem.id, 'ID')}"
         remedy = f"If it was detached from a running guest on purpose, which pathfleet cannot see, run `{accept}`."
         return replace(problem, remedy=f"{problem.remedy} {remedy}")
     if not cells or not all(_have_left_unused(examined, node, luns) for node, luns in cells):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
@@ -14,6 +13,7 @@ from pathfleet.core.fabric.graph import Graph, Part, members, union
 from pathfleet.core.fabric.naming import Names, count, disk_use, gap_name, listed, part_name
 from pathfleet.core.fabric.parts import AT_ARRAY, AT_NODE, DIRECT_CABLES
 from pathfleet.core.fabric.report import GONE, UNREADABLE, portal_of
+from pathfleet.core.pasting import argument
 from pathfleet.core.paths import nvme
 from pathfleet.core.typed import in_order
 
@@ -259,7 +259,7 @@ def _for_luns(cause: Cause, *, has_agents: bool) -> str:
     if cause.part and cause.kind == "path":
         if not has_agents:
             return "Check the mapping of the LUN at this port of the array, and `dmesg` on the node."
-        return f"Run `pathfleet node {shlex.quote(cause.part.of or '')} --paths`."
+        return f"Run `pathfleet node {argument(cause.part.of or '', 'NODE')} --paths`."
     where = "there" if cause.part else "to the nodes"
     access = "ANA" if all(map(nvme.is_namespace, cause.luns)) else "ALUA"
     text = f"Map {luns} {where} again on the array, or check {whose} {access} state."
@@ -275,7 +275,7 @@ def _for_unsteady(check: str, wider: str) -> str:
 
 
 def _follow_up(cause: Cause, part: Part) -> str:
-    name = shlex.quote(part.id)
+    name = argument(part.id, "PART")
     when = f"`pathfleet history --since 7d --cause {name}` shows when."
     return f"{when} After the repair, run `pathfleet fabric replaced {name}`." if cause.flapping else when
 

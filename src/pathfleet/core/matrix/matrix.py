@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from enum import StrEnum
 from typing import TYPE_CHECKING
@@ -17,6 +16,7 @@ from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import Aliases, LunFacts, taken, warnings
 from pathfleet.core.matrix.expectation import Expected
+from pathfleet.core.pasting import argument
 from pathfleet.core.paths import health
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.node import Versions
@@ -211,7 +211,7 @@ def _of_proxmox(column: Column) -> Iterator[str]:
     if column.by_proxmox and column.published.info:
         yield (
             "its agent of pathfleet has stopped reporting; see `systemctl status pathfleet-agent` there, or if it was"
-            f" removed, run `pathfleet store forget {shlex.quote(column.node)}`"
+            f" removed, run `pathfleet store forget {argument(column.node, 'NODE')}`"
         )
     if theirs and theirs.published.apply_error and column.proxmox_is_current:
         why = " ".join(theirs.published.apply_error.split())

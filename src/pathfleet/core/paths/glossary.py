@@ -142,6 +142,15 @@ _REMOVED = Meaning("the kernel is removing the controller", "connect it again wi
 _UNREAD = Meaning(
     "a state is unreadable or has a new word, so the path counts as not usable", "see `nvme list-subsys`"
 )
+_OF_PATHS = (
+    *(*CHECKS.values(), FLAGS[Flag.MARGINAL], _OFFLINE, _FAILED_IN_KERNEL, _NOT_ACTIVE, _STILL_ACTIVE),
+    *(*_ANA.values(), *_CONTROLLERS.values(), _REMOVED, _UNREAD),
+)
+
+
+def is_remedy(text: str, device: str) -> bool:
+    """Return whether `of_path` can give this remedy for a path device."""
+    return device.isalnum() and any(text == (meaning.remedy or "").replace("DEV", device) for meaning in _OF_PATHS)
 
 
 def _of_nvme(path: nvme.NvmePath) -> Meaning:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Callable, Iterable, Sequence
 
@@ -23,6 +24,11 @@ from pathfleet.core.paths.health import (
 )
 from pathfleet.core.paths.maps import Daemon, Path, PathGroup
 from pathfleet.core.paths.nvme import Namespace, is_unknown
+
+_CONNECT = re.compile(
+    r"nvme connect( --(transport|nqn|traddr|trsvcid|host-traddr|host-iface|hostnqn|hostid)=[\w@%+:./-]+)+"
+    r" --ctrl-loss-tmo=-1"
+)
 
 
 class PathRow(Struct, frozen=True, rename="kebab"):
@@ -150,6 +156,17 @@ def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
         facts.baseline[map_.uuid] if Flag.BELOW_EXPECTED in found else None,
         _nvme_row(map_, facts) if isinstance(map_, Namespace) else None,
     )
+
+
+def with_known_commands(row: MapRow) -> MapRow:
+    """Return the map of another node without the remedies and commands that pathfleet does not make."""
+
+    def checked(path: PathRow) -> PathRow:
+        return replace(path, remedy=None) if path.remedy and not glossary.is_remedy(path.remedy, path.path) else path
+
+    groups = [replace(group, paths=[*map(checked, group.paths)]) for group in row.path_groups]
+    nvme = row.nvme and replace(row.nvme, reconnect=[*filter(_CONNECT.fullmatch, row.nvme.reconnect)])
+    return replace(row, path_groups=groups, nvme=nvme)
 
 
 def _nvme_row(namespace: Namespace, facts: Facts) -> NvmeRow:

@@ -39,7 +39,8 @@ class Association(Struct, frozen=True, order=True, rename="kebab", omit_defaults
     def command(self) -> str:
         """The command that creates the controller again, with reconnects that never end."""
         options = {name.replace("_", "-"): getattr(self, name) for name in self.__struct_fields__}
-        words = (f"--{name}={value}" for name, value in options.items() if value)
+        # the kernel gets all options as one text with commas
+        words = (f"--{name}={'VALUE' if ',' in value else value}" for name, value in options.items() if value)
         return shlex.join(("nvme", "connect", *words, "--ctrl-loss-tmo=-1"))
 
 
