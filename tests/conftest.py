@@ -54,6 +54,7 @@ _SLOW = (
     "test_demo.py",
     "manual/test_procedures.py",
     "truth/test_accept.py",
+    "truth/test_known_loss.py",
     "truth/test_remedies.py",
     "truth/test_unseen.py",
     "truth/test_forget.py",

@@ -198,3 +198,65 @@ async def test_a_finding_that_status_lacks_is_accepted_by_the_doctors_id(admin):
     await admin.types("accept map-size-differs:advice")
     await asyncio.sleep(ENDED)
     assert [each["mute"]["accepted"] for each in await admin.problems("map-size-differs", of="doctor")] == ["warning"]
+
+
+@in_lab(FC, NVME)
+async def test_a_port_without_link_is_muted_whatever_its_age(admin):
+    await admin.breaks("cable:pve2-hba0", wait=640)
+    for problem in await admin.problems("nvme-controller-gone"):
+        assert (await admin.reads(f"accept {problem['id']} --dry-run"))["how"] == "mute"
+    name = (await admin.problem("part-down"))["short-id"]
+    assert (await accepts(admin, "part-down"))["how"] == "mute"
+    await admin.breaks("switch-a", wait=12)  # which hides the port
+    await admin.types(f"accept {name} --undo")
+    assert await muted(admin) == set()
+
+
+async def endings(admin):
+    await asyncio.sleep(20)
+    entries = (await admin.reads("history"))["entries"]
+    return [entry.get("unresolved") for entry in reversed(entries) if entry["kind"] == "cause" and not entry["after"]]
+
+
+@in_lab()
+async def test_the_history_calls_only_a_repair_resolved(admin):
+    await admin.breaks("pve2-hba1", wait=20)
+    await admin.repairs("pve2-hba1", wait=20)
+    await admin.breaks("pve2-hba0", "logout", wait=20)
+    await accepts(admin, "part-down")
+    assert await endings(admin) == [None, "no-longer-expected"]
+    assert "no longer expected" in " ".join((await admin.types("history")).out.split())
+    await admin.breaks("pve2", wait=60)
+    await admin.types("store forget pve2 --yes")
+    assert await endings(admin) == [None, "no-longer-expected", "no-longer-expected"]
+
+
+@in_lab()
+async def test_undo_takes_the_id_that_was_accepted(admin):
+    await admin.breaks("pve2-hba0", "logout", wait=12)
+    name = (await admin.problem("part-down"))["short-id"]
+    await accepts(admin, "part-down")
+    assert "baseline stays" in (await admin.types(f"accept {name} --undo --dry-run")).out
+    assert await muted(admin)
+    await admin.types(f"accept {name} --undo")
+    assert await muted(admin) == set()
+    await admin.types(f"accept {name} --undo", code=69)
+    await admin.flaps("pve1-hba0")
+    name = (await admin.problem("part-unsteady"))["short-id"]
+    await accepts(admin, "part-unsteady")
+    assert (await endings(admin))[-1] == "closed"
+    await admin.types(f"accept {name} --undo")
+    assert (await admin.problem("part-unsteady"))["short-id"] == name
+
+
+@in_lab()
+async def test_baseline_accept_reports_only_what_it_did(admin):
+    await admin.breaks("pve1-hba0", "logout", wait=0)
+    await admin.breaks("pve2-hba0", "logout", wait=5)
+    await admin.breaks("pve2", "agent", wait=1)
+    await admin.breaks("store", "store", wait=5)
+    for node in ("pve1", "pve2"):
+        ran = await admin.types("baseline accept --all", on=node)
+        assert "accepted: 3 LUNs" in ran.out
+        assert "also accepted" not in ran.err
+        assert f"warning: accepted, but {node} may now be reported" in ran.err

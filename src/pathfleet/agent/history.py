@@ -100,8 +100,8 @@ class Recorder:
         #: The causes that a repair may have left for a moment.
         self._left: set[str] = set()
         self._viewed: float | None = None
-        #: The causes that ended, each with the time, until the file has them.
-        self._ended: list[tuple[CauseEntry, int]] = []
+        #: The causes that ended, each with the time and its `unresolved`, until the file has them.
+        self._ended: list[tuple[CauseEntry, int, str | None]] = []
         #: When recording began or went on, and the causes that the last write left for the next one.
         self._began = 0
         self._later: set[str] = set()
@@ -229,7 +229,9 @@ class Recorder:
         # one that gave way to another before it settled was an error, because not all nodes had reported
         errors = self._left if new <= left else before.keys()
         ended = (each for name, each in before.items() if name not in self._causes)
-        self._ended += ((each, now) for each in ended if each.settled or each.id not in errors)
+        self._ended += (
+            (each, now, fabric.unresolved(each.id)) for each in ended if each.settled or each.id not in errors
+        )
         self._left = left
 
     def _unsettled(self, now: int) -> set[str]:
@@ -251,16 +253,16 @@ class Recorder:
             self._began = now
         if not tables.record(db, now, seen, whole=whole):
             return False
-        for cause, end in self._ended:
+        for cause, end, unresolved in self._ended:
             tables.record_causes(db, end, [replace(cause, since=min(self._since(cause), end))], lambda _: None)
-            tables.record_causes(db, now, [], {cause.id: end}.get)
+            tables.record_causes(db, now, [], {cause.id: end}.get, {cause.id: unresolved}.get)
         self._ended, self._later = [], self._unsettled(now)
         settled = [
             replace(each, since=min(self._since(each), now))
             for name, each in self._causes.items()
             if name not in self._later
         ]
-        tables.record_causes(db, now, settled, partial(self._end_of, now))
+        tables.record_causes(db, now, settled, partial(self._end_of, now), self._live.fabric.unresolved)
         tables.trim(db, now, size_limit=self._size_limit)
         tables.alive(db, now)
         return True

@@ -185,8 +185,17 @@ def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) ->
     db.execute(query, (lun, facts, msgspec.json.encode(nodes).decode()))
 
 
-def record_causes(db: Connection, now: int, causes: Iterable[CauseEntry], end_of: Callable[[str], int | None]) -> None:
-    """Record the causes that began or ended. `end_of` returns when a former cause ended, None if it may go on."""
+def record_causes(
+    db: Connection,
+    now: int,
+    causes: Iterable[CauseEntry],
+    end_of: Callable[[str], int | None],
+    unresolved: Callable[[str], str | None] = lambda _: None,
+) -> None:
+    """Record the causes that began or ended. `end_of` returns when a former cause ended, None if it may go on.
+
+    `unresolved` returns that field of its end.
+    """
     query = "SELECT text, facts FROM present JOIN name ON id = lun WHERE node = 0"
     known = {name: decoded(facts, Change) for name, facts in db.execute(query).fetchall()}
     ids = Ids(db)
@@ -208,7 +217,7 @@ def record_causes(db: Connection, now: int, causes: Iterable[CauseEntry], end_of
             " WHERE name = ? AND json_extract(change, '$.cause') = ? ORDER BY id DESC LIMIT 1"
         )
         concerned = db.execute(last, (number, name)).fetchone() or (f"[[],[],[{number}]]",)
-        _insert(db, end, Change("cause", before.text, before.after, None, name), *concerned)
+        _insert(db, end, Change("cause", before.text, before.after, None, name, unresolved(name)), *concerned)
         db.execute("DELETE FROM present WHERE lun = ? AND node = 0", (number,))
 
 

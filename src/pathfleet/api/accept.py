@@ -10,7 +10,7 @@ from pathfleet.api.cluster import ready
 from pathfleet.api.expected import Accepted, accept_on, record
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster.accept import Acceptance, Acceptor, described, undone
+from pathfleet.cluster.accept import Acceptance, Acceptor, described
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.doctor import REASON_LIMIT
 from pathfleet.cluster.live import Live
@@ -47,10 +47,7 @@ async def accept(call: Call, body: KnownProblem) -> Acceptance:
 
     acceptor = Acceptor(call.service.store, look, Executors(call).facts, lower)
     if body.undo:
-        problem = await acceptor.accepted(body.id)
-        if not body.dry_run:
-            await acceptor.undo(problem)
-        return undone(problem, done=not body.dry_run)
+        return await acceptor.withdraw(body.id, dry_run=body.dry_run)
     plan = await acceptor.plan(body.id, body.until, body.reason)
     return described(plan) if body.dry_run else await acceptor.carry_out(plan, body.reason)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TypeVar
 
@@ -36,15 +36,18 @@ class Client:
         *,
         deadline_seconds: float,
         query: Mapping[str, str | Sequence[str]] = {},
+        warn: Callable[[str], object] | None = None,
     ) -> T:
-        """Post JSON and return the data of the response.
+        """Post JSON and return the data of the response. `warn` gets each of its warnings.
 
         Raises Unreachable without an agent, PathfleetError with the agent's own message, Malformed.
         """
         from pathfleet.api.exchange import Agent, Failure  # noqa: PLC0415 - the import takes long
 
         remedy = "run this as root" if self._is_forbidden() else "start it with `systemctl start pathfleet-agent`"
-        agent = Agent(f"the agent at {self._socket}", remedy, REPLY_LIMIT, socket=self._socket, if_hangs=_IF_HANGS)
+        agent = Agent(
+            f"the agent at {self._socket}", remedy, REPLY_LIMIT, socket=self._socket, if_hangs=_IF_HANGS, warn=warn
+        )
         status, found = await agent.ask(path, kind, deadline_seconds=deadline_seconds, content=content, query=query)
         if isinstance(found, Failure):
             reasons = "; ".join(each for each in found.errors.values() if each not in found.message)

@@ -38,6 +38,7 @@ class Failure(Struct, frozen=True):
 
 class _Reply(Struct, Generic[T]):
     data: T
+    warnings: tuple[str, ...] = ()
 
 
 def transport_errors() -> tuple[type[Exception], ...]:
@@ -52,6 +53,7 @@ class Agent(Struct, frozen=True):
 
     `limit` is the largest response in bytes. `firewall` returns what to do if a firewall blocks the port.
     `if_hangs` is the remedy for an agent that does not respond, if that is another one.
+    `warn` gets each warning of a response.
     """
 
     name: str
@@ -62,6 +64,7 @@ class Agent(Struct, frozen=True):
     socket: Path | None = None
     firewall: Callable[[], str] | None = None
     if_hangs: str = ""
+    warn: Callable[[str], object] | None = None
 
     async def ask(
         self,
@@ -109,13 +112,19 @@ class Agent(Struct, frozen=True):
             why = _NUMBER.sub("", str(error)) or "the connection broke"
             remedy = f"{self.remedy}; if it does, {firewall()}" if firewall else self.remedy
             raise Unreachable(f"cannot reach {self.name}: {why}; {remedy}") from error
+        return status, self._decoded(status, body, kind)
+
+    def _decoded(self, status: int, body: bytes, kind: type[T]) -> T | Failure:
         try:
             if status != 200:
-                return status, decoded(body, Failure)
-            reply: Any = decoded(body, _Reply[kind], strict=False)  # type: ignore[valid-type]
+                return decoded(body, Failure)
+            reply: _Reply[T] = decoded(body, _Reply[kind], strict=False)  # type: ignore[valid-type]
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
             raise Malformed(f"{self.name} returned invalid data (status {status}): {error}") from error
-        return status, reply.data
+        if self.warn:
+            for warning in reply.warnings:
+                self.warn(warning)
+        return reply.data
 
     async def _exchange(
         self, url: str, content: bytes | None, headers: Mapping[str, str], trace: object

@@ -12,7 +12,7 @@ from msgspec import Meta, Struct
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import config_record
-from pathfleet.cluster.accept import cover_following
+from pathfleet.cluster.accept import cover_following, not_covered
 from pathfleet.cluster.access import Role
 from pathfleet.core import typed
 from pathfleet.core.fabric.naming import listed
@@ -67,18 +67,19 @@ async def accept(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ..
         try:
             await cover_following(call.service.store, node, accepted)
         except PathfleetError as error:
-            call.warnings.append(f"accepted, but {node} may now be reported for its fewer paths: {error}")
+            call.warnings.append(not_covered(node, error))
     return accepted
 
 
 async def record(call: Call, node: str, accepted: Iterable[ExpectedLun]) -> None:
-    """Record who accepted a loss. Logs an error."""
+    """Record who accepted a loss. An error becomes a warning."""
     if lost := [lun.name or lun.wwid for lun in accepted if lun.differs]:
         names = listed(lost)
         try:
             await config_record.note(call.service.store, f"accepted the paths of {names} on {node}")
         except StoreError as error:
             log.warning("accepted-without-record node=%s luns=%s error=%s", node, names, error)
+            call.warnings.append(f"accepted, but not recorded: {error}")
 
 
 async def accept_on(call: Call, node: str, body: Accepted) -> tuple[ExpectedLun, ...]:

@@ -10,7 +10,7 @@ import click
 from pathfleet import library
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.peers import Peers
-from pathfleet.cluster.accept import Acceptance, Acceptor, described, undone
+from pathfleet.cluster.accept import Acceptance, Acceptor, described
 from pathfleet.core import quantities
 from pathfleet.errors import Busy
 from pathfleet.store import Store
@@ -21,7 +21,7 @@ from pathfleet.store import Store
 @click.option("--reason", help="Why the problem can stay. Others see it with the mute.")
 @click.option("--until", metavar="TIME", help="Mute until the end of the day YYYY-MM-DD, until a time, or for 12h.")
 @click.option("--days", type=click.IntRange(1, 3650), help="Mute for this number of days.")
-@click.option("--undo", is_flag=True, help="End the mute of an accepted problem.")
+@click.option("--undo", is_flag=True, help="Undo the acceptance of this ID. A lower baseline stays.")
 @confirm.dry_run_option
 @confirm.yes_option
 @render.output_option()
@@ -40,9 +40,9 @@ def accept(
 ) -> None:
     """Accept a problem that you know, until it gets worse. `status` and `doctor` print its ID.
 
-    Paths and LUNs that are gone from a node are no longer expected. A part that came and went counts as replaced.
-    Unfinished work stays as it is. Any other problem is muted until it ends or gets worse, and is OK in
-    `status --one-line`. With a date, the problem is always muted. A muted error needs a date.
+    Paths and LUNs that are gone from a node are no longer expected, unless their port has no link. A part that came
+    and went counts as replaced. Unfinished work stays as it is. Any other problem is muted until it ends or gets
+    worse, and is OK in `status --one-line`. With a date, the problem is always muted. A muted error needs a date.
 
     Exit code: 0 accepted; 69 something remains.
     """
@@ -54,17 +54,17 @@ def accept(
     end = quantities.end(until, now) if until is not None else now + days * 86400 if days else None
     current = local.settings(ctx)
     peers = Peers(current)
+    lower = partial(peers.accept_luns, warn=lambda text: render.say(f"warning: {text}", err=True))
 
     def on(store: Store) -> Acceptor:
-        return Acceptor(store, partial(library.look, store, current), peers.facts, peers.accept_luns)
+        return Acceptor(store, partial(library.look, store, current), peers.facts, lower)
 
     if undo:
-        problem = local.in_store(ctx, lambda store: on(store).accepted(name), writing=False)
-        shown = undone(problem, done=not dry_run)
+        shown = local.in_store(ctx, lambda store: on(store).withdraw(name, dry_run=True), writing=False)
         _show(shown, output)
         if not dry_run:
-            confirm.ask("End the mute?", yes=yes, output=output)
-            local.in_store(ctx, lambda store: on(store).undo(problem))
+            confirm.ask("End the mute?" if shown.how == "mute" else "Undo it?", yes=yes, output=output)
+            shown = local.in_store(ctx, lambda store: on(store).withdraw(shown.id, dry_run=False))
         render.show(shown, output, lambda: render.print_line("nothing changed" if dry_run else "done"))
         return
 

@@ -19,7 +19,7 @@ from pathfleet.cli import local, render
 from pathfleet.cli.client import DEADLINE_SECONDS, Client
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster import config_record
-from pathfleet.cluster.accept import cover_following
+from pathfleet.cluster.accept import cover_following, not_covered
 from pathfleet.core import typed
 from pathfleet.core.doctor.accepting import FOLLOWS
 from pathfleet.core.doctor.findings import listed
@@ -30,18 +30,18 @@ from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.errors import NotFound, PathfleetError
 from pathfleet.settings import Settings
-from pathfleet.store import Store
 
 _COMPLETION_SECONDS: Final = 2.0
 
 _node_option = click.option("--node", metavar="NAME", help="Use another node instead of this one.")
 
 
-class _Answer(Struct, frozen=True):
-    """The JSON output of `accept`: the LUNs as they were expected before."""
+class _Answer(Struct, frozen=True, omit_defaults=True):
+    """The JSON output of `accept`: the LUNs as they were expected before, and the steps that failed."""
 
     accepted: bool
     luns: Sequence[ExpectedLun]
+    warnings: Sequence[str] = ()
 
 
 @click.group()
@@ -105,19 +105,23 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
     accepts = bool(luns) or everything
     if output == "table" and chosen:
         _print(chosen)
+    warnings: list[str] = []
     if accepts:
         current = local.settings(ctx)
         wwids = None if everything else [lun.wwid for lun in chosen]
         if _is_without_agent(current, node):
-            asyncio.run(_accept_here(current, wwids))
-            _record(ctx, chosen)
+            done = asyncio.run(_accept_here(current, wwids))
+            warnings += _record(ctx, done)
         else:
-            asyncio.run(Peers(current).accept_luns(node or current.node, wwids))
+            done = asyncio.run(Peers(current).accept_luns(node or current.node, wwids, warnings.append))
+        chosen = [lun for lun in done if luns or lun.differs]
+    for warning in warnings:
+        render.say(f"warning: {warning}", err=True)
 
     def print_end() -> None:
         if accepts:
             render.say(f"accepted: {len(chosen)} LUN{'' if len(chosen) == 1 else 's'}")
-            if any(lun.is_thinned for lun in chosen):
+            if not warnings and any(lun.is_thinned for lun in chosen):
                 render.say(f"also accepted: {FOLLOWS}", err=True)
         elif not chosen:
             unread = "; ".join(asyncio.run(_unread(local.settings(ctx), node)))
@@ -126,7 +130,7 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
         else:
             render.say("nothing changed; to accept LUNs, name them or use --all", err=True)
 
-    render.show(_Answer(accepts, chosen), output, print_end)
+    render.show(_Answer(accepts, chosen, tuple(warnings)), output, print_end)
 
 
 async def _expected(
@@ -157,24 +161,27 @@ async def _read_here(current: Settings) -> tuple[Collector, Snapshot]:
     return collector, snapshot
 
 
-async def _accept_here(current: Settings, wwids: Sequence[str] | None) -> None:
+async def _accept_here(current: Settings, wwids: Sequence[str] | None) -> tuple[ExpectedLun, ...]:
     collector, snapshot = await _read_here(current)
-    await collector.accept(snapshot, wwids)
+    return await collector.accept(snapshot, wwids)
 
 
-def _record(ctx: click.Context, accepted: Sequence[ExpectedLun]) -> None:
-    """Record who accepted a loss and accept what follows from it, as the agent does."""
+def _record(ctx: click.Context, accepted: Sequence[ExpectedLun]) -> list[str]:
+    """Record who accepted a loss and accept what follows from it, as the agent does. Return the warnings."""
     lost, node = [lun.name or lun.wwid for lun in accepted if lun.differs], local.settings(ctx).node
-
-    async def record(store: Store) -> None:
-        await config_record.note(store, f"accepted the paths of {listed(lost)} on {node}")
-        await cover_following(store, node, accepted)
-
+    warnings = []
     if lost:
         try:
-            local.in_store(ctx, record)
+            text = f"accepted the paths of {listed(lost)} on {node}"
+            local.in_store(ctx, lambda store: config_record.note(store, text))
         except PathfleetError as error:
-            render.say(f"warning: accepted, but not recorded: {error}", err=True)
+            warnings.append(f"accepted, but not recorded: {error}")
+    if any(lun.is_thinned for lun in accepted):
+        try:
+            local.in_store(ctx, lambda store: cover_following(store, node, accepted))
+        except PathfleetError as error:
+            warnings.append(not_covered(node, error))
+    return warnings
 
 
 def _named(found: Iterable[ExpectedLun], names: Sequence[str]) -> list[ExpectedLun]:

@@ -22,6 +22,9 @@ from pathfleet.store import Store, open_store
 
 _LOOK_SECONDS = 1.0
 
+#: A cause or problem also ends if it is accepted, forgotten, or hidden by a wider one.
+_GONE = "no longer reported: "
+
 
 @click.command()
 @click.option("--since-now", is_flag=True, help="Print only new changes, not the current problems.")
@@ -129,9 +132,9 @@ class Printer:
             case WarningsChange():
                 about, said = "cluster", _news(self._warnings, change.warnings)
             case CausesChange():
-                about, said = "cause", iter([*change.began, *(f"resolved: {title}" for title in change.ended)])
+                about, said = "cause", iter([*change.began, *(f"{_GONE}{title}" for title in change.ended)])
             case ProblemsChange():
-                about, said = "problem", _news(self._problems, _titles(change.problems), "")
+                about, said = "problem", _news(self._problems, _titles(change.problems), "", _GONE)
         text = "; ".join(said)
         return [(f"{now}  {about}  {text}", "")] if text else None
 
@@ -184,7 +187,9 @@ def _titles(problems: tuple[Problem, ...]) -> tuple[str, ...]:
     return tuple(f"{each.severity}: {each.title} ({each.short_id})" for each in problems)
 
 
-def _news(before: tuple[str, ...], after: tuple[str, ...], word: str = "warning: ") -> Iterator[str]:
+def _news(
+    before: tuple[str, ...], after: tuple[str, ...], word: str = "warning: ", end: str = "resolved: "
+) -> Iterator[str]:
     """Yield the new and the resolved warnings."""
     yield from (word + warning for warning in after if warning not in before)
-    yield from (f"resolved: {warning}" for warning in before if warning not in after)
+    yield from (end + warning for warning in before if warning not in after)

@@ -110,6 +110,7 @@ def lines(found: History, since: int) -> Iterator[Line]:
         times = f"  ({entry.times} times since {_moment(entry.first)})" if entry.times > 1 else ""
         if entry.seconds is not None:
             details += f", for {duration(entry.seconds)}{' in total' if times else ''}"
+            details += f", then {_ending(entry)}" if entry.unresolved else ""
         yield [
             (f"{_moment(entry.time)}  {_subject(entry, names)}", ""),
             *([(before, STYLES.get(before, "")), (" -> ", ""), (after, STYLES.get(after, ""))] if before else []),
@@ -144,8 +145,12 @@ def _details(entry: Entry) -> str:
     if entry.kind == "configuration":
         return f"{entry.text}  (on {nodes})" if (nodes := ", ".join(entry.nodes)) else entry.text
     if entry.kind == "cause":
-        return entry.text if entry.after else f"resolved: {entry.text}"
+        return entry.text if entry.after else f"{_ending(entry)}: {entry.text}"
     return "" if entry.kind == "node" else entry.text
+
+
+def _ending(entry: Entry) -> str:
+    return (entry.unresolved or "resolved").replace("-", " ")
 
 
 def _moment(seconds: int) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -63,13 +63,16 @@ class Peers:
         """Accept the state of a LUN on a node. Return the LUN if the node expected it."""
         return await self.accept_luns(node, [wwid])
 
-    async def accept_luns(self, node: str, wwids: Collection[str] | None) -> tuple[ExpectedLun, ...]:
+    async def accept_luns(
+        self, node: str, wwids: Collection[str] | None, warn: Callable[[str], object] | None = None
+    ) -> tuple[ExpectedLun, ...]:
         """Accept the state of LUNs, or of all LUNs, on a node. Its agent does it, because it owns the files."""
         return await self._client.post(
             ("nodes", node, "multipath", "expected", "accept"),
             tuple[ExpectedLun, ...],
             msgspec.json.encode({"wwids": wwids}),
             deadline_seconds=_WAY_SECONDS,
+            warn=warn,
         )
 
     async def effective(self, node: str) -> Effective:

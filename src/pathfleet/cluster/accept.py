@@ -22,9 +22,11 @@ from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import How, Plan
 from pathfleet.core.doctor.mutes import FOREVER, Mute, Places
-from pathfleet.core.doctor.problems import Problem, named
+from pathfleet.core.doctor.problems import Problem, named, stands_for
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric import edits
+from pathfleet.core.fabric.causes import UNSTEADY
+from pathfleet.core.fabric.naming import listed
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.errors import BadRequest, NotFound, PathfleetError, StoreError
@@ -34,6 +36,7 @@ from pathfleet.store.large import extras
 log = logging.getLogger(__name__)
 
 _NO_REASON: Final = "accepted"
+_END_MUTE: Final = "End its mute, so that it counts again."
 #: The time in which a change reaches the view, and the pause between two looks at their reports.
 _EFFECT_SECONDS: Final = 15.0
 _LOOK_SECONDS: Final = 0.5
@@ -67,7 +70,7 @@ def described(plan: Plan, remaining: Collection[str] | None = None) -> Acceptanc
 
 def undone(problem: Problem, *, done: bool) -> Acceptance:
     """Return the step that ends the acceptance of a problem."""
-    steps = ("End its mute, so that it counts again.",)
+    steps = (_END_MUTE,)
     return Acceptance(problem.id, problem.title, "mute", steps, needs_date=False, done=done)
 
 
@@ -120,8 +123,12 @@ class Acceptor:
         else:
             await doctor.muted(self._store)  # nothing may change if the mutes cannot be written afterward
             lowered, errors = await asked(plan.luns, lambda node: self._lower(node, tuple(sorted(plan.luns[node]))))
-            await _cover(self._store, {node: of for node, of in plan.thinned.items() if node in lowered}, reason)
             failed = [f"Not done on {node}: {error}." for node, error in errors.items()]
+            thinned = {node: of for node, of in plan.thinned.items() if node in lowered}
+            try:
+                await _cover(self._store, thinned, reason, plan.problem.id)
+            except PathfleetError as error:
+                return described(plan, [*failed, f"The paths are {not_covered(listed(thinned), error)}."])
         deadline = time.monotonic() + (0 if failed or self._needs_doctor else _EFFECT_SECONDS)
         while True:
             problems, live = await self._problems()
@@ -145,6 +152,56 @@ class Acceptor:
             return accepting.withdrawn(mute, problem) if problem.mute and mute.key == problem.mute.key else mute
 
         await doctor.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
+
+    async def withdraw(self, name: str, *, dry_run: bool) -> Acceptance:
+        """End the acceptance with this id or short id, even if its problem is hidden or no longer reported."""
+        try:
+            problem = await self.accepted(name)
+        except NotFound as error:
+            found = await self._unmute(name, dry_run=dry_run) or await self._count_losses(name, dry_run=dry_run)
+            if found is None:
+                raise NotFound(f"{error}. A forgotten LUN is expected again only when it returns") from None
+            return found
+        if not dry_run:
+            await self.undo(problem)
+        return undone(problem, done=not dry_run)
+
+    async def _unmute(self, name: str, *, dry_run: bool) -> Acceptance | None:
+        """End the mutes that were made for a problem. Return None if there are none."""
+        stored = await doctor.muted(self._store)
+        found = {origin: (mute, of) for mute in stored for origin, of in accepting.accepted_as(name, mute).items()}
+        if not found:
+            return None
+        (origin, (first, places)), *others = found.items()
+        if others:
+            raise BadRequest({"id": f"{name!r} fits several problems: {listed(found)}"})
+
+        def withdrawn(mute: Mute) -> Mute | None:
+            own = accepting.accepted_as(origin, mute).get(origin)
+            return accepting.without(mute, own) if own else mute
+
+        if not dry_run:
+            await doctor.change_mutes(self._store, int(time.time()), lambda known: filter(None, map(withdrawn, known)))
+        if first.subject != mutes.LOWERED:
+            return Acceptance(origin, origin, "mute", (_END_MUTE,), needs_date=False, done=not dry_run)
+        steps = (
+            f"Report again on {listed(places)}: {accepting.FOLLOWS}.",
+            "The lower baseline stays until the paths return.",
+        )
+        return Acceptance(origin, origin, "baseline", steps, needs_date=False, done=not dry_run)
+
+    async def _count_losses(self, name: str, *, dry_run: bool) -> Acceptance | None:
+        """Count the past losses of a part again. Return None unless it is marked as replaced."""
+        san = (await self._look()).fabric
+        part = next((part for part in san.stored_notes.replaced if stands_for(name, UNSTEADY + part)), None)
+        if part is None:
+            return None
+        if not dry_run:
+            await fabric_notes.change(self._store, san, lambda graph: edits.not_replaced(graph, part))
+        steps = ("Count the past losses of the part again.",)
+        return Acceptance(
+            UNSTEADY + part, san.names.labeled(part), "replaced", steps, needs_date=False, done=not dry_run
+        )
 
     async def _mute(self, problem: Problem, new: Mute) -> None:
         former = problem.mute
@@ -211,11 +268,16 @@ async def cover_following(store: Store, node: str, accepted: Iterable[ExpectedLu
         await _cover(store, {node: thinned}, None)
 
 
-async def _cover(store: Store, thinned: Places, reason: str | None) -> None:
+def not_covered(node: str, error: PathfleetError) -> str:
+    """Return the warning for an error of `cover_following`."""
+    return f"accepted, but {node} may now be reported for its fewer paths (`pathfleet accept ID` ends that): {error}"
+
+
+async def _cover(store: Store, thinned: Places, reason: str | None, origin: str | None = None) -> None:
     if thinned:
         text, name = _reason(reason or "fewer paths were accepted"), author().name
         await doctor.change_mutes(
-            store, int(time.time()), lambda known: accepting.with_following(known, thinned, text, name)
+            store, int(time.time()), lambda known: accepting.with_following(known, thinned, text, name, origin)
         )
 
 

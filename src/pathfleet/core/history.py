@@ -27,7 +27,7 @@ class Change(Struct, frozen=True):
 
     `before` and `after` are state words, None if the object was or is missing. `text` adds details: the paths of a
     LUN, the changed property of a node, the title of a cause, or who changed the configuration. `cause` is the id of a
-    cause.
+    cause. `unresolved`: it ended without a known repair, and is `no-longer-expected` or only `closed`.
     """
 
     kind: Kind
@@ -35,6 +35,7 @@ class Change(Struct, frozen=True):
     before: str | None = None
     after: str | None = None
     cause: str | None = None
+    unresolved: str | None = None
 
 
 class Entry(Change, frozen=True, kw_only=True, rename="kebab"):

@@ -58,7 +58,7 @@ def _paired(changes: Iterable[Entry]) -> list[Entry]:
     for each in changes:
         place = begun.pop(each.cause, None)
         if place is not None:
-            found[place] = replace(found[place], seconds=each.time - found[place].time)
+            found[place] = replace(found[place], seconds=each.time - found[place].time, unresolved=each.unresolved)
         if each.after:
             begun[each.cause] = len(found)
         if each.after or place is None:

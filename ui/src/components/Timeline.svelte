@@ -32,8 +32,9 @@
       <p>
         {#if subject(entry)}<strong>{subject(entry)}</strong>{/if}
         {#if isChange(entry)}{@render word(entry.before)}<span aria-label={t.to}>→</span>{@render word(entry.after)}{/if}
-        {#if entry.kind !== "node"}<span>{entry.kind === "cause" && !entry.after ? t.resolved(entry.text) : entry.text}</span>{/if}
+        {#if entry.kind !== "node"}<span>{entry.kind === "cause" && !entry.after ? t.ended(entry.text, entry.unresolved) : entry.text}</span>{/if}
         {#if entry.seconds !== null}<span class="dim">{t.lasted(age(entry.seconds), entry.times)}</span>{/if}
+        {#if entry.after && entry.unresolved}<span class="dim">{t.endedAs(entry.unresolved)}</span>{/if}
         {#if entry.times > 1}<span class="times">{t.times(entry.times, moment(entry.first))}</span>{/if}
       </p>
     </li>

@@ -68,7 +68,9 @@ export const texts = {
     on: (luns: string, nodes: readonly string[]) => `${luns} on ${nodes.length > 3 ? counted(nodes.length, "node") : nodes.join(", ")}`,
     node: (nodes: readonly string[], what: string) => [nodes.length > 3 ? counted(nodes.length, "node") : nodes.join(", "), what].filter(Boolean).join(": "),
     lasted: (time: string, times: number) => `for ${time}${times > 1 ? " in total" : ""}`,
-    resolved: (cause: string) => `Resolved: ${cause}`,
+    ended: (cause: string, unresolved?: string | null) =>
+      `${!unresolved ? "Resolved" : unresolved === "no-longer-expected" ? "No longer expected" : "Closed"}: ${cause}`,
+    endedAs: (unresolved: string) => `then ${unresolved.replaceAll("-", " ")}`,
     configuration: "Configuration",
     none: "not mapped",
     to: "changed to",

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined, Match, Rule, subject_of
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
-from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run
+from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run, stands_for
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.doctor.rules.work import work_unfinished
@@ -19,7 +19,7 @@ from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
 from pathfleet.core.fabric.naming import count, listed
-from pathfleet.core.fabric.report import GONE
+from pathfleet.core.fabric.report import DOWN, GONE
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.users import by_name
 from pathfleet.core.matrix.column import Column, reported_users
@@ -152,6 +152,8 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
     awaited = {each.node for window in examined.planned.windows for each in window.missing} | examined.planned.nodes
     if nodes := in_order(awaited.intersection(luns)):
         yield f"a maintenance window waits for paths of {listed(nodes)}"
+    if nodes := _without_link(luns, examined, san):
+        yield f"a port of {listed(nodes)} has no link; if that is intended, run `pathfleet baseline accept` there"
     names = examined.labels
     for node, wwids in luns.items():
         column = examined.columns.get(node)
@@ -164,6 +166,13 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
     for other in examined.causes if problem.code != "nvme-controller-gone" else ():
         if other.id != problem.cause and _overlap(luns, _removed(other, examined, san)):
             yield f"these LUNs also lack paths for another cause: {other.title}"
+
+
+def _without_link(luns: Places, examined: Examined, san: Fabric) -> list[str]:
+    """Return the nodes on which these LUNs lack paths over a port without link."""
+    causes = (cause for cause in examined.causes if _overlap(luns, _removed(cause, examined, san)))
+    connections = san.connections(san.parts[cause.id] for cause in causes if cause.id in san.parts)
+    return in_order({connection.node for connection in connections if connection.link == DOWN}.intersection(luns))
 
 
 def _kept(column: Column, wwid: str, examined: Examined) -> str | None:
@@ -207,14 +216,24 @@ def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
     return Plan(problem, "baseline", tuple(steps), luns, thinned)
 
 
-def with_following(known: Collection[Mute], thinned: Places, reason: str, author: str | None) -> tuple[Mute, ...]:
-    """Return the mutes with those of the problems that follow if these LUNs have fewer expected paths."""
+def with_following(
+    known: Collection[Mute], thinned: Places, reason: str, author: str | None, origin: str | None = None
+) -> tuple[Mute, ...]:
+    """Return the mutes with those of the problems that follow if these LUNs have fewer expected paths.
+
+    `origin` is the id of the accepted problem.
+    """
     made = []
     for code in _FOLLOWING:
         # one mute must cover all LUNs of a node's problem
-        earlier = (each for each in known if each.code == code and each.until == FOREVER)
+        earlier = [each for each in known if each.code == code and each.until == FOREVER]
         places = _joined(thinned, *(each.places for each in earlier if each.subject in (LOWERED, *thinned)))
-        made.append(Mute(code, FOREVER, reason, LOWERED, grouped(places), author, "warning"))
+        origins = {name: nodes for mute in earlier for name, nodes in mute.origins if mute.places.keys() & nodes}
+        if origin:
+            origins[origin] = tuple(in_order(thinned))
+        made.append(
+            Mute(code, FOREVER, reason, LOWERED, grouped(places), author, "warning", origins=(*origins.items(),))
+        )
     return (*(each for each in known if each.subject != LOWERED or each.code not in _FOLLOWING), *made)
 
 
@@ -226,6 +245,19 @@ def _joined(*several: Places) -> Places:
 def withdrawn(mute: Mute, problem: Problem) -> Mute | None:
     """Return what is left of an acceptance without one of its problems."""
     return without(mute, _places(problem.cells)) if mute.subject == LOWERED else None
+
+
+def accepted_as(name: str, mute: Mute) -> dict[str, Places]:
+    """Return the accepted problems of a mute that an id or short id stands for, each with its places."""
+    whole = _whole(mute)
+    found: dict[str, Places]
+    if mute.subject == LOWERED:
+        found = {origin: {node: whole[node] for node in nodes if node in whole} for origin, nodes in mute.origins}
+    else:
+        found = dict.fromkeys((mute.code, f"{mute.code}:{mute.subject}", mute.subject or mute.code), whole)
+    return {
+        origin: places for origin, places in found.items() if mute.accepted and places and stands_for(name, origin)
+    }
 
 
 def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> list[str]:

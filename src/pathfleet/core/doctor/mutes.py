@@ -66,6 +66,8 @@ class Mute(Struct, frozen=True, rename="kebab"):
     `accepted`: the severity with which the problem was accepted. It is then OK in `status --one-line`, until it has a
     higher severity, a further node or LUN, or fewer usable paths. `evidence` has checksums of what a node found in its
     files or LVM at that time, because other evidence is another fault.
+
+    `origins`: the ids of the accepted problems that this mute follows from, each with its nodes.
     """
 
     code: str
@@ -76,6 +78,7 @@ class Mute(Struct, frozen=True, rename="kebab"):
     author: str | None = None
     accepted: Literal["error", "warning", "info"] | None = None
     evidence: tuple[str, ...] = ()
+    origins: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
     @property
     def finding(self) -> str:

@@ -151,6 +151,11 @@ def replaced(graph: Graph, component: str, now: int) -> Notes:
     return replace(graph.notes, replaced=recent | {part.id: max([now, *losses])})
 
 
+def not_replaced(graph: Graph, part: str) -> Notes:
+    """Count all losses of the part with this id again."""
+    return replace(graph.notes, replaced={name: time for name, time in graph.notes.replaced.items() if name != part})
+
+
 def _part(graph: Graph, name: str, kind: str | None = None) -> Part:
     part, *others = find(graph, name)
     if others:

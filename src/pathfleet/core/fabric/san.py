@@ -30,7 +30,7 @@ from pathfleet.core.fabric.redundancy import Weakness, weaknesses
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
 from pathfleet.core.fabric.residents import Silent, guests_on, runs_guests
 from pathfleet.core.fabric.slow import SLOW
-from pathfleet.core.fabric.successor import successor
+from pathfleet.core.fabric.successor import CLOSED, GIVEN_UP, successor, unresolved
 from pathfleet.core.fabric.untried import with_luns
 from pathfleet.core.fabric.users import Blocking
 from pathfleet.core.fabric.watch import Seen
@@ -60,6 +60,8 @@ class Fabric:
         self._arrays: Mapping[str, str] = {}
         self._titles: Mapping[str, str] = {}
         self._followed_at = 0.0
+        #: The connections of the current and the latest former causes, by id.
+        self._failed: Mapping[str, tuple[Connection, ...]] = {}
         #: When the store failed. No cause settles after that.
         self._lost_at: float | None = None
         #: The time of the causes until the next `follow`, if newer reports may be waiting for it.
@@ -255,6 +257,12 @@ class Fabric:
         ]
         self._seen = watch.follow(None if is_first else self._seen, self._graph, now, others)
         self._titles = {cause.id: cause.title for cause in self.causes(now).causes}
+        failed = {
+            cause.id: tuple(self._graph.connections[number] for number in members(cause.through))
+            for cause in self._seen.causes
+        }
+        former = [(cause, over) for cause, over in self._failed.items() if cause not in failed]
+        self._failed = dict(former[-_FORMER_KEPT:]) | failed
         return _without(self._titles, before), _without(before, self._titles)
 
     def _testimony(self, column: Column, now: float) -> Testimony | None:
@@ -303,6 +311,19 @@ class Fabric:
     def successor(self, former: str) -> str | None:
         """Return the successor of a former cause, as `core.fabric.successor` does."""
         return successor(former, self._seen.causes if self._seen else (), self._graph)
+
+    def unresolved(self, former: str) -> str | None:
+        """Return how a former cause has ended, None if it is known to be repaired."""
+        kind, _, node = former.partition(":")
+        if kind == "store":
+            return None
+        if kind in ("report", "daemon"):
+            return GIVEN_UP if node not in self._columns else CLOSED if self._columns[node].doubt else None
+        if self.successor(former) or self.is_unmeasured(former):
+            return CLOSED
+        failed = self._failed.get(former, ())
+        found = unresolved(former, {connection.id for connection in failed}, self._graph)
+        return CLOSED if found and not {connection.node for connection in failed}.isdisjoint(self.unknown) else found
 
     def is_unmeasured(self, former: str) -> bool:
         """Return whether a former cause is a slow part that has not been measured to be as fast as its siblings."""
@@ -451,6 +472,7 @@ class Fabric:
         return next((name for name in names if name), None)
 
 
+_FORMER_KEPT = 100
 _STORE_LOST = "the cluster store is not available, so the reports may be out of date; run `pathfleet store check`"
 _STOPPED = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
 

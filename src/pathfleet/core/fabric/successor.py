@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
+from typing import Final
 
 from pathfleet.core.fabric.causes import LOGIN, UNSTEADY, Cause
 from pathfleet.core.fabric.graph import Graph, union
 from pathfleet.core.fabric.slow import SLOW
+
+#: How a cause ends without a known repair: what was missing is given up, or the reason is another one or unknown.
+GIVEN_UP: Final = "no-longer-expected"
+CLOSED: Final = "closed"
 
 
 def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
@@ -17,9 +22,7 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
     kind, _, rest = former.partition(":")
     if kind == LOGIN:
         return _of_login(former, graph.of_node(rest), causes, graph)
-    wwid, _, place = (
-        rest.partition("@") if kind in ("lun", "path") else ("", "", former.removeprefix(UNSTEADY).removeprefix(SLOW))
-    )
+    wwid, place = _subject(former)
     part = graph.parts.get(place)
     if place and not (part and part.through):  # no connection needs one interface of a working bond
         return None
@@ -34,10 +37,37 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
     return next((cause.id for cause in causes if cause.state != "unsteady" and not fails & ~cause.through), former)
 
 
+def unresolved(former: str, failed: Collection[str], graph: Graph) -> str | None:
+    """Return how a cause without a successor has ended, None if it was repaired.
+
+    `failed`: the ids of its last connections, empty if they are unknown.
+    """
+    kind, (wwid, place) = former.partition(":")[0], _subject(former)
+    if kind == LOGIN and not failed:
+        return CLOSED
+    if kind != LOGIN and place and place not in graph.parts:
+        return GIVEN_UP
+    if former.startswith(UNSTEADY):
+        return CLOSED if place in graph.notes.replaced else None
+    left = graph.parts[place].through if place in graph.parts else -1
+    if failed:
+        left = union(1 << number for number, connection in enumerate(graph.connections) if connection.id in failed)
+    if wwid:
+        left &= union(group.paths for group in graph.luns if wwid in group.luns)
+    return GIVEN_UP if (failed or wwid) and not left else None
+
+
 def _of_slow(former: str, through: int, causes: Iterable[Cause], graph: Graph) -> str | None:
     """Return what became of a slow part that works. It stays if only nodes that cannot measure now could tell."""
     is_unknown = through & graph.last_slow and not through & graph.even
     return _wider(former, SLOW, through & graph.current, causes) or (former if is_unknown else None)
+
+
+def _subject(cause: str) -> tuple[str, str]:
+    """Return the WWID and the part in the id of a cause. Each can be empty."""
+    kind, _, rest = cause.partition(":")
+    wwid, _, place = rest.partition("@")
+    return (wwid, place) if kind in ("lun", "path") else ("", cause.removeprefix(UNSTEADY).removeprefix(SLOW))
 
 
 def _of_login(former: str, own: int, causes: Iterable[Cause], graph: Graph) -> str | None:
