@@ -332,6 +332,15 @@ login() {
     case ${line%%#*} in *nvme[[:space:]]*connect*) echo nvme connect ;; esac
 }
 
+# Whether the device with this directory in sysfs lies on a LUN. Reading a file there can wait forever.
+is_on_lun() (
+    cd -P "$1" || return
+    uuid=
+    read -r uuid <dm/uuid
+    case $PWD/$uuid in */session[0-9]* | */rport-* | */nvme-fabrics/* | */nvme-subsystem/* | *mpath-*) return 0 ;; esac
+    for below in slaves/*; do is_on_lun "$below" && return; done
+)
+
 # Of a unit: what it starts, and for one of the admin, whether it or its script logs in.
 unit() {
     case $line in Wants*=* | Requires*=* | BindsTo*=* | ConditionPathExists=*/etc/nvme/*) printf '%s\n' "${line%%#*}" ;; esac
@@ -340,6 +349,7 @@ unit() {
     line=/${line#*/}
     case $line in */sh\ /* | */bash\ /*) line=${line#* } ;; esac
     script=$root${line%% *}
+    for place in $remote; do case $script in "$root$place"/*) return ;; esac; done
     [ -f "$script" ] && [ "$(od -An -N2 -c "$script")" = '   #   !' ] || return
     while read -r line || [ -n "$line" ]; do login; done <"$script"
 }
@@ -462,7 +472,12 @@ main() {
     section addresses
     ip -o address
     section mounts
+    remote=
     while read -r _ _ device _ place more; do
+        case $device:$place in
+        0:* | *:/ | *:/usr | *[*?[]*) ;;
+        *) is_on_lun "$root/sys/dev/block/$device" && remote="$remote $place" ;;
+        esac
         # Btrfs has device numbers of its own, so its source counts
         case "$device $more" in 0:*'- btrfs /dev/'*) device=${more#*- btrfs } device=${device%% *} ;; esac
         # an NVMe disk that the kernel removed has only its name

@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from pathfleet.core.boot import units
 from pathfleet.core.boot.facts import ENTRIES, FSTAB, RECORDS, UNITS
+from pathfleet.system.remote_files import RemoteFiles
 
 DATABASES: Final = ("/etc/iscsi/nodes", "/var/lib/iscsi/nodes")
 DISCOVERY, CONFIG = "/etc/nvme/discovery.conf", "/etc/nvme/config.json"
@@ -100,6 +101,7 @@ class _Host:
 
     def __init__(self, root: Path) -> None:
         self._root = str(root).rstrip("/")
+        self._remote = RemoteFiles(root)
         self.texts: dict[str, str] = {}
         self.unread: dict[str, str] = {}
 
@@ -160,7 +162,7 @@ class _Host:
             if (name in wanted or name in units.JUDGED) and self._is_mask(path):
                 states[name] = "masked"
             elif name in wanted and path.startswith(_LOCAL_UNITS) and name not in units.JUDGED:
-                self.add(path, depth=0)
+                self._add_script(path)
                 for script in _RUNS.findall(self.texts.get(path, "")):
                     self._add_script(script)
         if off := {name for name in units.JUDGED if states.get(name) == "disabled"}:
@@ -192,6 +194,6 @@ class _Host:
 
     def _or_empty(self, path: str) -> str:
         try:
-            return self._text(path)
+            return "" if self._remote.has(path) else self._text(path)
         except (OSError, ValueError):
             return ""
