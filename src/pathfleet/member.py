@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from pathfleet.agent.collect import Collector, Snapshot
 from pathfleet.agent.examination import Examiner, context
 from pathfleet.agent.history import Recorder
+from pathfleet.agent.last_scan import LastScan
 from pathfleet.agent.loop import NOT_COLLECTING, Agent, UeventSource
 from pathfleet.agent.on_demand import OnDemand
 from pathfleet.agent.open_maps import watch_open_maps
@@ -45,7 +46,7 @@ from pathfleet.core.paths.listing import Answer, with_other_luns
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.node_luns import ExpectedLun
-from pathfleet.core.storage.tasks import Examine
+from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
@@ -95,8 +96,15 @@ class Member:
         self._settings = settings
         self._live = live
         sessions = KnownSessions(Path(settings.state_directory), collector.boot[0], lambda: self.agent.snapshot)
+        without_lvm = partial(self._facts, skip_lvm=True)
         self._examiner = Examiner(
-            store, self._facts, lambda: context(live.files, live.expectations, live.notes), sessions, tidy
+            store,
+            self._facts,
+            lambda: context(live.files, live.expectations, live.notes),
+            sessions,
+            tidy,
+            unasked=without_lvm,
+            scans=LastScan(Path(settings.state_directory)),
         )
         alerts = Alerts(
             store,
@@ -124,6 +132,7 @@ class Member:
             relay=Relay(holders, peers) if holders else None,
             read_maps=self._read_maps,
             settings=settings,
+            examine_without_lvm=without_lvm,
         )
         self._server = Server(settings, service, secret, operations)
         # in a large cluster, only the holders of the view run these
@@ -206,13 +215,15 @@ class Member:
         except NoView:
             return frozenset()
 
-    async def _facts(self) -> NodeFacts:
+    async def _facts(self, *, skip_lvm: bool = False) -> NodeFacts:
         """Examine this node through the executor. Without one, this process does it and sees less."""
         try:
-            return await self._executor.do(Examine())
+            return await self._executor.do(ExamineWithoutLvm() if skip_lvm else Examine())
         except Unreachable:
             multipathd = Multipathd(self._settings.multipathd_socket)
-            return await examine(self._settings.node, multipathd=multipathd, sysfs=Path(self._settings.sysfs))
+            return await examine(
+                self._settings.node, multipathd=multipathd, sysfs=Path(self._settings.sysfs), skip_lvm=skip_lvm
+            )
 
     def _maps(self) -> Answer:
         """Return the maps that the agent read last."""

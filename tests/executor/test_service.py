@@ -142,7 +142,22 @@ async def test_an_empty_group_is_listed_and_does_not_block(host: Host) -> None:
 async def test_lvm_does_not_look_at_a_map_without_a_path(host: Host) -> None:
     host.daemon.replies["show maps json"] = DEAD
     await host.executor.do(tasks.Holders(WWID))
+    assert host.tools.configs == []
+    await host.maps.groups(WWID)
     assert f"r|^/dev/disk/by-id/dm-uuid-mpath-{WWID}$|" in host.tools.configs[0]
+
+
+async def test_a_map_that_queues_is_not_resized(host):
+    host.daemon.replies["show maps json"] = DEAD
+    host.grow_paths(2 << 30, "sda", "sdb")
+    with pytest.raises(Refused, match="has no path that is ready"):
+        await host.executor.do(tasks.ResizeMap(WWID))
+
+
+async def test_openers_are_found_without_lvm(host):
+    host.node.process(12, "dd", "dm-3")
+    use = await host.executor.do(tasks.Openers(WWID))
+    assert (use.users, host.tools.configs) == ((Holder("process", "dd (12)", "dm-3"),), [])
 
 
 async def test_a_device_cannot_add_settings_of_lvm(host: Host) -> None:

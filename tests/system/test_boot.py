@@ -15,6 +15,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from pathfleet.agent.last_scan import LastScan
 from pathfleet.core.boot.facts import ENTRIES, RECORDS, BootFacts, Session
 from pathfleet.core.boot.forecast import Maps, forecast
 from pathfleet.core.boot.logins import Logins
@@ -638,7 +639,7 @@ def with_image(host, image, lvm=ON_PARTITION, parent="rport-1:0-1"):
     for name in ("vmlinuz-6.9.0", "initrd.img-6.9.0", "vmlinuz-6.12.0", "initrd.img-6.12.0.old-dkms"):
         host.write(f"boot/{name}", "other")
     host.write("boot/initrd.img-6.12.0", "").write_bytes(image)
-    return with_initramfs(replace(host.facts(), lvm=lvm), Sysfs(host.root / "sys"), host.root)
+    return with_initramfs(replace(host.facts(), lvm=lvm, lvm_skipped=lvm is None), Sysfs(host.root / "sys"), host.root)
 
 
 def zstd(content):
@@ -671,6 +672,19 @@ def test_an_initramfs_that_lacks_the_wwid_of_a_volume_group_is_stale(host, packe
 )
 def test_a_stale_initramfs_that_activates_no_group_on_a_path_is_no_fault(host, files, more):
     assert replace(forecast(with_image(host, cpio(files), **more)), initramfs=None) == NextBoot()
+
+
+def test_without_lvm_the_current_initramfs_meets_the_groups_of_the_last_doctor(host):
+    def predicted(listed, lvm):
+        facts = with_image(host, cpio(IMAGE | {"etc/multipath/wwids": listed}), lvm)
+        return scans.examination(replace(facts, physical_volumes={WWID: "u"}), Examined(0), None).boot
+
+    scans = LastScan(None)
+    assert predicted("", None).doubt == "the initramfs was not examined"
+    stale = predicted("", ON_PARTITION)
+    assert [fault.code for fault in stale.faults] == ["initramfs-stale"]
+    assert predicted("", None) == stale
+    assert predicted(f"/{WWID}/\n", None) == NextBoot(initramfs=True)
 
 
 def test_an_initramfs_with_lvm_alone_is_not_known(host):

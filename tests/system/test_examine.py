@@ -274,6 +274,17 @@ async def test_lvm_runs_while_all_maps_have_paths(node: Node) -> None:
     assert {arguments[0] for arguments in runner.asked} == {"pvs", "vgs", "lvmconfig"}
 
 
+async def test_an_examination_without_lvm_takes_physical_volumes_from_udev_and_sysfs(node):
+    runner = FakeRunner()
+    node.write("sys/block/dm-0/dev", "253:0\n")
+    node.write("run/udev/data/b253:0", "E:ID_FS_UUID=u-1\nE:ID_FS_TYPE=LVM2_member\n")
+    node.dm("dm-1", f"mpath-{OTHER}")
+    node.dm("dm-2", "LVM-x", "dm-1")
+    async with node.daemon():
+        facts = await node.examine(run=runner, lvm=LVM, skip_lvm=True)
+    assert (runner.asked, facts.lvm_skipped, facts.physical_volumes) == ([], True, {WWID: "u-1", OTHER: ""})
+
+
 async def test_lvm_requires_root(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     program = tmp_path / "lvm"
     program.write_text("")

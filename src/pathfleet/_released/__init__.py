@@ -50,6 +50,7 @@ MOVED: Final = {
     "core.matrix.matrix:without_explained_flags": "_released.matrix",
     "core.view:view_of": "_released.view",
     "system.examine_disks:read_disk": "_released.disks",
+    "system.inquiry:is_served": "system.scsi",
     "system.lun:MountEntry": "system.stack",
     "system.lun:mount_entries": "system.stack",
 }

@@ -11,10 +11,10 @@ from typing import Final, TypeVar
 
 from msgspec.structs import replace
 
+from pathfleet.agent.last_scan import LastScan
 from pathfleet.agent.sessions import KnownSessions
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.config import applied
-from pathfleet.core.doctor import local
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.facts import NodeFacts, Unexamined
@@ -61,7 +61,10 @@ def context(files: ClusterFiles, expectations: Expectations, notes: Notes = NO_N
 
 
 class Examiner:
-    """The examinations of one node. `facts` raises PathfleetError. `tidy` is called soon after each one."""
+    """The examinations of one node. `facts` raises PathfleetError. `tidy` is called soon after each one.
+
+    `facts` are for the doctor. The examinations that nobody has asked for take theirs from `unasked`.
+    """
 
     def __init__(
         self,
@@ -70,7 +73,12 @@ class Examiner:
         cluster: Callable[[], Examined],
         sessions: KnownSessions | None = None,
         tidy: Callable[[], None] = lambda: None,
+        *,
+        unasked: Callable[[], Awaitable[NodeFacts]] | None = None,
+        scans: LastScan | None = None,
     ) -> None:
+        self._unasked = unasked or facts
+        self._scans = scans or LastScan(None)
         self._sessions = sessions
         self._tidy = tidy
         self._store = store
@@ -103,7 +111,7 @@ class Examiner:
         facts, self._fresh, began = self._fresh, None, int(time.time())
         try:
             async with waiting.deadline(_DEADLINE_SECONDS, CannotTell("the examination did not finish")):
-                facts = facts or await self._facts()
+                facts = facts or await self._unasked()
         except PathfleetError as error:
             facts = NodeFacts("", 0, unexamined=tuple(Unexamined(what, str(error)) for what in ("disks", "LVM")))
         node, stored = self._store.node or "", await self._stored()
@@ -117,12 +125,13 @@ class Examiner:
         found = self._last = await asyncio.to_thread(self._judged, replace(facts, node=node), cluster)
         self._began = began
         await self._publish(stored)
+        await self._scans.keep()
         if self._sessions:
             await self._sessions.keep()
         return found
 
     def _judged(self, facts: NodeFacts, cluster: Examined) -> Examination:
-        found = local.examination(facts, cluster, self._last)
+        found = self._scans.examination(facts, cluster, self._last)
         return self._sessions.completed(found, facts, cluster) if self._sessions else found
 
     async def run(

@@ -125,6 +125,16 @@ async def facts(call: Call, node: str) -> NodeFacts:
     return await Executors(call).facts(node)
 
 
+@operation(
+    "GET", "/nodes/{node}/doctor/facts-without-lvm", needs=Role.AUDITOR, summary="Facts that need no LVM", tag="nodes"
+)
+async def facts_without_lvm(call: Call, node: str) -> NodeFacts:
+    """Examine the node now, as its agent does by itself. This opens no map, so a program can poll it."""
+    if node != call.service.node:
+        return await forwarded(call, node, ("doctor", "facts-without-lvm"), NodeFacts, deadline_seconds=PEER_SECONDS)
+    return await (call.service.examine_without_lvm or call.service.examine)()
+
+
 @operation("GET", "/cluster/multipath/doctor/mutes", needs=Role.AUDITOR, summary="Muted problems", tag="cluster")
 async def mutes(call: Call) -> tuple[Mute, ...]:
     """Return all mutes with their end and reason. Some of them may have ended."""
@@ -146,4 +156,4 @@ async def unmute(call: Call, code: str, query: MuteQuery) -> None:
     await doctor.unmute(call.service.store, code, query.subject)
 
 
-OPERATIONS = (of_cluster, of_node, facts, mutes, mute, unmute)
+OPERATIONS = (of_cluster, of_node, facts, facts_without_lvm, mutes, mute, unmute)

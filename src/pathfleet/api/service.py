@@ -94,6 +94,7 @@ class Service:
     relay: Relay | None = None
     read_maps: Callable[[], Awaitable[Answer]] | None = None
     settings: Settings | None = None
+    examine_without_lvm: Callable[[], Awaitable[NodeFacts]] | None = None
 
     def authenticator(self) -> Authenticator:
         """Return a new authenticator for the clients of this node."""

@@ -73,10 +73,10 @@ async def _run(current: Settings, directory: Path) -> None:
     socket = Path(current.executor_socket)
     maps = MapWork(multipathd, lvm=LVM(change=Changes(socket.with_name("changes.lock"))))
 
-    async def look() -> NodeFacts:
+    async def look(*, skip_lvm: bool = False) -> NodeFacts:
         # a client of its own, because a client keeps the last reply
         own, run = Multipathd(current.multipathd_socket), program.ended if current.storage_tasks else None
-        facts = await examine(current.node, multipathd=own, sysfs=Path(current.sysfs), run=run)
+        facts = await examine(current.node, multipathd=own, sysfs=Path(current.sysfs), run=run, skip_lvm=skip_lvm)
         asyncio.get_running_loop().call_later(_SENT_SECONDS, memory.release)
         return facts
 
@@ -93,7 +93,14 @@ async def _run(current: Settings, directory: Path) -> None:
     )
     retired = Retirements(Multipathd(current.multipathd_socket), files, wwids)
     tasks = Executor(
-        maps, GroupWork(maps), look, read, storage=current.storage_tasks, proxmox=proxmox.do, retired=retired
+        maps,
+        GroupWork(maps),
+        look,
+        read,
+        storage=current.storage_tasks,
+        proxmox=proxmox.do,
+        retired=retired,
+        examine_without_lvm=partial(look, skip_lvm=True),
     )
     counter = TaskSocket(tasks, () if user is None else (user,), work)
     async with proxmox.running(), counter.open(socket, group=group), watching(sysfs.parent, counter.touch):

@@ -125,6 +125,7 @@ def _text(problem: Problem) -> str:
     notes = [_age(int(time.time()) - problem.since)] if problem.since else []
     # without a start time, this process has not watched for long enough to tell
     notes += ["not settled yet"] if problem.since and not problem.settled else []
+    notes += [f"as of the doctor {_age(int(time.time()) - problem.as_of)} ago"] if problem.as_of else []
     return ", ".join((problem.title, *notes)) + (f" ({mute_word(problem.mute)})" if problem.mute else "")
 
 

@@ -11,7 +11,7 @@ from typing import Any
 from msgspec import Raw, Struct
 from msgspec.structs import astuple, replace
 
-from pathfleet.core.boot.facts import BootFacts
+from pathfleet.core.boot.facts import INITRAMFS, BootFacts, Initramfs
 from pathfleet.core.failover import Failover
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.paths.nvme import SubsystemFacts
@@ -128,6 +128,8 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     names of its sessions. `stale`: the disks without a map whose target denies their LUN.
     `dead-disks`: the NVMe disks that the kernel removed below a volume or a mount.
     `boot`: what decides about the next boot, null if that was not read. `failover`: the faults that wait for one.
+    `lvm-skipped`: LVM is installed, but did not run because nobody asked for it. `physical-volumes`: by WWID, the
+    UUID of LVM's physical volume on a LUN, empty if only its use is known.
     """
 
     node: str
@@ -151,6 +153,18 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     dead_disks: tuple[Disk, ...] = ()
     boot: BootFacts | None = None
     failover: Failover = Failover()
+    lvm_skipped: bool = False
+    physical_volumes: dict[str, str] = {}
+
+
+def with_image(facts: NodeFacts, image: Initramfs, doubt: str = "") -> NodeFacts:
+    """Return the facts with this initramfs. An unreadable one matters only if LVM activates a group at boot."""
+    if facts.boot is None:
+        return facts
+    gaps = [Unexamined(INITRAMFS, image.trouble, facts.node)] if image.trouble and image.activated else []
+    why = image.trouble if gaps else doubt
+    boot = replace(facts.boot, initramfs=image, unread=facts.boot.unread | ({INITRAMFS: why} if why else {}))
+    return replace(facts, boot=boot, unexamined=(*facts.unexamined, *gaps))
 
 
 def sharing(facts: NodeFacts, pool: dict[Any, Any]) -> NodeFacts:

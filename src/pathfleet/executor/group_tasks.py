@@ -57,6 +57,8 @@ class GroupWork:
         if verdict is None or verdict.active < 2:
             count = verdict.active if verdict else 0
             raise Refused(f"LUN {wwid} has {count} usable paths on this node; a volume group needs at least 2")
+        await self._maps.refuse_queueing(wwid)
+        await self._maps.refuse_strays(wwid)
         on_it = await lvm.disks(wwid)
         if any(disk.group == vgname for disk in on_it):
             return MadeGroup(await lvm.group(vgname), adopted=True)
@@ -96,6 +98,9 @@ class GroupWork:
         """Return the volume to overwrite, active and with its current size."""
         lvm = await self._maps.lvm()
         volume = await lvm.volume(task.vgname, task.name)
+        for disk in await lvm.disks():
+            if disk.group == task.vgname and disk.wwid:
+                await self._maps.refuse_strays(disk.wwid)
         if task.offset == 0 and volume.active:
             await self.free_volume(task.vgname, task.name)
             volume = await lvm.volume(task.vgname, task.name)

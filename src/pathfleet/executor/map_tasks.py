@@ -14,7 +14,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.fabric import naming
-from pathfleet.core.paths.health import Facts, Verdict, judge
+from pathfleet.core.paths.health import Facts, Verdict, judge, usable
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.storage import volumes
@@ -25,6 +25,7 @@ from pathfleet.system.lun import FoundMap, Lun
 from pathfleet.system.lvm import LVM, run_tool
 from pathfleet.system.multipathd import Multipathd, named
 from pathfleet.system.program import Runner
+from pathfleet.system.queueing import may_queue
 from pathfleet.system.waiting import deadline, waited
 
 _AGAIN_SECONDS: Final = 0.2
@@ -63,10 +64,36 @@ class MapWork:
         self._flushed: dict[str, frozenset[tuple[str, str | None]]] = {}
 
     async def lvm(self) -> LVM:
-        """Return an LVM that ignores maps without a usable path, because it would wait for them indefinitely."""
-        verdicts = [judge(found, Facts()) for found in await self._luns()]
-        native = [verdict.map.uuid for verdict in verdicts if isinstance(verdict.map, Namespace)]
-        return self._lvm.avoiding((verdict.map.uuid for verdict in verdicts if not verdict.active), native)
+        """Return an LVM that ignores maps in which I/O would wait, because nothing could stop it there."""
+        luns = await self._luns()
+        return self._avoiding(await self._queueing(luns), luns)
+
+    def _avoiding(self, wwids: Collection[str], luns: list[Map]) -> LVM:
+        return self._lvm.avoiding(wwids, (lun.uuid for lun in luns if isinstance(lun, Namespace)))
+
+    async def _queueing(self, luns: list[Map], only: str | None = None) -> set[str]:
+        """Return the LUNs without a path that is ready now, also those that multipathd does not list."""
+        verdicts = [judge(lun, Facts()) for lun in luns if only in (None, lun.uuid)]
+        kernel = await asyncio.to_thread(self._lun.mapped)
+        paths = {wwid: [*(map_.slaves or ())] for wwid, map_ in kernel.items() if only in (None, wwid)}
+        for map_ in (verdict.map for verdict in verdicts if verdict.map.uuid in paths):
+            paths[map_.uuid] = [path.dev for group in map_.path_groups for path in group.paths if usable(path)]
+        dead = {verdict.map.uuid for verdict in verdicts if not verdict.active}
+        return dead.union(await may_queue(paths, self._lun.completes_io))
+
+    async def refuse_queueing(self, wwid: str) -> None:
+        """Raise Refused unless a path of the LUN is ready now."""
+        if await self._queueing(await self._luns(), wwid):
+            raise Refused(f"LUN {wwid} has no path that is ready on this node; restore one first")
+
+    async def refuse_strays(self, wwid: str) -> None:
+        """Raise Refused if a path of the LUN leads to another LUN, which a write to the map would destroy."""
+        verdict = await self.verdict(wwid)
+        for path in (path for group in (verdict.map.path_groups if verdict else ()) for path in group.paths):
+            ask = partial(self._lun.leads_to, path.dev, wwid)
+            other = await waited(f"LUN {wwid}", ask, seconds=_ASK_SECONDS) if usable(path) else None
+            if other not in (None, wwid):
+                raise Refused(f"path {path.dev} of LUN {wwid} leads to LUN {other}; run `pathfleet doctor`")
 
     async def _luns(self) -> list[Map]:
         """Return the maps and the NVMe namespaces. A node with only namespaces needs no multipathd."""
@@ -85,41 +112,41 @@ class MapWork:
         """Return the device node of `dm-N`, or an absolute path unchanged."""
         return self._lun.node(device)
 
-    async def use(self, wwid: str) -> MapUse:
-        """Return a LUN's map, or its paths without one, and what uses them."""
+    async def openers(self, wwid: str) -> MapUse:
+        """Return a LUN's map, or its paths without one, and what has them open. Sends no command to a disk."""
         found = await asyncio.to_thread(self._lun.find, wwid)
         if found is None:
-            use = await asyncio.to_thread(self._use_of_paths, wwid)
-            return replace(use, stale=await self._stale(wwid, use.paths))
-        holders = await self.holders(found.device)
-        # multipathd notices a deleted LUN only at its next check, and until then LVM would hang in the map
-        is_deleted = await self._is_denied(wwid, found.paths)
-        for group in () if is_deleted else await self.groups(wwid):
-            count = len(await (await self.lvm()).volumes(group))
-            kind, name = ("group", f"{group} ({naming.count(count, 'volume')})") if count else ("empty-group", group)
-            holders += (Holder(kind, name, found.device),)
-        verdict = await self.verdict(wwid)
+            return await asyncio.to_thread(self._use_of_paths, wwid)
         links = await asyncio.to_thread(self._lun.links, (found.device, *(path.device for path in found.paths)))
-        usable = 0 if is_deleted else verdict.active if verdict else None
-        stale = () if usable else await self._stale(wwid, found.paths)
-        return MapUse(found.device, found.size, found.paths, usable, holders, links, stale)
+        return MapUse(found.device, found.size, found.paths, None, await self.holders(found.device), links)
 
-    async def _is_denied(self, wwid: str, paths: tuple[PathSeen, ...]) -> bool:
-        """Return whether the target of every path answers that it has no such LUN."""
+    async def use(self, wwid: str) -> MapUse:
+        """Return what `openers` does, with the LUN's volume groups, or else with the disks that are stale."""
+        use = await self.openers(wwid)
+        if use.device is None:
+            return replace(use, stale=await self._stale(wwid, use.paths, self._lun.is_stale))
+        luns = await self._luns()
+        if wwid in (queueing := await self._queueing(luns)):
+            stale = await self._stale(wwid, use.paths, lambda path: self._lun.is_served(path.device) is False)
+            return replace(use, usable=0, stale=stale)
+        # the same answer of the paths: a LUN that LVM ignores would seem to have no group
+        lvm, holders, activated = self._avoiding(queueing, luns), [*use.holders], []
+        for group in await _groups(lvm, wwid):
+            count = len(await lvm.volumes(group))
+            kind, name = ("group", f"{group} ({naming.count(count, 'volume')})") if count else ("empty-group", group)
+            holders.append(Holder(kind, name, use.device))
+            activated += [group] if count and not use.users and await lvm.autoactivates(group) else []
+        active = next((judge(lun, Facts()).active for lun in luns if lun.uuid == wwid), None)
+        return replace(use, usable=active, holders=tuple(holders), autoactivated=tuple(activated))
 
-        def ask() -> bool:
-            return bool(paths) and all(self._lun.is_served(path.device) is False for path in paths)
-
-        with contextlib.suppress(CannotTell):
-            return await waited(f"LUN {wwid}", ask, seconds=_ASK_SECONDS)
-        return False
-
-    async def _stale(self, wwid: str, paths: tuple[PathSeen, ...]) -> tuple[str, ...]:
-        """Return the disks whose target works without serving the LUN. One that does not respond is not stale."""
+    async def _stale(
+        self, wwid: str, paths: tuple[PathSeen, ...], is_denied: Callable[[PathSeen], bool]
+    ) -> tuple[str, ...]:
+        """Return the disks whose target denies the LUN. One that is not ready, or does not respond, is not stale."""
 
         async def is_stale(path: PathSeen) -> bool:
             with contextlib.suppress(CannotTell):
-                return await waited(f"LUN {wwid}", partial(self._lun.is_stale, path), seconds=_ASK_SECONDS)
+                return await waited(f"LUN {wwid}", partial(is_denied, path), seconds=_ASK_SECONDS)
             return False
 
         answers = await asyncio.gather(*map(is_stale, paths))
@@ -136,7 +163,7 @@ class MapWork:
 
     async def groups(self, wwid: str) -> tuple[str, ...]:
         """Return the volume groups on a LUN's map."""
-        return tuple(sorted({disk.group for disk in await (await self.lvm()).disks(wwid) if disk.group}))
+        return await _groups(await self.lvm(), wwid)
 
     async def holders(self, device: str) -> tuple[Holder, ...]:
         """Return the users of a namespace or a device-mapper device, or how often it is open if they are hidden."""
@@ -269,6 +296,8 @@ class MapWork:
         if wanted > found.size and found.native:
             raise Refused(f"namespace {wwid} has not followed the size of its paths yet; try again")
         if wanted > found.size:
+            # for this, the kernel turns queueing off (dm-mpath.c, multipath_presuspend), so waiting I/O would fail
+            await self.refuse_queueing(wwid)
             await self._command(f"resize map {named(found.name)}", f"cannot grow the map of LUN {wwid}")
             await self._until(lambda: self._size_of(wwid) == wanted, f"the map of LUN {wwid} did not grow to {wanted}")
         return Sizes(found.size, wanted)
@@ -280,6 +309,7 @@ class MapWork:
     async def resize_disk(self, wwid: str) -> Sizes:
         """Grow LVM's physical volume to the size of its map. Returns sizes of 0 without one."""
         await self.found(wwid)
+        await self.refuse_queueing(wwid)
         before = await (await self.lvm()).disks(wwid)
         if not before:
             return Sizes(0, 0)
@@ -294,7 +324,7 @@ class MapWork:
             return Paths((), (f"LUN {wwid} had no map",))
         if found.native:
             raise Refused(f"LUN {wwid} is an NVMe namespace, which has no map to flush")
-        use = await self.use(wwid)
+        use = await self.openers(wwid)
         if use.users:
             raise Busy(f"LUN {wwid} is in use by {listed(use.users)}; stop that first")
         self._remember(wwid, found.paths)
@@ -362,6 +392,10 @@ class MapWork:
             if time.monotonic() >= end:
                 raise CannotTell(f"{otherwise} {self._settle_seconds:g} s after multipathd replied ok")
             await asyncio.sleep(_AGAIN_SECONDS)
+
+
+async def _groups(lvm: LVM, wwid: str) -> tuple[str, ...]:
+    return tuple(sorted({disk.group for disk in await lvm.disks(wwid) if disk.group}))
 
 
 def listed(users: tuple[Holder, ...]) -> str:

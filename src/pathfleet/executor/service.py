@@ -51,7 +51,14 @@ _LAST_SECONDS: Final = 2.0
 #: How long the executor waits for running tasks when it stops.
 _GRACE_SECONDS: Final = 60.0
 #: The tasks that remain when storage tasks are turned off. The doctor and configuration changes need them.
-_WITHOUT_STORAGE: Final = (tasks.Examine, tasks.ReadSetup, ChangeProxmox, TrySettings, EndTrial)
+_WITHOUT_STORAGE: Final = (
+    tasks.Examine,
+    tasks.ExamineWithoutLvm,
+    tasks.ReadSetup,
+    ChangeProxmox,
+    TrySettings,
+    EndTrial,
+)
 
 
 class Executor:
@@ -71,10 +78,12 @@ class Executor:
         storage: bool = True,
         proxmox: Callable[[AnyProxmoxTask], Awaitable[object]] = proxmox.unavailable,
         retired: Retirements | None = None,
+        examine_without_lvm: Callable[[], Awaitable[NodeFacts]] | None = None,
     ) -> None:
         self._maps = maps
         self._groups = groups
         self._examine = examine
+        self._examine_without_lvm = examine_without_lvm or examine
         self._setup = setup
         self._storage = storage
         self._proxmox = proxmox
@@ -106,8 +115,8 @@ class Executor:
         if isinstance(task, tasks.OpenMaps):
             return await self._maps.opened()
         match task:
-            case tasks.Examine():
-                return await self._examine()
+            case tasks.Examine() | tasks.ExamineWithoutLvm():
+                return await (self._examine if isinstance(task, tasks.Examine) else self._examine_without_lvm)()
             case tasks.ReadSetup():
                 return await self._setup()
             case tasks.Discover():
@@ -124,7 +133,7 @@ class Executor:
         return replace(found, luns=luns, warnings=await self._strays())
 
     async def _keep_retired(self, task: tasks.KeepRetired) -> tasks.Paths:
-        if (await self._maps.use(task.wwid)).device is not None:
+        if (await self._maps.openers(task.wwid)).device is not None:
             raise Busy(f"LUN {task.wwid} has a map; flush it first")
         if self._retired is None:
             raise Refused("this executor does not change the files of multipathd")
@@ -134,15 +143,15 @@ class Executor:
         """Return a sentence for each path that leads to another LUN. A scan skips the LUN numbers that it knows."""
         try:
             async with asyncio.timeout(waiting.left(tasks.Examine.deadline_seconds)):
-                facts = await self._examine()
+                facts = await self._examine_without_lvm()
         except TimeoutError:
             return ("no time was left to check which LUN each path leads to",)
         return tuple(f"path {each.device} of LUN {each.wwid} leads to LUN {each.other}" for each in strays(facts))
 
     async def _run_on_lun(self, task: tasks.AnyLunTask) -> object:
         match task:
-            case tasks.Holders():
-                return await self._maps.use(task.wwid)
+            case tasks.Holders() | tasks.Openers():
+                return await (self._maps.use if isinstance(task, tasks.Holders) else self._maps.openers)(task.wwid)
             case tasks.Rescan():
                 return await self._maps.rescan(task.wwid)
             case tasks.ResizeMap():

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask
@@ -106,6 +107,16 @@ class LabLun(Lun):
     def is_served(self, name: str) -> bool | None:
         path = self._kernel.paths.get(name)
         return self._kernel.is_served(path) if path else None
+
+    def is_stale(self, path: PathSeen) -> bool:
+        return path.hctl is not None and self.is_served(path.device) is False
+
+    def completes_io(self, name: str) -> bool:
+        return self.is_served(name) is True
+
+    def leads_to(self, name: str, wwid: str) -> str | None:
+        path = self._kernel.paths.get(name)
+        return path.lun.successor or path.lun.wwid if path and self._kernel.carries(path) else None
 
     def adapters(self) -> dict[str, str]:
         nexuses = self._kernel.fabric.nexuses[self._kernel.host]
@@ -205,14 +216,18 @@ def counter(
     tools = Tools(groups, node.kernel)
     multipathd = Multipathd(node.multipathd_socket)
     files, wwids = Files(node.directory, state), Wwids(node.directory, state)
-    maps = MapWork(multipathd, lun=LabLun(node.kernel, groups, tools, blank), lvm=LVM(tools, tools), run=tools)
+    lun = LabLun(node.kernel, groups, tools, blank)
+    maps = MapWork(multipathd, lun=lun, lvm=LVM(tools, tools), run=tools)
+
+    async def without_lvm() -> NodeFacts:
+        facts = facts_of(node, int(time.time()), await of_daemon(multipathd))
+        return replace(facts, lvm_skipped=True, physical_volumes=tools.probed())
 
     async def look() -> NodeFacts:
-        outputs = await of_daemon(multipathd)
-        return await with_lvm(facts_of(node, int(time.time()), outputs), node.sysfs, tools, Path("lvm"))
+        facts = replace(await without_lvm(), lvm_skipped=False)
+        return await with_lvm(facts, node.sysfs, tools, Path("lvm"), lun.completes_io)
 
     read = partial(read_setup, multipathd, files, wwids, node.sysfs, sysfs)
-    work = GroupWork(maps, run=tools, zero=lambda *_: None)
-    return TaskSocket(
-        Executor(maps, work, look, read, proxmox=proxmox, retired=Retirements(multipathd, files, wwids)), ()
-    )
+    work, retired = GroupWork(maps, run=tools, zero=lambda *_: None), Retirements(multipathd, files, wwids)
+    executor = Executor(maps, work, look, read, proxmox=proxmox, retired=retired, examine_without_lvm=without_lvm)
+    return TaskSocket(executor, ())

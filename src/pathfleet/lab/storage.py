@@ -127,6 +127,7 @@ class Tools:
     def __init__(self, groups: Groups, kernel: Kernel) -> None:
         self._groups = groups
         self._kernel = kernel
+        self._created: set[str] = set()
         self._commands: Mapping[str, Callable[[dict[str, str], list[str]], Ended]] = {
             "pvs": self._pvs, "vgs": self._vgs, "lvs": self._lvs, "lvmconfig": lambda *_: Ended(0, _SETTINGS, ""),
             "vgcreate": self._vgcreate, "pvresize": self._pvresize, "lvcreate": self._lvcreate,
@@ -143,6 +144,10 @@ class Tools:
             return _OTHERS[program]
         command, *rest = arguments
         return self._commands[command](*_parsed(rest))
+
+    def probed(self) -> dict[str, str]:
+        """Return by WWID the physical volumes that udev knows: those that this host has created."""
+        return {wwid: wwid for wwid in self._created & self._readable().keys()}
 
     def active(self, group: Group) -> list[Volume]:
         """Return the volumes of a group that are active on this host, even without a path. A closed map has none."""
@@ -226,6 +231,7 @@ class Tools:
     def _vgcreate(self, _: dict[str, str], words: list[str]) -> Ended:
         name, path = words
         wwid = volumes.wwid_in(path) or ""
+        self._created.add(wwid)
         self._groups.add(name, wwid, self._readable()[wwid].size)
         return _DONE
 

@@ -1,6 +1,6 @@
 """Find the volume groups that Debian's initramfs would activate on a single path, because its `wwids` is stale.
 
-The image is read only if the node has such a group on Fibre Channel or SAS, and once for each change of the image.
+The image is read only if the node may have such a group on Fibre Channel or SAS, and once for each change of it.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from typing import IO, Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.boot.facts import INITRAMFS, WIRED, Initramfs
+from pathfleet.core.boot.facts import WIRED, Initramfs
 from pathfleet.core.config import effective, wwids
-from pathfleet.core.facts import NodeFacts, Unexamined
+from pathfleet.core.facts import NodeFacts, with_image
 from pathfleet.core.typed import in_order
 from pathfleet.system.sysfs import Sysfs
 
@@ -56,23 +56,27 @@ def with_initramfs(facts: NodeFacts, sysfs: Sysfs, root: Path) -> NodeFacts:
     if not (luns and images):
         return facts
     name, found = f"/boot/{images[-1]}", Initramfs(f"/boot/{images[-1]}", (root / _HOOK).exists())
-    if groups := _activated(facts, sysfs, luns):
+    groups = _activated(facts, sysfs, luns)
+    if groups or facts.lvm_skipped:
         try:
             stamp = (root / name[1:]).stat()
             files = _files(root / name[1:], (stamp.st_ino, stamp.st_size, stamp.st_ctime_ns))
         except OSError as error:
             files = error.strerror or "it cannot be read"
         if isinstance(files, str):
-            gap = Unexamined(INITRAMFS, f"{name}: {files}", facts.node)
-            boot = replace(boot, unread=boot.unread | {INITRAMFS: gap.why})
-            facts = replace(facts, unexamined=(*facts.unexamined, gap))
+            found = replace(found, trouble=f"{name}: {files}")
         elif _TOOLS in files and _LVM in files:  # dracut activates only the volumes of its command line
-            settings = effective.of_file(files.get(_CONF, b"").decode(errors="replace"))
-            is_strict = settings.get(("defaults", "find_multipaths"), "strict") == "strict"
-            lacking = groups.keys() - set(wwids.entries(files.get(_WWIDS, b""))) if is_strict else ()
-            unlisted = {wwid: groups[wwid] for wwid in sorted(lacking)} if _MULTIPATH in files else {}
-            found = Initramfs(name, _MULTIPATH in files, unlisted, has_only_lvm=_MULTIPATH not in files)
-    return replace(facts, boot=replace(boot, initramfs=found))
+            found = Initramfs(name, _MULTIPATH in files, exposed=tuple(sorted(_exposed(files, luns))))
+    return with_image(facts, found.activating(groups))
+
+
+def _exposed(files: dict[str, bytes], luns: set[str]) -> set[str]:
+    """Return those of the LUNs that get no map in an image with these files."""
+    if _MULTIPATH not in files:
+        return luns
+    settings = effective.of_file(files.get(_CONF, b"").decode(errors="replace"))
+    is_strict = settings.get(("defaults", "find_multipaths"), "strict") == "strict"
+    return luns.difference(wwids.entries(files.get(_WWIDS, b""))) if is_strict else set()
 
 
 def _activated(facts: NodeFacts, sysfs: Sysfs, luns: set[str]) -> dict[str, str]:

@@ -22,8 +22,10 @@ from pathfleet.errors import CannotTell, NotInstalled, NotRunning
 from pathfleet.system import boot_files, examine_lvm, failover_files, inquiry, program, wwids
 from pathfleet.system.boot_initramfs import with_initramfs
 from pathfleet.system.facts import Outputs, facts_of, reservation_keys
+from pathfleet.system.lun import Lun
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Runner
+from pathfleet.system.queueing import may_queue
 from pathfleet.system.stack import host_mounts, mounts_below
 from pathfleet.system.sysfs import Sysfs
 
@@ -66,12 +68,15 @@ async def examine(
     settle_seconds: float = _SETTLE_SECONDS,
     ask_seconds: float = _ASK_SECONDS,
     wall_clock: Callable[[], float] = time.time,
+    skip_lvm: bool = False,
 ) -> NodeFacts:
     """Return the current facts. A problem on the node becomes a fact, never an error.
 
     Reads the node's files next to `sysfs`, so a file system mounted elsewhere works as a whole. Runs LVM through
     `run`, and only if `sysfs` is this machine's or `lvm` names a program.
     Likewise, it asks only this machine's disks for their WWID.
+
+    With `skip_lvm`, it opens no map and sends only INQUIRY. Every examination that nobody has asked for sets it.
     """
     etc = sysfs.parent / "etc"
     outputs = await of_daemon(multipathd, ask_seconds)
@@ -97,7 +102,14 @@ async def examine(
             facts = await inquiry.with_stale(facts, Sysfs(sysfs))
     elif lvm is None:
         return facts
-    facts = await with_lvm(facts, Sysfs(sysfs), run, lvm)
+    if skip_lvm and run is not None:
+        facts = replace(facts, lvm_skipped=examine_lvm.installed(lvm) is not None)
+    else:
+        can_ask = sysfs == SYSFS and os.geteuid() == 0 and examine_lvm.installed(lvm)
+        facts = await with_lvm(facts, Sysfs(sysfs), run, lvm, Lun().completes_io if can_ask else None)
+    udev = Sysfs(sysfs.parent / "run/udev/data")
+    volumes = await asyncio.to_thread(examine_lvm.physical_volumes, facts, Sysfs(sysfs), udev)
+    facts = replace(facts, physical_volumes=volumes)
     return await asyncio.to_thread(with_initramfs, facts, Sysfs(sysfs), sysfs.parent)
 
 
@@ -171,15 +183,35 @@ async def of_daemon(multipathd: Multipathd, seconds: float = _ASK_SECONDS) -> Ou
     return Outputs(Daemon.RUNNING.value, None, maps, version, effective)
 
 
-async def with_lvm(facts: NodeFacts, sysfs: Sysfs, run: Runner | None, lvm: Path | None) -> NodeFacts:
-    """Return the facts with LVM's view, or with the reason why it is unexamined, if LVM is installed."""
-    found, why_not = None, None
-    if run is None:
-        why_not = _TURNED_OFF
-    elif not (why_not := await asyncio.to_thread(_why_lvm_would_hang, facts, sysfs)):
+async def with_lvm(
+    facts: NodeFacts,
+    sysfs: Sysfs,
+    run: Runner | None,
+    lvm: Path | None,
+    completes_io: Callable[[str], bool] | None = None,
+) -> NodeFacts:
+    """Return the facts with LVM's view, or with the reason why it is unexamined, if LVM is installed.
+
+    `completes_io` asks a path whether it is ready now.
+    """
+    found = None
+    why_not = await asyncio.to_thread(_why_lvm_would_hang, facts, sysfs) if run else _TURNED_OFF
+    if completes_io and not why_not:
+        why_not = await _why_a_map_may_queue(facts, completes_io)
+    if run and not why_not:
         found, why_not = await examine_lvm.view(run, lvm)
     more = [Unexamined("LVM", why_not, facts.node)] if why_not else []
     return replace(facts, lvm=found, unexamined=(*facts.unexamined, *more))
+
+
+async def _why_a_map_may_queue(facts: NodeFacts, completes_io: Callable[[str], bool]) -> str | None:
+    silent = {disk.device for disk in facts.disks or () if not disk.answered}
+    paths = {map_.wwid: sorted(map_.slaves, key=silent.__contains__) for map_ in facts.maps or ()}
+    try:
+        queueing = await may_queue(paths, completes_io)
+    except CannotTell as error:
+        return str(error)
+    return f"LVM would hang because {', '.join(queueing[:3])} has no path that is ready" if queueing else None
 
 
 def _why_lvm_would_hang(facts: NodeFacts, sysfs: Sysfs) -> str | None:

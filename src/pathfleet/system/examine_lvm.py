@@ -1,6 +1,6 @@
 """Read LVM's view of the node under its own lvm.conf: devices, groups, and filters, for the doctor.
 
-Needs root. Reads only, without locks (`--readonly`, lvm(8)).
+Needs root, and opens every map. `--readonly` alone would still take the locks of lvmlockd in the whole cluster.
 """
 
 from __future__ import annotations
@@ -9,24 +9,56 @@ import asyncio
 import os
 import re
 import shutil
+from collections import Counter
 from pathlib import Path
 
-from pathfleet.core.facts import Lvm, LvmDevice, LvmGroup
+from pathfleet.core.facts import Lvm, LvmDevice, LvmGroup, NodeFacts
 from pathfleet.core.storage import volumes
 from pathfleet.errors import CannotTell
 from pathfleet.system.lvm import SEARCH_PATH, run_tool
 from pathfleet.system.program import Ended, Runner, is_blocked
+from pathfleet.system.sysfs import Sysfs
 
 _DEADLINE_SECONDS = 3.0
-#: LVM would wait for a device of device-mapper that is suspended.
-_REPORT = ("--readonly", "--config", "devices/ignore_suspended_devices=1", "--binary", "--reportformat", "json")
+#: LVM would wait for a device of device-mapper that is suspended, and write its hints without their lock.
+_CONFIG = 'devices { ignore_suspended_devices=1 hints="none" }'
+_REPORT = ("--readonly", "--nolocking", "--config", _CONFIG, "--binary", "--reportformat", "json")
 #: Without any lvm.conf, LVM prints nothing unless `log/verbose` is set.
 _SETTINGS = ("lvmconfig", "--type", "full", "--config", "log/verbose=0")
 _SETTING = re.compile(
     r"^\s*(multipath_component_detection|global_filter|filter|use_devicesfile|devicesfile)=(.*)$", re.MULTILINE
 )
 _PATTERN = re.compile(r'"((?:[^"\\]|\\.)*)"')
+_UUID = re.compile(r"^E:ID_FS_UUID(?:_ENC)?=(.+)$", re.MULTILINE)
 _UNKNOWN_FIELD = "Unrecognised field"
+
+
+def installed(lvm: Path | None = None) -> str | None:
+    """Return the program `lvm` if it is given, or else that of the node, None if it has none."""
+    return str(lvm) if lvm else shutil.which("lvm", path=SEARCH_PATH)
+
+
+def physical_volumes(facts: NodeFacts, sysfs: Sysfs, udev: Sysfs) -> dict[str, str]:
+    """Return by WWID the UUID of the physical volume on each LUN, without opening a device.
+
+    `udev` has udev's records. They lack a volume that another node has created since, so an active logical volume
+    and LVM's view count too. The first gives no UUID.
+    """
+    bare = [disk for disk in facts.disks or () if not disk.map]
+    how_often = Counter(disk.wwid for disk in bare)
+    namespaces = {wwid for subsystem in facts.subsystems for wwid in subsystem.namespaces}
+    luns = {disk.device: disk.wwid for disk in bare if how_often[disk.wwid] > 1 or disk.wwid in namespaces}
+    luns |= {map_.device: map_.wwid for map_ in facts.maps or () if map_.device}
+    scanned = {device.device: device.pv for device in facts.lvm.devices} if facts.lvm else {}
+    found: dict[str, str] = {}
+    for name, wwid in luns.items():
+        record = (udev.content(f"b{sysfs.text(f'block/{name}/dev')}") or b"").decode(errors="replace")
+        probed = _UUID.search(record) if "E:ID_FS_TYPE=LVM2_member\n" in record else None
+        uuid = probed[1] if probed else scanned.get(name)
+        holders = (sysfs.map_uuid(holder) or "" for holder in sysfs.names(f"block/{name}/holders") or ())
+        if wwid and (uuid or any(holder.startswith("LVM-") for holder in holders)):
+            found[wwid] = uuid or found.get(wwid, "")
+    return found
 
 
 async def view(run: Runner, lvm: Path | None = None, *, etc: Path = Path("/etc/lvm")) -> tuple[Lvm | None, str | None]:
@@ -34,8 +66,7 @@ async def view(run: Runner, lvm: Path | None = None, *, etc: Path = Path("/etc/l
 
     Returns neither if LVM is not installed.
     """
-    program = str(lvm) if lvm else shutil.which("lvm", path=SEARCH_PATH)
-    if program is None:
+    if (program := installed(lvm)) is None:
         return None, None
     if os.geteuid() != 0 and lvm is None:
         return None, "reading LVM requires root, or a running pathfleet-executor on that node"

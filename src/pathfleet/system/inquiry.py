@@ -1,4 +1,4 @@
-"""Ask path devices which LUN they lead to, and whether it is served. Needs root, and changes nothing.
+"""Ask disks with INQUIRY which LUN they lead to, and whether it still exists. Needs root, and changes nothing.
 
 A disk can block its thread. So each target port has at most one, and no caller waits beyond its deadline.
 """
@@ -6,10 +6,6 @@ A disk can block its thread. So each target port has at most one, and no caller 
 from __future__ import annotations
 
 import asyncio
-import ctypes
-import fcntl
-import os
-import struct
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Mapping
@@ -18,14 +14,16 @@ from functools import partial
 from itertools import takewhile
 from pathlib import Path
 from threading import Event
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from pathfleet._released import names_of
 from pathfleet.core.facts import NodeFacts, Unexamined
 from pathfleet.core.paths.dmstatus import wwid_of
 from pathfleet.core.storage import identity
 from pathfleet.errors import CannotTell
+from pathfleet.system.scsi import identification, is_denied
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.waiting import begun, waited
 
@@ -34,67 +32,6 @@ _DEADLINE_SECONDS: Final = 3.0
 _STALE_SECONDS: Final = 1.0
 _SAN: Final = ("fc", "iscsi", "sas", "srp")
 _THREADS: Final = 16
-#: From scsi/sg.h: the request, `struct sg_io_hdr`, and the direction from the device.
-_SG_IO: Final = 0x2285
-_HEADER: Final = struct.Struct("@iiBBHIPPPIIiPBBBBHHiII0P")
-_FROM_DEVICE: Final = -3
-_NO_DATA: Final = -1
-_TEST_UNIT_READY: Final = bytes(6)
-_SENSE_BYTES: Final = 32
-_DESCRIPTOR_FORMAT: Final = 0x72
-#: A target reports each of its changes once, instead of running a command.
-_UNIT_ATTENTION: Final = 6
-_TRIES: Final = 4
-#: The sense key ILLEGAL REQUEST, and the code LOGICAL UNIT NOT SUPPORTED.
-_NOT_SUPPORTED: Final = (5, 0x25)
-#: That of multipathd. After it the kernel aborts the command and may reset the target, so it must not be shorter.
-_COMMAND_MILLISECONDS: Final = 30_000
-#: Old devices reject more than one byte of length, so the first command asks for less.
-_FIRST_BYTES: Final = 254
-_PAGE_BYTES: Final = 4096
-
-
-def identification(device: str) -> bytes:
-    """Return the page of identification (VPD 0x83) of a disk such as `sda`, empty if it refuses. Raises OSError."""
-    # udev probes a disk again only after it was open for writing
-    descriptor = os.open(f"/dev/{device}", os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
-    try:
-        page = _inquire(descriptor, _FIRST_BYTES)
-        length = 4 + int.from_bytes(page[2:4], "big")
-        return page if length <= _FIRST_BYTES else _inquire(descriptor, min(length, _PAGE_BYTES))
-    finally:
-        os.close(descriptor)
-
-
-def _inquire(descriptor: int, length: int) -> bytes:
-    return _send(descriptor, b"\x12\x01\x83" + length.to_bytes(2, "big"), length)[0] or b""
-
-
-def is_served(node: Path) -> bool | None:
-    """Return True if the LUN of a disk is ready, False if its target denies it, and None otherwise. Raises OSError."""
-    descriptor = os.open(node, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
-    try:
-        for _ in range(_TRIES):
-            data, sense = _send(descriptor, _TEST_UNIT_READY, 0)
-            # SPC: the formats 0x72 and 0x73 have the key and the code at other places
-            key, code = (sense[1], sense[2]) if sense[0] & 0x7E == _DESCRIPTOR_FORMAT else (sense[2], sense[12])
-            if data is not None or key & 0x0F != _UNIT_ATTENTION:
-                return True if data is not None else False if (key & 0x0F, code) == _NOT_SUPPORTED else None
-        return None
-    finally:
-        os.close(descriptor)
-
-
-def _send(descriptor: int, text: bytes, length: int) -> tuple[bytes | None, bytes]:
-    """Send a command of six bytes. Return its data, None if it failed, and the sense buffer."""
-    page, sense = ctypes.create_string_buffer(length), ctypes.create_string_buffer(_SENSE_BYTES)
-    command = ctypes.create_string_buffer(text, 6)
-    sizes = _FROM_DEVICE if length else _NO_DATA, len(command), len(sense), 0, length
-    places = ctypes.addressof(page), ctypes.addressof(command), ctypes.addressof(sense)
-    header = bytearray(_HEADER.pack(ord("S"), *sizes, *places, _COMMAND_MILLISECONDS, *[0] * 12))
-    fcntl.ioctl(descriptor, _SG_IO, header)
-    status, _, _, _, host_status, driver_status, missing, _, _ = _HEADER.unpack(header)[13:]
-    return None if status or host_status or driver_status else page.raw[: length - max(missing, 0)], sense.raw
 
 
 def with_answers(facts: NodeFacts, answers: Mapping[str, str]) -> NodeFacts:
@@ -112,7 +49,7 @@ async def with_stale(facts: NodeFacts, sysfs: Sysfs) -> NodeFacts:
         for name in takewhile(lambda _: time.monotonic() < end, names):
             port, state = sysfs.port(name), sysfs.text(f"block/{name}/device/state")
             with suppress(OSError):
-                if port and port.transport in _SAN and state == "running" and is_served(Path("/dev", name)) is False:
+                if port and port.transport in _SAN and state == "running" and is_denied(Path("/dev", name)):
                     found.append(name)
 
     if names:
@@ -213,3 +150,7 @@ class Inquirer:
         # the name of a removed disk can belong to another one by now
         is_same_map = wwid_of((self._sysfs.map_uuid(dm) or "").removeprefix("mpath-")) == wwid
         return found if is_same_map and device in (self._sysfs.map_slaves(dm) or ()) else None
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -1,7 +1,7 @@
 """Read and change a LUN's devices in the kernel: find its map, its paths and their users, rescan and delete paths.
 
-All calls are synchronous and belong in threads. `rescan`, `delete` and `is_stale` wait for the array, so run them
-through system.waiting. Only multipathd removes maps, because it knows whether that is safe.
+All calls are synchronous and belong in threads. Those that ask, rescan or delete a disk wait for the array, so run
+them through system.waiting. Only multipathd removes maps, because it knows whether that is safe.
 """
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ import contextlib
 import errno
 import os
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -20,13 +20,15 @@ from msgspec.structs import replace
 from pathfleet._released import names_of
 from pathfleet.core.paths.dmstatus import unmangled
 from pathfleet.core.paths.nvme import Namespace, is_namespace
-from pathfleet.core.storage import volumes
+from pathfleet.core.storage import identity, volumes
 from pathfleet.core.storage.tasks import Holder, PathSeen
 from pathfleet.errors import Busy, CannotTell
-from pathfleet.system import inquiry
+from pathfleet.system import scsi
 from pathfleet.system.nvme import Namespaces
 from pathfleet.system.stack import Layer, Stacks, by_device, host_mounts, unescaped
 from pathfleet.system.sysfs import MapDevice, Sysfs
+
+_T = TypeVar("_T")
 
 _HCTL: Final = re.compile(r"[0-9]+:[0-9]+:[0-9]+:[0-9]+")
 #: The transports whose adapters find new LUNs by a scan.
@@ -140,20 +142,29 @@ class Lun:
         return self._wwids()
 
     def is_stale(self, path: PathSeen) -> bool:
-        """Ask the target of a disk whether it denies the LUN, or serves another one instead. Raises CannotTell."""
-        if path.hctl is None:
-            return False
-        if (served := self.is_served(path.device)) is not None:
-            return not served
-        target = path.hctl.rpartition(":")[0]
-        others = (self.path(name) for names in self.disks().values() if path.device not in names for name in names)
-        return any(self.is_served(each.device) for each in others if (each.hctl or "").rpartition(":")[0] == target)
+        """Return whether the target of a disk denies its LUN. This sends only INQUIRY, so a guest may use the disk."""
+        return path.hctl is not None and bool(self._ask(path.device, scsi.is_denied))
 
     def is_served(self, name: str) -> bool | None:
-        """Return True if a disk is ready, False if its target denies the LUN, and None otherwise."""
+        """Return True if a path of a map is ready, False if its target denies the LUN, and None otherwise."""
+        return self._ask(name, scsi.is_served)
+
+    def completes_io(self, name: str) -> bool:
+        """Return whether I/O on a path of a map ends now. One that takes no SCSI commands counts as ready."""
+        return bool(self._ask(name, scsi.completes_io)) if self._is_scsi(name) else (self._all / name).exists()
+
+    def leads_to(self, name: str, wwid: str) -> str | None:
+        """Return the WWID that a path of this LUN gives now, None without an answer."""
+        page = self._ask(name, lambda node: scsi.identification(str(node))) or b""
+        return identity.answer(wwid, page, self._sysfs.content(f"block/{name}/device/vpd_pg83") or b"")
+
+    def _is_scsi(self, name: str) -> bool:
+        return name.startswith("sd") and self._text(name, "removable") == "0"
+
+    def _ask(self, name: str, command: Callable[[Path], _T]) -> _T | None:
         with contextlib.suppress(OSError):
             if self._text(name, "device/state") == "running":  # the kernel holds or rejects commands to all others
-                return inquiry.is_served(self._dev / name)
+                return command(self._dev / name)
         return None
 
     def partitions(self, device: str) -> tuple[str, ...]:
@@ -211,6 +222,9 @@ class Lun:
 
     def rescan(self, name: str) -> None:
         """Reread the size of a path device from the array. Raises CannotTell."""
+        # if the array refuses, the kernel sets the size to 0 (sd.c, read_capacity_error), and the path is useless
+        if self._is_scsi(name) and not self._ask(name, scsi.tells_size):
+            raise CannotTell(f"path {name} does not tell its size, so it was not rescanned; see `pathfleet maps`")
         attribute = "device/rescan_controller" if name.startswith("nvme") else "device/rescan"
         self._write(name, attribute, "rescan")
 

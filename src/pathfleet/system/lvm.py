@@ -117,6 +117,15 @@ class LVM:
         """Return the volumes of a group. Raises NotFound."""
         return volumes.volumes(await self._report("lvs", volumes.VOLUME_FIELDS, group))
 
+    async def autoactivates(self, group: str) -> bool:
+        """Return whether LVM may activate volumes of a group when its disk appears. Before 2.03.12, it always may."""
+        fields = "vg_autoactivation,lv_name,lv_autoactivation"
+        try:
+            rows = volumes.rows(await self._report("vgs", fields, group, "--binary"), "vg", fields)
+        except CannotTell:
+            return True
+        return any("0" not in (row["vg_autoactivation"], row["lv_autoactivation"]) for row in rows)
+
     async def volume(self, group: str, name: str) -> LogicalVolume:
         """Return one volume. Raises NotFound."""
         for volume in await self.volumes(group):
@@ -142,8 +151,8 @@ class LVM:
     async def _refuse_name_in_use(self, name: str) -> None:
         """Check all disks of the node: LVM cannot handle two groups of the same name on any of them."""
         done = await run_tool(
-            self._run, "lvm", "vgs", "--reportformat", "json", "--config", self._everywhere, "-o", "vg_name",
-            seconds=_READ_SECONDS,
+            self._run, "lvm", "vgs", "--nolocking", "--reportformat", "json", "--config", self._everywhere,
+            "-o", "vg_name", seconds=_READ_SECONDS,
         )  # fmt: skip
         trouble = f"cannot check whether the group name {name} is free, nothing was changed"
         try:
@@ -212,8 +221,9 @@ class LVM:
         await self._change("pvresize", volumes.map_path(wwid, native=wwid in self._native))
 
     async def _report(self, command: str, fields: str, *arguments: str) -> str:
+        """Return a report. It takes no lock, which would stop the node's own LVM commands if a LUN failed now."""
         done = await run_tool(
-            self._run, "lvm", command, "--reportformat", "json", "--units", "b", "--nosuffix",
+            self._run, "lvm", command, "--nolocking", "--reportformat", "json", "--units", "b", "--nosuffix",
             "--config", self._config, "-o", fields, *arguments, seconds=_READ_SECONDS,
         )  # fmt: skip
         if done.code != 0:

@@ -255,6 +255,7 @@ export const texts = {
     count: (count: number) => counted(count, "problem"),
     shown: (shown: number, all: number) => `${shown} of ${counted(all, "problem")}`,
     none: "No problems",
+    ofDoctor: (age: string) => `as of the doctor ${age} ago`,
     noneExamined: "No problems in what was examined",
     onlyMuted: "All problems are accepted or muted",
     unknown: (nodes: string) => `The state of ${nodes} is unknown`,

@@ -7,6 +7,7 @@ from functools import lru_cache
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 Text = Annotated[str, Meta(max_length=600)]
 
@@ -102,12 +103,26 @@ class Mount(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 
 
 class Initramfs(Struct, frozen=True, omit_defaults=True, rename="kebab"):
-    """The image of the next boot. `unlisted`: by WWID, the volume groups that it activates without a map."""
+    """The image of the next boot. `unlisted`: by WWID, the volume groups that it activates without a map.
+
+    `exposed`: the LUNs whose single paths its LVM meets. `activated`: by WWID, the groups that LVM activates on any
+    disk on which it finds them. `trouble`: why the image could not be read.
+    """
 
     file: str
     has_multipath: bool = False
     unlisted: dict[str, str] = {}
     has_only_lvm: bool = False
+    exposed: tuple[str, ...] = ()
+    activated: dict[str, str] = {}
+    trouble: str = ""
+
+    def activating(self, groups: dict[str, str]) -> Initramfs:
+        """Return the image of a node whose LVM activates these groups, by WWID."""
+        met = {wwid: groups[wwid] for wwid in self.exposed if wwid in groups}
+        if self.has_multipath:
+            return replace(self, activated=groups, unlisted=met)
+        return replace(self, activated=groups, has_only_lvm=bool(met))
 
 
 class BootFacts(Struct, frozen=True, omit_defaults=True):

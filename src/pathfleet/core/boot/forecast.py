@@ -177,7 +177,7 @@ def with_earlier(now: NextBoot | None, facts: NodeFacts, earlier: NextBoot | Non
     """Return a prediction with the earlier faults whose files cannot be read now, such as without the executor."""
     if now is None or facts.boot is None:
         return earlier and replace(earlier, doubt="the last examination did not see the boot's files")
-    unread = {*facts.boot.unread, *(INITRAMFS for each in facts.unexamined if each.what == "LVM")}
+    unread = {*facts.boot.unread, *(INITRAMFS for each in facts.unexamined if each.what == "LVM" and each.counts)}
     kept = (each for each in (earlier.faults if earlier else ()) if _PARTS.get(each.code) in unread)
     return replace(now, faults=tuple(dict.fromkeys((*now.faults, *kept))))
 

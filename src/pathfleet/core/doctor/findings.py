@@ -394,7 +394,7 @@ def lacking(facts: NodeFacts) -> frozenset[str]:
     lacks: Mapping[Need, object] = {
         "maps": facts.maps is None,
         "disks": facts.disks is None or "disks" in unread,
-        "lvm": "LVM" in unread,
+        "lvm": "LVM" in unread or facts.lvm_skipped,
         "files": any(what.endswith((".conf", "conf.d")) for what in unread),
         "wwids": facts.wwids is None,
         "effective": facts.effective is None,

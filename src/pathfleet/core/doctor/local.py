@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, lacking
+from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Match, Rule, lacking
 from pathfleet.core.doctor.problems import run
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.traits import traits_of
@@ -31,6 +31,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
     maps = facts.maps and tuple(replace(map_, flags=()) if map_.flags else map_ for map_ in facts.maps)
     examined = replace(context or Examined(facts.time), facts={facts.node: replace(facts, maps=maps)}, mutes=())
     (found, failed), lacks = run(examined, (rule for rule in RULES if rule.is_local)), lacking(facts)
+    evident = _without_lvm(found, examined, facts.node)
     matches = [
         LocalMatch(
             rule.code,
@@ -39,7 +40,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
             shortened(match.subject, SUBJECT_LIMIT),
             shortened(match.seen, TEXT_LIMIT),
             {key: name for key, name in match.names.items() if len(name) <= TEXT_LIMIT},
-            tuple(need for need in rule.needs if need not in lacks),
+            _used(rule, lacks | {"lvm"} if (rule.code, match.subject) in evident else lacks),
             advice=rule.is_advice or match.is_advice,
             key=match.key,
         )
@@ -65,6 +66,18 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
         unexamined=tuple((shortened(what), shortened(why, 300)) for what, why in unexamined),
         uncounted=tuple(sorted(map(shortened, uncounted))),
     )
+
+
+def _used(rule: Rule, unused: Collection[str]) -> tuple[str, ...]:
+    """Return the facts that a match rests on."""
+    return tuple(need for need in rule.needs if need not in unused)
+
+
+def _without_lvm(found: Iterable[tuple[Rule, Match]], examined: Examined, node: str) -> set[tuple[str, str]]:
+    """Return code and subject of the matches that need no view of LVM. An examination without it can end those."""
+    rules = {rule.code: rule for rule, _ in found if "lvm" in rule.needs}
+    blind = replace(examined, facts={node: replace(examined.facts[node], lvm=None)})
+    return {(rule.code, match.subject) for rule, match in run(blind, rules.values())[0]}
 
 
 def _grouped(matches: Iterable[LocalMatch], mapped: set[str], node: str) -> Iterator[LocalMatch]:

@@ -63,6 +63,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     `detail` continues the `title`. `plugin`: what `status --one-line` makes of it. `cause`: the id of the cause that
     it is. `since`: epoch seconds, null if unknown. `settled`: only a further failure can change it.
     `short-id` stands for `id` in commands. `action`: the first step of the remedy. `note`: text that a user typed.
+    `as-of`: when the doctor found it in LVM's metadata (epoch seconds), null if it rests on current facts.
     """
 
     id: str
@@ -77,6 +78,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     short_id: str = ""
     action: str = ""
     note: str = ""
+    as_of: int | None = None
 
     @property
     def luns(self) -> tuple[str, ...]:
@@ -329,7 +331,7 @@ def _problem(
     if rule.code == IO_FAILED:
         places = ((node, {w for user in of.users for w in user.luns}) for node, of in failures(examined).items())
         found = replace(found, cells=_cells(Broken("", w, node, rule.code, "") for node, of in places for w in of))
-    found = _runnable(found, match)
+    found = _with_age(_runnable(found, match), rule, examined)
     ids = {"store": ["store"], "node": [f"daemon:{match.subject}", f"report:{match.subject}"], None: []}
     same = [match.subject] if match.kind == "cause" else ids[rule.cause]
     cause = next((causes.pop(name) for name in same if name in causes), None)
@@ -341,6 +343,19 @@ def _problem(
     remedy = found.remedy if match.kind == "cause" else cause.remedy
     found = replace(found, cells=cells, detail=cause.effect, remedy=remedy, action=action, note=cause.note)
     return _with_demand(found, examined)
+
+
+def _with_age(problem: Problem, rule: Rule, examined: Examined) -> Problem:
+    """Return a problem with the time of the oldest run of LVM that it rests on, if LVM has not run just now."""
+    if "lvm" not in rule.needs:
+        return problem
+    nodes = {node for node in problem.nodes if node not in examined.facts or examined.facts[node].lvm is None}
+    if rule.is_local:
+        nodes &= {node for node, match in examined.published.get(rule.code, ()) if "lvm" in match.used}
+    results = (examined.columns[node].published.examination for node in nodes & examined.columns.keys())
+    as_of = min((result.lvm_read for result in results if result and result.lvm_read), default=None)
+    remedy = f"{problem.remedy} Afterward run `pathfleet doctor`, which reads LVM again."
+    return problem if as_of is None else replace(problem, as_of=as_of, remedy=remedy)
 
 
 def _with_demand(problem: Problem, examined: Examined) -> Problem:

@@ -19,7 +19,7 @@ from pathfleet.core import wire
 from pathfleet.core.boot.left_out import NotLoggedIn, NotMapped
 from pathfleet.core.boot.outlook import NextBoot
 from pathfleet.core.failover import MOST, StorageNetwork
-from pathfleet.core.wire import Count
+from pathfleet.core.wire import Count, Time
 
 KEY: Final = "pathfleet-examined"
 VERSION: Final = 1
@@ -59,6 +59,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     `unmet`: its value for each requirement of a vendor that it does not meet.
     `not_logged_in` and `not_mapped`: what the last boot has left out.
     `uncounted`: the subjects of `unexamined` that do not change the exit code of the doctor.
+    `lvm_read`: when LVM last ran, if a result rests on that (epoch seconds).
     """
 
     version: int
@@ -76,6 +77,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     not_logged_in: NotLoggedIn | None = None
     not_mapped: tuple[NotMapped, ...] = ()
     uncounted: tuple[_Text, ...] = ()
+    lvm_read: Time | None = None
 
     @property
     def misled(self) -> frozenset[str]:

@@ -46,7 +46,7 @@ class MapUse(Struct, frozen=True, rename="kebab"):
 
     Without a map, `device` is None, `paths` are the LUN's disks, and `holders` hold those. `links`: udev's
     names in /dev/disk for all these devices and their partitions. `stale`: unless a map has a usable path, the disks
-    whose target denies the LUN or serves other LUNs.
+    whose target denies the LUN. `autoactivated`: its volume groups that LVM activates as soon as it finds them.
     """
 
     device: str | None
@@ -56,6 +56,7 @@ class MapUse(Struct, frozen=True, rename="kebab"):
     holders: tuple[Holder, ...] = ()
     links: tuple[str, ...] = ()
     stale: tuple[str, ...] = ()
+    autoactivated: tuple[str, ...] = ()
 
     @property
     def native(self) -> bool:
@@ -64,7 +65,7 @@ class MapUse(Struct, frozen=True, rename="kebab"):
 
     @property
     def is_cut_off(self) -> bool:
-        """Whether the map has paths, of which none reaches the array. Then the LUN may still exist."""
+        """Whether the map has paths, of which none is ready or denied. Then the LUN may still exist."""
         return bool(self.device and self.paths and not (self.usable or self.stale))
 
     @property
@@ -187,6 +188,10 @@ class VolumeTask(GroupTask[R], Generic[R], frozen=True):
 
 class Holders(LunTask[MapUse], frozen=True, tag="holders"):
     """Find what uses a LUN."""
+
+
+class Openers(LunTask[MapUse], frozen=True, tag="openers"):
+    """Find what has a LUN open. It sends no command to a disk, so it finds no inactive volume group."""
 
 
 class Rescan(LunTask[Paths], frozen=True, tag="rescan"):
@@ -313,6 +318,10 @@ class Examine(Task[NodeFacts], frozen=True, tag="examine"):
     """Collect the facts that the doctor needs and only the node can read."""
 
 
+class ExamineWithoutLvm(Task[NodeFacts], frozen=True, tag="examine-without-lvm"):
+    """Collect the facts for which no map is opened. Disks get only INQUIRY."""
+
+
 class OpenMaps(Task[Opened], frozen=True, tag="open-maps"):
     """Find the maps that are open. It opens none itself."""
 
@@ -330,12 +339,21 @@ AnyVolumeTask = (
 )
 AnyGroupTask = AnyVolumeTask | GroupStatus | Volumes
 AnyLunTask = (
-    Holders | Rescan | ResizeMap | ResizeGroupDisk | Flush | DeletePaths | ActivateMap | CreateGroup | NoticeGroup
+    Holders
+    | Openers
+    | Rescan
+    | ResizeMap
+    | ResizeGroupDisk
+    | Flush
+    | DeletePaths
+    | ActivateMap
+    | CreateGroup
+    | NoticeGroup
 )
-AnyTask = AnyGroupTask | AnyLunTask | KeepRetired | Discover | Examine | OpenMaps | ReadSetup
+AnyTask = AnyGroupTask | AnyLunTask | KeepRetired | Discover | Examine | ExamineWithoutLvm | OpenMaps | ReadSetup
 
 #: Tasks that change nothing, and do not wait for others.
-READING = (Holders, GroupStatus, Volumes, ActivateMap, Examine, OpenMaps, ReadSetup)
+READING = (Holders, Openers, GroupStatus, Volumes, ActivateMap, Examine, ExamineWithoutLvm, OpenMaps, ReadSetup)
 #: Tasks that remove nothing.
 GROWING = (*READING, Discover, Rescan, ResizeMap, ResizeGroupDisk, CreateVolume, ResizeVolume, RefreshVolume)
 #: Tasks that destroy data if another node uses the volume. Only root may request them: the agent's user can write the

@@ -40,6 +40,7 @@
           {#if problem.since !== null}
             <span class="dim number age" title={moment(problem.since)}>{age(Math.max(0, clock.now / 1000 - problem.since))}</span>
           {/if}
+          {#if problem["as-of"]}<span class="dim age">{texts.problems.ofDoctor(age(Math.max(0, clock.now / 1000 - problem["as-of"])))}</span>{/if}
           {#if found !== null}<span class="dim age">{texts.maps.asOf(time(found))}</span>{/if}
         </button>
       {/if}

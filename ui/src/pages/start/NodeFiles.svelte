@@ -18,7 +18,7 @@
 
   async function read(node: string) {
     try {
-      const facts = await get("/nodes/{node}/doctor/facts", { path: { node }, seconds: SECONDS });
+      const facts = await get("/nodes/{node}/doctor/facts-without-lvm", { path: { node }, seconds: SECONDS });
       const files = facts.files.filter(({ name }) => !name.includes("/zz-pathfleet-"));
       const unread = facts.unexamined.filter(({ what }) => what.startsWith("/")).map(({ what, why }) => t.unread(what, why));
       const has = [...files.map(({ name }) => name), ...(facts.wwids?.length ? [t.wwids(facts.wwids.length)] : [])];

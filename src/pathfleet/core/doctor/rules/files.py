@@ -147,7 +147,9 @@ def _in_use(facts: NodeFacts, hidden: list[MapFacts]) -> set[str]:
     read = blacklist.hidden(reading.of_output(facts.effective or ""), [map_.wwid for map_ in maps])
     volumes = {each.device.rpartition("/")[2] for each in (facts.lvm.devices if facts.lvm else ()) if each.group}
     return {wwid for each in read if each.sure for wwid in each.wwids} | {
-        map_.wwid for map_ in maps if not volumes.isdisjoint((map_.name, map_.device))
+        map_.wwid
+        for map_ in maps
+        if map_.wwid in facts.physical_volumes or not volumes.isdisjoint((map_.name, map_.device))
     }
 
 
