@@ -14,7 +14,7 @@ import pytest
 
 from pathfleet.agent import loop
 from pathfleet.cli.peers import Peers
-from pathfleet.core.storage.tasks import CreateGroup, Holders, Volumes, ZeroVolume
+from pathfleet.core.storage.tasks import CreateGroup, Holders, RemoveVolume, Volumes
 from pathfleet.errors import PathfleetError
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict, relieve
@@ -130,7 +130,7 @@ async def test_each_host_runs_a_guest_with_a_disk_in_each_storage(demo: Demo) ->
 
 async def test_nothing_is_written_through_a_path_of_another_lun(demo):
     peers, spare = Peers(load(demo.settings_file("pve1"))), wwid(demo, "spare")
-    for name, task in (("spare", CreateGroup(spare, "new")), ("vm1", ZeroVolume("vm1", "vm-100-disk-0", 0))):
+    for name, task in (("spare", CreateGroup(spare, "new")), ("vm1", RemoveVolume("vm1", "vm-100-disk-0"))):
         inflict(demo.san, "reuse", name)
         with pytest.raises(PathfleetError, match=f"of LUN {wwid(demo, name)} leads to LUN"):
             await peers.do("pve1", task)

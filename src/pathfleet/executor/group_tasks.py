@@ -98,9 +98,6 @@ class GroupWork:
         """Return the volume to overwrite, active and with its current size."""
         lvm = await self._maps.lvm()
         volume = await lvm.volume(task.vgname, task.name)
-        for disk in await lvm.disks():
-            if disk.group == task.vgname and disk.wwid:
-                await self._maps.refuse_strays(disk.wwid)
         if task.offset == 0 and volume.active:
             await self.free_volume(task.vgname, task.name)
             volume = await lvm.volume(task.vgname, task.name)

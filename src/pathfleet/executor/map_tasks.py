@@ -310,6 +310,7 @@ class MapWork:
         """Grow LVM's physical volume to the size of its map. Returns sizes of 0 without one."""
         await self.found(wwid)
         await self.refuse_queueing(wwid)
+        await self.refuse_strays(wwid)
         before = await (await self.lvm()).disks(wwid)
         if not before:
             return Sizes(0, 0)

@@ -59,6 +59,8 @@ _WITHOUT_STORAGE: Final = (
     TrySettings,
     EndTrial,
 )
+#: The tasks that write to the LUNs of a volume group.
+_WRITING: Final = (tasks.CreateVolume, tasks.ResizeVolume, *tasks.DESTROYING)
 
 
 class Executor:
@@ -177,6 +179,9 @@ class Executor:
             case tasks.Volumes():
                 return VolumeList(await lvm.volumes(task.vgname))
             case _:
+                for disk in await lvm.disks() if isinstance(task, _WRITING) else ():
+                    if disk.group == task.vgname and disk.wwid:
+                        await self._maps.refuse_strays(disk.wwid)
                 return await self._run_on_volume(task, lvm)
 
     async def _run_on_volume(self, task: tasks.AnyVolumeTask, lvm: LVM) -> object:
