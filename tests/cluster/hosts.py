@@ -106,7 +106,7 @@ class San:
                 return Setup(Seen({WWID: "db"}), listed=(WWID,))
             case tasks.Discover():
                 return self._discovered(host, task)
-            case tasks.Holders():
+            case tasks.Holders() | tasks.Openers():
                 if host.map is None:
                     return MapUse(None, paths=host.seen)
                 active = tuple(Holder("volume", f"vms/{name}", "dm-3") for name in sorted(host.active))

@@ -7,7 +7,7 @@ import pytest
 from pathfleet.cluster import forgotten, locks, lun_preview, storage
 from pathfleet.cluster.guard import who_may_use
 from pathfleet.cluster.nodes import InUse
-from pathfleet.cluster.retire import retire
+from pathfleet.cluster.retire import retire, warnings_of
 from pathfleet.cluster.volumes import Volumes
 from pathfleet.core.guests import last_known
 from pathfleet.core.guests.usage import Target
@@ -35,6 +35,22 @@ async def test_each_target_has_the_users_on_its_nodes(tmp_path):
     assert [usage.users for usage in found] == [(mount, guest), (mount,), (guest,), ()]
     assert [len(usage.doubts) for usage in found] == [1, 0, 1, 1]
     assert san.told.count(("b", "Holders")) == 1
+
+
+async def test_a_node_whose_lvm_fails_still_names_its_users():
+    san = San({"a": Host(), "b": Host(holders=MOUNTED)})
+    san.fails["b", "Holders"] = CannotTell("LVM failed")
+    async with opened(san) as store:
+        (usage,) = await who_may_use(store, san, [Target((WWID,))])
+    assert (usage.users, [*usage.silent]) == (("node b: mount /srv on dm-3",), ["b"])
+
+
+@pytest.mark.parametrize(("stale", "warnings"), [(("sda",), 1), (("sda", "sdb"), 0)])
+async def test_a_lun_that_only_some_paths_deny_may_still_exist(stale, warnings):
+    san = San({"a": Host(usable=0, stale=stale)})
+    async with opened(san) as store:
+        (usage,) = await who_may_use(store, san, [Target((WWID,))])
+    assert ["may still exist" in text for text in warnings_of(usage)] == [True] * warnings
 
 
 ONLY_LUNS = "multipath: san\n"

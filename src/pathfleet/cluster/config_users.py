@@ -13,7 +13,7 @@ from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Kept
 from pathfleet.core.config.renames import Rename
 from pathfleet.core.guests.usage import Target, Usage
-from pathfleet.core.storage.tasks import Holders, Task
+from pathfleet.core.storage.tasks import LunTask, Task
 from pathfleet.errors import CannotTell
 from pathfleet.store import Store
 
@@ -88,6 +88,6 @@ class _Limited:
 
     async def do(self, node: str, task: Task[_R]) -> _R:
         """Run a task on a node. Raises CannotTell for another LUN."""
-        if isinstance(task, Holders) and task.wwid not in self._wwids:
+        if isinstance(task, LunTask) and task.wwid not in self._wwids:
             raise CannotTell(_TOO_MANY)
         return await self._nodes.do(node, task)

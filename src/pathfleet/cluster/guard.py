@@ -39,7 +39,7 @@ from pathfleet.core.guests.usage import LastSeen, Target, Usage
 from pathfleet.core.matrix.column import reported_luns, reported_users
 from pathfleet.core.report.users import GROUP, User
 from pathfleet.core.storage.storagecfg import Storage
-from pathfleet.core.storage.tasks import Holder, Holders, MapUse
+from pathfleet.core.storage.tasks import Holder, Holders, MapUse, Openers
 from pathfleet.core.storage.volumes import DOOMED, owner_in
 from pathfleet.errors import CannotTell, Malformed, PathfleetError, Unreachable
 from pathfleet.store import Store
@@ -65,6 +65,9 @@ async def who_may_use(
             uses, errors = await ask(nodes, (node for node in where if node not in silent), Holders(wwid))
             replies.append(uses)
             silent |= errors
+            # a node whose multipathd or LVM fails still knows what has the LUN open
+            sick = (node for node, error in errors.items() if not isinstance(error, Unreachable))
+            replies.append((await ask(nodes, sick, Openers(wwid)))[0])
         unreachable |= {node: error for node, error in silent.items() if isinstance(error, Unreachable)}
         found.append(Usage(target, replies[0] if replies else {}, silent, _holders(target, replies)))
     records = await _records(store)  # after the replies, which can take a minute

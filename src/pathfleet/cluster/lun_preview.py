@@ -11,7 +11,7 @@ from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
-from pathfleet.cluster.retire import Scope, refuse_known, refuse_storages, scope_of, storages_on, users_of
+from pathfleet.cluster.retire import Scope, refuse_known, refuse_storages, scope_of, storages_on, users_of, warnings_of
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
@@ -74,7 +74,7 @@ async def of_retiring(
         against.append(str(error))
     current = await config.read(store)
     steps = _retiring(scope, uses, by_proxmox=current.by_proxmox, has_entry=wwid in current.configuration.wwids)
-    warnings = *await cautions(store), *unchecked(scope.without), *(() if against else usage.warnings)
+    warnings = *await cautions(store), *unchecked(scope.without), *(() if against else warnings_of(usage))
     return await _outlook(store, wwid, seen, steps, against, warnings=warnings)
 
 

@@ -8,7 +8,7 @@ entry changes first.
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from shlex import quote
 from typing import TYPE_CHECKING, Final
 
@@ -181,9 +181,23 @@ async def _remove(store: Store, nodes: Nodes, usage: Usage, tell: Tell, *, scope
     if not any(wwid in each.nvme.had for each in view.columns.values()):
         for_good = [node for node in where if node not in scope.on_demand]
         remarks += _managed(view, wwid) or await _keep_retired(store, nodes, wwid, for_good, tell)
-    left = *retired.remarks, *remarks, *usage.warnings
+    left = *retired.remarks, *remarks, *warnings_of(usage)
     unchecked = tuple(typed.in_order({*scope.without, *(seen.node for seen in usage.last_seen)}))
     return replace(retired, remarks=left, keeping=scope.keeping, unchecked=unchecked)
+
+
+def warnings_of(usage: Usage) -> Iterator[str]:
+    """Yield what speaks against retiring a LUN, but does not prevent it."""
+    yield from usage.warnings
+    uses = usage.uses.values()
+    # udev keeps LVM only from the disks that multipath claims (69-lvm.rules), and a retired LUN is blacklisted
+    for group in sorted({group for use in uses for group in use.autoactivated}):
+        yield (
+            f"LVM activates volume group {group} on a single path if a rescan or a boot finds the retired LUN, so"
+            " unmap it before that; `vgchange --setautoactivation n GROUP` prevents this while the LUN has a map"
+        )
+    if not any(use.usable for use in uses) and any(use.device and use.paths[len(use.stale) :] for use in uses):
+        yield "only some paths deny the LUN, and none can read it, so it may still exist and have a volume group"
 
 
 async def refuse_storages(store: Store, wwid: str, scope: Scope = _EVERYWHERE) -> None:

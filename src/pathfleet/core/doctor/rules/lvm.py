@@ -40,7 +40,8 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     "use, data can be destroyed.",
     "On NODE, stop everything that uses the volume group, and run `vgchange -an GROUP`. If LVM does not find the "
     "group, remove each active volume, as with `dmsetup remove VOLUME`. Reject path devices in "
-    "lvm.conf (see `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`.",
+    "lvm.conf (see `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`. If you have "
+    "retired the LUN, unmap it on the array instead.",
     title="LVM uses a single path of {luns} on {nodes}",
     action="move the volume group to the map",
     is_local=True,
