@@ -56,6 +56,7 @@ _SLOW = (
     "truth/test_accept.py",
     "truth/test_known_loss.py",
     "truth/test_remedies.py",
+    "truth/test_removals.py",
     "truth/test_unseen.py",
     "truth/test_forget.py",
     "truth/test_one_lun.py",
