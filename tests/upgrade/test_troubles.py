@@ -51,8 +51,12 @@ def test_files_of_the_store_stay(data, name, field):
 
 
 def test_commands_print_what_the_release_printed(data):
+    def with_sorted_sets(fields):
+        return {key: sorted(value) if key in ("nodes", "luns") else value for key, value in fields.items()}
+
     for line, printed in read(data / "shown.json")["printed"].items():
-        assert_whole(json.loads(session.command(f"{line} >", data).out), printed)
+        texts = session.command(f"{line} >", data).out, json.dumps(printed)
+        assert_whole(*(json.loads(text, object_hook=with_sorted_sets) for text in texts))
 
 
 @pytest.mark.parametrize(
