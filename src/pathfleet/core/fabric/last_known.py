@@ -14,27 +14,33 @@ from pathfleet.core.fabric.impact import Answer, Impact, answers, impact
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.report import profiles_of
 from pathfleet.core.fabric.residents import last_users
-from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.examination import mark, split
-from pathfleet.core.report.report import NO_MAP
+from pathfleet.core.report.report import NO_MAP, MapReport
 from pathfleet.core.typed import in_order
 
 
 class LastKnown:
-    """The LUNs and disks that a graph does not count. On a node in maintenance, only those in use matter."""
+    """The LUNs and disks that a graph does not count. On a node in maintenance, only those in use matter.
+
+    Each of the `nodes` comes with the maps that it had.
+    """
 
     def __init__(
-        self, graph: Graph, nodes: Iterable[tuple[Testimony, Column, Host]], causes: Sequence[Cause], now: float
+        self,
+        graph: Graph,
+        nodes: Iterable[tuple[Testimony, Host, Mapping[str, MapReport]]],
+        causes: Sequence[Cause],
+        now: float,
     ) -> None:
         held = {part.name for _, part in graph.held if part.kind == "node"}
         groups, disks, current = list[LunGroup](), list[tuple[UsedDisk, int]](), graph.current
-        for testimony, column, host in nodes:
+        for testimony, host, had in nodes:
             if not (own := graph.of_node(host.node)):
                 continue
             current, first = current | own, (own & -own).bit_length() - 1
             users = last_users(host) if host.node in held else None
             used = {wwid for user in users or () for wwid in user.luns}
-            for profile, luns in _profiles(testimony, column):
+            for profile, luns in _profiles(testimony, host, had):
                 counted = luns if users is None else tuple(sorted(used.intersection(luns)))
                 if counted or users is None:
                     groups.append(replace(group_of(host.node, profile, counted, first), returning=0))
@@ -74,18 +80,18 @@ class LastKnown:
         )
 
 
-def _profiles(testimony: Testimony, column: Column) -> Iterator[tuple[str, tuple[str, ...]]]:
+def _profiles(testimony: Testimony, host: Host, had: Mapping[str, MapReport]) -> Iterator[tuple[str, tuple[str, ...]]]:
     """Yield the profiles of a node that the graph does not count, each with its LUNs if those are known."""
     report, wwids = testimony.report, testimony.wwids
     if wwids is None or not testimony.current:
         yield from profiles_of(report, wwids or ())
-    mapped = {wwid for wwid, map_ in {**column.had, **column.maps}.items() if map_.state != NO_MAP}
+    mapped = {wwid for wwid, map_ in {**had, **host.maps}.items() if map_.state != NO_MAP}
     if not (unread := {mark(wwid): wwid for wwid in mapped.difference(wwids or ())}):
         return
     for profile, marks in report.last:
         luns = tuple(sorted(unread[lun] for lun in split(marks) if lun in unread))
         if luns or not marks:
             yield profile, luns
-    if column.doubt and wwids is not None and not (report.last or report.omitted):
+    if host.is_silent and wwids is not None and not (report.last or report.omitted):
         # at best, they have a path over every connection
         yield "u" * len(report.nexuses), tuple(sorted(unread.values()))

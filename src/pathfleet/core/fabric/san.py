@@ -171,7 +171,7 @@ class Fabric:
 
     def _last_known(self) -> LastKnown:
         partly = (told for told in self._known.values() if told.lacks or not told.current)
-        nodes = ((told, self._columns[told.node], self._hosts[told.node]) for told in partly)
+        nodes = ((told, self._hosts[told.node], self._columns[told.node].had) for told in partly)
         return LastKnown(self._graph, nodes, self._seen.causes if self._seen else (), self._followed_at)
 
     @property
