@@ -9,7 +9,7 @@ from tests.truth import histories
 def test_no_guest_loses_its_disk_and_no_interrupted_work_is_hidden(caplog):
     caplog.set_level(logging.CRITICAL)
     counts = Counter()
-    for seed in (5, 15, 18, 21, 24, 31):
+    for seed in (5, 15, 18, 21, 24, 31, 42):
         found = histories.outcome(seed, chapters=["removals"])
         assert not found.violations, "\n".join(found.log)
         counts += found.removals

@@ -16,7 +16,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.cluster import config, guard, live, locks, luns, proxmox
+from pathfleet.cluster import config, forgotten, guard, live, locks, luns, proxmox
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_record import noted, recorded
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Tell, ask, asked, by_node, names, stop
@@ -95,6 +95,8 @@ async def scope_of(store: Store, wwid: str, *, without: Collection[str] = (), on
     entry = view.files.configuration.wwids.get(wwid, {})
     others = {node: view.columns.get(node) for node in members.keys() - chosen}
     keeping = {node for node, each in others.items() if not each or each.doubt or wwid in {*each.maps, *each.had}}
+    kept = (await forgotten.kept_users(store)).items()
+    keeping |= {node for node, last in kept if node not in members and any(wwid in user.luns for user in last.users)}
     if "nodes" in entry:
         keeping = ({*entry["nodes"].split(",")} - chosen) or keeping
     where, on_demand = tuple(typed.in_order(chosen)), on_demand | unsure
