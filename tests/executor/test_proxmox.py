@@ -88,6 +88,14 @@ async def test_no_trial_reconfigures_while_a_map_queues_without_disks(node: Node
     await until(lambda: host.reconfigurations() == count + 1)
 
 
+async def test_no_retirement_reconfigures_while_another_map_queues_without_disks(node):
+    await node.work().do(TrySettings("defaults {\n\tno_path_retry queue\n}\n"))
+    node.host.lose_disks("vm1")
+    count = node.host.reconfigurations()
+    (remark,) = await node.host.applier().retired.add("3600b", forget=False)
+    assert ("I/O is queued without a path" in remark, node.host.reconfigurations()) == (True, count)
+
+
 async def test_a_trial_ends_with_the_executor(node: Node) -> None:
     work = node.work()
     async with work.running():

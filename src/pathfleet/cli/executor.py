@@ -91,7 +91,7 @@ async def _run(current: Settings, directory: Path) -> None:
     proxmox = ProxmoxWork(
         multipathd, MultipathdUnit(), files, wwids, watch=watch, handed_over=follower.wake, sysfs=Sysfs(sysfs)
     )
-    retired = Retirements(Multipathd(current.multipathd_socket), files, wwids)
+    retired = Retirements(Multipathd(current.multipathd_socket), files, wwids, Sysfs(sysfs))
     tasks = Executor(
         maps,
         GroupWork(maps),

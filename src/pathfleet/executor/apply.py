@@ -76,7 +76,7 @@ class Applier:
         self._sysfs = sysfs
         self._naming = Naming(files, sysfs)
         self._watch = watch or Watch(multipathd)
-        self.retired = Retirements(multipathd, files, wwids)
+        self.retired = Retirements(multipathd, files, wwids, sysfs)
 
     async def digest(self) -> str | None:
         """Return the digest of the node's configuration, None without one. Raises DiskTrouble."""

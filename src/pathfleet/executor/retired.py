@@ -8,9 +8,11 @@ from collections.abc import Collection
 
 from pathfleet.core.config import blacklist, reading, retired
 from pathfleet.errors import CannotTell, NotRunning
+from pathfleet.executor import stranded
 from pathfleet.executor.naming import why_not_reconfigure
 from pathfleet.system.dropins import Files
 from pathfleet.system.multipathd import Multipathd
+from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.waiting import deadline
 from pathfleet.system.wwids import Wwids
 
@@ -23,7 +25,8 @@ _AGAIN_SECONDS = 0.2
 class Retirements:
     """The retired LUNs of this node. All methods raise DiskTrouble."""
 
-    def __init__(self, multipathd: Multipathd, files: Files, wwids: Wwids) -> None:
+    def __init__(self, multipathd: Multipathd, files: Files, wwids: Wwids, sysfs: Sysfs | None = None) -> None:
+        self._sysfs = sysfs or Sysfs()
         self._multipathd = multipathd
         self._files = files
         self._wwids = wwids
@@ -64,6 +67,7 @@ class Retirements:
         try:
             version, files = await self._multipathd.version(), self._files
             why = await asyncio.to_thread(lambda: why_not_reconfigure(files, files.on_disk(), version))
+            why = why or await stranded.why_wait(self._multipathd, self._sysfs)
             if why is None:
                 await self._multipathd.reconfigure()
         except NotRunning:  # it reads them when it starts

@@ -228,6 +228,6 @@ def counter(
         return await with_lvm(facts, node.sysfs, tools, Path("lvm"), lun.completes_io)
 
     read = partial(read_setup, multipathd, files, wwids, node.sysfs, sysfs)
-    work, retired = GroupWork(maps, run=tools, zero=lambda *_: None), Retirements(multipathd, files, wwids)
+    work, retired = GroupWork(maps, run=tools, zero=lambda *_: None), Retirements(multipathd, files, wwids, node.sysfs)
     executor = Executor(maps, work, look, read, proxmox=proxmox, retired=retired, examine_without_lvm=without_lvm)
     return TaskSocket(executor, ())
