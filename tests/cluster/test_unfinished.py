@@ -97,3 +97,4 @@ async def test_a_writer_of_the_store_cannot_insert_a_command(store, kind, text):
     await store.swap(unfinished.FILE, unfinished.encode([run]), None)
     (problem,) = await problems(store)
     assert "evil" not in str(problem)
+    assert "evil" not in Work(kind, {"FILE": "evil"}).command

@@ -24,7 +24,8 @@ FILE: Final = "pathfleet-work.json"
 _RUNS: Final = 200
 #: A name, or several with commas, that is safe to paste into a root shell.
 _PLAIN: Final = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:+,-]{0,1023}")
-_PLACEHOLDER: Final = re.compile(r"\b(?!LUN\b)[A-Z]{2,}\b")
+#: Only the admin chooses a FILE.
+_PLACEHOLDER: Final = re.compile(r"\b(?!(?:LUN|FILE)\b)[A-Z]{2,}\b")
 
 
 class _Kind(Struct, frozen=True):
