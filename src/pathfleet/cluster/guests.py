@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
 from pathfleet._released import names_of
@@ -12,10 +12,8 @@ from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests import configs
 from pathfleet.core.guests.configs import Guests
 from pathfleet.core.guests.references import (
-    NAME,
     VOLUME,
     Reference,
-    by_map_name,
     references,
     stranded,
 )
@@ -77,34 +75,6 @@ async def stranding(store: Store, before: Storage, after: Storage | None) -> lis
     if guests.unread:
         steps.append(Step(None, f"cannot check whether more guests have a disk in {before.id}: {_unread(guests)}"))
     return steps
-
-
-async def of_map_names(store: Store) -> Callable[[str, str], tuple[str, ...]]:
-    """Return a function of a node and the name of a map, for the guests that need this name. Raises StoreError."""
-    guests = await read(store)
-    named = by_map_name(guests)
-
-    def users(node: str, name: str) -> tuple[str, ...]:
-        found = [f"{each.guest.title} needs the old name for {each.places}" for each in named.get((node, name), ())]
-        unread = {path: why for path, why in guests.unread.items() if f"{path}/".startswith(f"nodes/{node}/")}
-        unread |= {path: why for path, why in guests.unread.items() if path == "nodes"}
-        return (*found, f"unknown: {_unread(Guests(unread=unread))}") if unread else tuple(found)
-
-    return users
-
-
-async def without_maps(store: Store, going: Mapping[str, Mapping[str, str]]) -> tuple[str, ...]:
-    """Return warnings about the guests on maps that go. `going`: their names by node and WWID. Raises StoreError."""
-    if not any(going.values()):
-        return ()
-    guests = await read(store)
-    wanted = {node: {(NAME, name) for name in (*maps, *maps.values())} for node, maps in going.items()}
-    found = [
-        f"{each} refers to a LUN that loses its map" for each in references(guests, {}, lambda at: wanted.get(at, ()))
-    ]
-    if guests.unread:
-        found.append(f"cannot check whether more guests refer to a LUN that loses its map: {_unread(guests)}")
-    return tuple(found)
 
 
 def _unread(guests: Guests) -> str:
