@@ -43,6 +43,11 @@ def test_data_that_fills_the_quota_is_defragmented_once_and_keeps_the_alarm():
     assert can_disarm([replace(each, size=200) for each in full], QUOTA)
 
 
+def test_a_member_that_missed_its_turn_does_not_hold_up_the_others():
+    full = cluster(["up"] * 3, NOSPACE, size=1000, used=100)
+    assert [to_defragment(full, QUOTA, done).ident for done in ([], ["1"], ["1", "2"])] == ["1", "2", "0"]
+
+
 @pytest.mark.parametrize("late", range(3))
 def test_no_member_pauses_while_one_is_far_behind(late):
     servers = [replace(server, revision=9000) for server in cluster(["up"] * 3, NOSPACE)]

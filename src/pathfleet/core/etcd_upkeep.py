@@ -129,8 +129,8 @@ def to_defragment(servers: Sequence[Server], quota: int, done: Collection[str] =
 
     A member that runs and does not answer may be in a defragmentation. One or two members have none to spare, so they
     pause only during the alarm, when etcd takes no writes anyway. Without writes, free pages can count as used, so
-    each large file is due once. `done` has the members that had that turn. All wait for a member that is behind:
-    before etcd 3.4.38 and 3.5.23, a defragmentation can damage the data of one that gets a snapshot.
+    each large file is due once. `done` has the members that had that turn, and these come last. All wait for a member
+    that is behind: before etcd 3.4.38 and 3.5.23, a defragmentation can damage the data of one that gets a snapshot.
     """
     voters, found = [each for each in servers if each.votes], alarms(servers)
     up = [each for each in voters if each.state == "up"]
@@ -142,7 +142,7 @@ def to_defragment(servers: Sequence[Server], quota: int, done: Collection[str] =
     least = quota * (_WORTH_IN_ALARM if is_full else _WORTH)
     large = (each for each in up if each.size > quota * _LARGE)
     due = (each for each in large if each.size - each.used > least or (is_full and each.ident not in done))
-    return min(due, key=lambda each: (each.leads, each.ident), default=None)
+    return min(due, key=lambda each: (each.ident in done, each.leads, each.ident), default=None)
 
 
 def can_disarm(servers: Sequence[Server], quota: int) -> bool:
