@@ -92,7 +92,7 @@ async def test_no_retirement_reconfigures_while_another_map_queues_without_disks
     await node.work().do(TrySettings("defaults {\n\tno_path_retry queue\n}\n"))
     node.host.lose_disks("vm1")
     count = node.host.reconfigurations()
-    (remark,) = await node.host.applier().retired.add("3600b", forget=False)
+    (remark,) = await node.host.applier.retired.add("3600b", forget=False)
     assert ("I/O is queued without a path" in remark, node.host.reconfigurations()) == (True, count)
 
 

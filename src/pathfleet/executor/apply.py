@@ -124,9 +124,9 @@ class Applier:
         journal = await asyncio.to_thread(self._files.journal)
         return journal.applied is not None and _verified(journal, wanted)
 
-    async def why_wait(self) -> str | None:
+    async def why_wait(self, *, is_rollback: bool = False) -> str | None:
         """Return why multipathd must not reconfigure now, None if it can."""
-        return await stranded.why_wait(self._multipathd, self._sysfs)
+        return await stranded.why_wait(self._multipathd, self._sysfs, is_rollback=is_rollback)
 
     async def recover(self) -> str | None:
         """Undo an interrupted apply, and return the result, None if there was none.
@@ -139,7 +139,7 @@ class Applier:
             attempt = (await asyncio.to_thread(self._files.journal)).attempt
             if attempt is None or attempt.waits:
                 return None
-            if why := await self.why_wait():
+            if why := await self.why_wait(is_rollback=True):
                 await asyncio.to_thread(self._restore)  # for a restart of multipathd
                 raise Refused(f"a rollback waits: {why}")
             failure = Failed("an apply was interrupted", gone=attempt.daemon_ran and not await self._watch.alive())
@@ -273,7 +273,7 @@ class Applier:
     async def _undo(self, failure: Failed, *, ran: bool, before: Mapping[str, Verdict] | None = None) -> str:
         """Restore the previous files; return the failure and the result of the rollback in one sentence."""
         try:
-            if ran and not (failure.gone or failure.hung) and (why := await self.why_wait()):
+            if ran and not (failure.gone or failure.hung) and (why := await self.why_wait(is_rollback=True)):
                 await asyncio.to_thread(self._restore)  # the attempt stays, so `recover` does the rest
                 return f"{failure}; restored the previous files, which multipathd reads later: {why}"
             gone = await asyncio.to_thread(self._restore)

@@ -292,7 +292,7 @@ class ProxmoxWork:
 
     async def _postpone(self) -> str | None:
         """Return why multipathd must not reconfigure now, and then reconfigure it as soon as it can."""
-        why = await stranded.why_wait(self._multipathd, self._sysfs)
+        why = await stranded.why_wait(self._multipathd, self._sysfs, is_rollback=True)
         if why and (self._postponed is None or self._postponed.done()):
             log.warning("not-reconfigured reason=%s next=trying-again", why)
             self._postponed = asyncio.create_task(self._reconfigure_later())

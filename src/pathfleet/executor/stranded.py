@@ -16,8 +16,6 @@ from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.sysfs import Sysfs
 
-_SECONDS = 2.0
-
 
 def among(maps: Iterable[Map], sysfs: Sysfs, leaving: Collection[str] = ()) -> tuple[str, ...]:
     """Return the names of the maps that queue I/O, and have no disk left or are `leaving` the allowlist."""
@@ -32,10 +30,12 @@ def among(maps: Iterable[Map], sysfs: Sysfs, leaving: Collection[str] = ()) -> t
     return tuple(sorted(names))
 
 
-async def why_wait(multipathd: Multipathd, sysfs: Sysfs) -> str | None:
-    """Return why multipathd must not reconfigure now. None if it can, or has failed and needs its previous files."""
+async def why_wait(multipathd: Multipathd, sysfs: Sysfs, *, is_rollback: bool = False) -> str | None:
+    """Return why multipathd must not reconfigure now, None if it can. A hung one needs its rollback."""
     try:
-        maps = await multipathd.maps(deadline_seconds=_SECONDS)
-    except (NotRunning, CannotTell):
+        maps = await multipathd.maps()
+    except NotRunning:
         return None
+    except CannotTell as error:
+        return None if is_rollback else f"cannot check whether a map queues I/O: {error}"
     return map_changes.why_wait(await asyncio.to_thread(among, maps, sysfs))
