@@ -47,6 +47,12 @@ def test_it_ends_with_the_next_doctor_or_with_the_copy():
     assert shown(after(LastScan(None), CLONED, unasked(SOUND))) == []
 
 
+def test_it_stays_if_udev_never_knew_the_original():
+    asked, later = ({WWID: "", OTHER: "uuid-1"}, {OTHER: "uuid-1"})
+    steps = replace(CLONED, physical_volumes=asked), unasked(replace(CLONED, physical_volumes=later))
+    assert shown(after(LastScan(None), *steps)) == [("duplicate-pv", NOW)]
+
+
 def test_a_physical_volume_that_no_doctor_has_read_is_unexamined():
     for steps in ([unasked(SOUND)], [SOUND, unasked(CLONED)]):
         result = after(LastScan(None), *steps)

@@ -129,7 +129,7 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     `dead-disks`: the NVMe disks that the kernel removed below a volume or a mount.
     `boot`: what decides about the next boot, null if that was not read. `failover`: the faults that wait for one.
     `lvm-skipped`: LVM is installed, but did not run because nobody asked for it. `physical-volumes`: by WWID, the
-    UUID of LVM's physical volume on a LUN, empty if only its use is known.
+    UUID of LVM's physical volume on a LUN, empty if udev does not know it.
     """
 
     node: str

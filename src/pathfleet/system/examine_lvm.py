@@ -42,7 +42,7 @@ def physical_volumes(facts: NodeFacts, sysfs: Sysfs, udev: Sysfs) -> dict[str, s
     """Return by WWID the UUID of the physical volume on each LUN, without opening a device.
 
     `udev` has udev's records. They lack a volume that another node has created since, so an active logical volume
-    and LVM's view count too. The first gives no UUID.
+    and LVM's view count too. These give no UUID, so that one is only there if udev can tell when it goes.
     """
     bare = [disk for disk in facts.disks or () if not disk.map]
     how_often = Counter(disk.wwid for disk in bare)
@@ -54,10 +54,9 @@ def physical_volumes(facts: NodeFacts, sysfs: Sysfs, udev: Sysfs) -> dict[str, s
     for name, wwid in luns.items():
         record = (udev.content(f"b{sysfs.text(f'block/{name}/dev')}") or b"").decode(errors="replace")
         probed = _UUID.search(record) if "E:ID_FS_TYPE=LVM2_member\n" in record else None
-        uuid = probed[1] if probed else scanned.get(name)
         holders = (sysfs.map_uuid(holder) or "" for holder in sysfs.names(f"block/{name}/holders") or ())
-        if wwid and (uuid or any(holder.startswith("LVM-") for holder in holders)):
-            found[wwid] = uuid or found.get(wwid, "")
+        if wwid and (probed or scanned.get(name) or any(holder.startswith("LVM-") for holder in holders)):
+            found[wwid] = probed[1] if probed else found.get(wwid, "")
     return found
 
 

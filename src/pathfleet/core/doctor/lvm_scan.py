@@ -44,7 +44,8 @@ def scan_of(facts: NodeFacts, found: Examination) -> Scan:
 def with_scan(facts: NodeFacts, scan: Scan) -> NodeFacts:
     """Complete facts that lack LVM's view. A physical volume that is newer than the scan is unexamined."""
     known = scan.physical_volumes
-    new = {wwid for wwid, uuid in facts.physical_volumes.items() if wwid not in known or uuid not in ("", known[wwid])}
+    replaced = (wwid for wwid, uuid in facts.physical_volumes.items() if uuid and known.get(wwid) not in ("", uuid))
+    new = {*replaced, *(facts.physical_volumes.keys() - known.keys())}
     gaps = [Unexamined("LVM", _UNREAD, facts.node, counts=False)] if new and facts.lvm_skipped else []
     facts = replace(facts, physical_volumes=known | facts.physical_volumes, unexamined=(*facts.unexamined, *gaps))
     if facts.boot is None or (image := facts.boot.initramfs) is None:
@@ -58,7 +59,10 @@ def standing(scan: Scan, facts: NodeFacts, cluster: Examined) -> tuple[LocalMatc
     if facts.disks is None or facts.maps is None:
         return scan.matches
     luns = {*(disk.wwid for disk in facts.disks), *(map_.wwid for map_ in facts.maps)}
-    copies_are_gone = bool(scan.twice) and scan.twice.isdisjoint(_twice(facts))
+    # udev can show the end only of the copies that it has known
+    known = {scan.physical_volumes.get(wwid) for wwid in scan.twice}
+    knew_all = len(known) >= sum(match.code == "duplicate-pv" for match in scan.matches)
+    copies_are_gone = knew_all and scan.twice.isdisjoint(_twice(facts))
 
     def has_ended(match: LocalMatch) -> bool:
         if match.kind == "storage":
@@ -72,6 +76,7 @@ def standing(scan: Scan, facts: NodeFacts, cluster: Examined) -> tuple[LocalMatc
 
 def _twice(facts: NodeFacts) -> frozenset[str]:
     """Return the LUNs that share their physical volume with another LUN, or have it on several disks without a map."""
-    luns = Counter(filter(None, facts.physical_volumes.values()))
+    probed = {wwid: uuid for wwid, uuid in facts.physical_volumes.items() if uuid}
+    luns = Counter(probed.values())
     bare = Counter(disk.wwid for disk in facts.disks or () if not disk.map)
-    return frozenset(wwid for wwid, uuid in facts.physical_volumes.items() if luns[uuid] > 1 or bare[wwid] > 1)
+    return frozenset(wwid for wwid, uuid in probed.items() if luns[uuid] > 1 or bare[wwid] > 1)
