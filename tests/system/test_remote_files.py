@@ -1,5 +1,6 @@
 import pytest
 
+from pathfleet.system import boot_files
 from pathfleet.system.remote_files import RemoteFiles
 
 MOUNTS = """\
@@ -28,3 +29,11 @@ def test_files_on_luns_and_servers_are_remote(tmp_path, path, is_remote):
     for name, target in {"db": "/u01/app", "up": "../u01", "loop": "loop"}.items():
         (tmp_path / "opt" / name).symlink_to(target)
     assert RemoteFiles(tmp_path).has(path) is is_remote
+
+
+def test_the_files_of_a_boot_include_no_script_on_a_lun(tmp_path):
+    for name in ("etc/systemd/system/x", "etc/crontab", "u01/job", "proc/cmdline", "proc/1/mountinfo"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(MOUNTS + "7 1 0:5 / /proc rw - proc proc rw\n")
+    (tmp_path / "etc/rc.local").symlink_to("../u01/job")
+    assert {*boot_files.read(tmp_path).texts} == {"/etc/crontab", "/proc/cmdline"}

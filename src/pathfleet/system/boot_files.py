@@ -108,6 +108,8 @@ class _Host:
     def add(self, path: str, part: str | None = None, depth: int = 1) -> None:
         """Read a file, or the files of a directory. If that fails, its part is unread."""
         try:
+            if part is None and self._remote.has(path):  # a script; the parts are the system's own files
+                return
             if not Path(self._root + path).is_dir():
                 self.texts[path.encode(errors="replace").decode()] = self._text(path)
             elif depth:
@@ -162,7 +164,7 @@ class _Host:
             if (name in wanted or name in units.JUDGED) and self._is_mask(path):
                 states[name] = "masked"
             elif name in wanted and path.startswith(_LOCAL_UNITS) and name not in units.JUDGED:
-                self._add_script(path)
+                self.add(path, depth=0)
                 for script in _RUNS.findall(self.texts.get(path, "")):
                     self._add_script(script)
         if off := {name for name in units.JUDGED if states.get(name) == "disabled"}:

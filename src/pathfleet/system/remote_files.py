@@ -42,7 +42,7 @@ class RemoteFiles:
 
     def _is_remote(self, mount: MountEntry) -> bool:
         system = self._mounts.get("/", mount)
-        if mount.place in ("/", "/usr", "/etc") or mount.source in ("tmpfs", system.source):
+        if mount.place in ("/", "/usr", "/etc", "/var", "/proc") or mount.source in ("tmpfs", system.source):
             return False
         if not mount.number.startswith("0:"):
             return self._is_on_lun(f"dev/block/{mount.number}")
