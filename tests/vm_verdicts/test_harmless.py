@@ -11,7 +11,7 @@ import pytest
 from tests.patience import block_until
 from tests.vm.guest import harm as guest
 from tests.vm.guest import target
-from tests.vm.installation import GUEST_HOME
+from tests.vm.installation import GUEST_HOME, HOME
 from tests.vm.reading import configured
 from tests.vm_verdicts.node import LUNS, SECONDS, A, B
 
@@ -72,7 +72,7 @@ def restore(node):
     reconnect(node)
     node.run(f"san alua 1 {A} optimized; san alua 1 {B} non-optimized")
     # the kernel sends nothing to an unavailable path, so it does not learn that this has ended
-    node.run("for disk in $(grep -l unavail /sys/block/*/device/access_state); do echo 1 > ${disk%/*}/rescan; done")
+    node.run("for disk in $(grep -L active /sys/block/sd*/device/access_state); do echo 1 > ${disk%/*}/rescan; done")
     node.run(f"san restore {SECONDS}; udevadm settle")
 
 
@@ -138,16 +138,18 @@ def test_a_pending_unit_attention_survives(node):
 
 
 def test_a_lun_that_fails_around_an_examination_holds_no_process(node):
-    seconds, chance, found = harm(node, "examination"), random.Random(46), {}
+    (seconds, _), chance, found = harm(node, "examination"), random.Random(46), {}
     queueing(node)
     for turn in range(MOMENTS):
-        faults = ("unmap", "cut", "unmap cut")[turn % 3]
-        moment = round(-chance.random() if turn % 4 == 0 else chance.random() * seconds, 3)
-        assert "queue_if_no_path" in node.run(f"san healthy {SECONDS}; udevadm settle; dmsetup table {LUN}")
-        took = harm(node, "examination", faults, moment)
-        found[faults, moment] = harm_to_the_map(node)
-        print(f"{faults} at {moment} s of {took:.2f} s: {found[faults, moment] or 'no harm'}")
-        reconnect(node)
+        faults, share, in_time = ("unmap", "cut", "unmap cut")[turn % 3], chance.random(), False
+        while not in_time:
+            moment = round(-share if turn % 4 == 0 else share * seconds, 3)
+            assert "queue_if_no_path" in node.run(f"san healthy {SECONDS}; udevadm settle; dmsetup table {LUN}")
+            _, in_time = harm(node, "examination", faults, moment)
+            found[faults, moment] = harm_to_the_map(node)
+            print(f"{faults} at {moment} s{'' if in_time else ', too late'}: {found[faults, moment] or 'no harm'}")
+            seconds = seconds if in_time else 0.8 * moment
+            reconnect(node)
     assert {case: wrong for case, wrong in found.items() if wrong} == {}
 
 
@@ -174,6 +176,15 @@ def test_asked_looks_do_not_open_a_map_that_would_queue(node, fault):
     said(node, f"storage grow {LUNS[0]} --dry-run")
     assert harm_to_the_map(node) == []
     assert f"LVM would hang because {LUN} has no" in doctor
+
+
+def test_standby_paths_are_ready_only_if_the_host_may_activate_them(node):
+    code = "from pathfleet.system.lun import Lun; import sys; print(Lun().completes_io(sys.argv[1]))"
+    ask = f"PYTHONPATH={HOME} python3 -c '{code}' {node.device(1, B)}"
+    access = f"{target.BACKSTORES}/lun1/alua/portal{B}/alua_access_type"
+    node.run(f"san alua 1 {B} standby")
+    explicit, implicit = (node.run(f"echo {kind} > {access}; {ask}") for kind in (3, 1))
+    assert (explicit, implicit) == ("True", "False")
 
 
 def test_the_doctor_takes_no_lock_of_lvmlockd(node):

@@ -28,6 +28,7 @@ from pathfleet.system.program import Runner
 from pathfleet.system.queueing import may_queue
 from pathfleet.system.stack import host_mounts, mounts_below
 from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.waiting import deadline
 
 SYSFS = Path("/sys")
 #: Longer files are no multipath configuration.
@@ -37,6 +38,7 @@ _FILES_LIMIT = 100
 _SETTLE_SECONDS = 1.0
 #: The deadline for all replies of multipathd together.
 _ASK_SECONDS = 6.0
+_READY_SECONDS = 5.0
 #: The maximum duration of an examination.
 LIMIT_SECONDS: Final = 20.0
 #: Below /etc. A directory stands for the files in it that only root can see.
@@ -208,7 +210,8 @@ async def _why_a_map_may_queue(facts: NodeFacts, completes_io: Callable[[str], b
     silent = {disk.device for disk in facts.disks or () if not disk.answered}
     paths = {map_.wwid: sorted(map_.slaves, key=silent.__contains__) for map_ in facts.maps or ()}
     try:
-        queueing = await may_queue(paths, completes_io)
+        async with deadline(_READY_SECONDS, CannotTell("LVM would hang because paths do not respond")):
+            queueing = await may_queue(paths, completes_io)
     except CannotTell as error:
         return str(error)
     return f"LVM would hang because {', '.join(queueing[:3])} has no path that is ready" if queueing else None

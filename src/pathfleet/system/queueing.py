@@ -6,32 +6,37 @@ later. That is why only work that someone has asked for opens a map at all.
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from threading import Event
+from functools import partial
 from typing import Final
 
 from pathfleet.errors import CannotTell
 from pathfleet.system.waiting import waited
 
-_SECONDS: Final = 4.0
-_SECONDS_PER_MAP: Final = 0.002
+_SECONDS: Final = 3.0
+#: The maps that are asked in parallel. A silent path keeps its thread, so the search ends after as many of those.
+_AT_ONCE: Final = 8
 
 
-async def may_queue(paths: Mapping[str, Sequence[str]], completes_io: Callable[[str], bool]) -> list[str]:
-    """Return the WWIDs of the maps with none of these `paths` ready. Raises CannotTell if a path does not reply."""
-    is_over, waits_for = Event(), "a path"
+async def may_queue(
+    paths: Mapping[str, Sequence[str]], completes_io: Callable[[str], bool], seconds: float = _SECONDS
+) -> list[str]:
+    """Return the WWIDs of the maps with none of these `paths` ready. Raises CannotTell if many do not reply."""
+    ahead, ready, silent = iter(paths.items()), set[str](), list[str]()
 
-    def is_ready(wwid: str, device: str) -> bool:
-        nonlocal waits_for
-        waits_for = f"path {device} of LUN {wwid}"
-        return is_over.is_set() or completes_io(device)
+    async def ask_next() -> None:
+        for wwid, devices in ahead:
+            for device in devices:
+                if wwid in ready or len(silent) >= _AT_ONCE:
+                    break
+                try:
+                    if await waited(f"LUN {wwid}", partial(completes_io, device), seconds=seconds):
+                        ready.add(wwid)
+                except CannotTell:
+                    silent.append(device)
 
-    def ask() -> list[str]:
-        return [wwid for wwid, devices in paths.items() if not any(is_ready(wwid, device) for device in devices)]
-
-    try:
-        return await waited("the paths of maps", ask, seconds=_SECONDS + _SECONDS_PER_MAP * len(paths))
-    except CannotTell:
-        raise CannotTell(f"I/O would hang because {waits_for} does not respond; see `pathfleet maps`") from None
-    finally:
-        is_over.set()
+    await asyncio.gather(*(ask_next() for _ in range(_AT_ONCE)))
+    if len(silent) >= _AT_ONCE:
+        raise CannotTell(f"I/O would hang because {silent[0]} and other paths do not respond; see `pathfleet maps`")
+    return [wwid for wwid in paths if wwid not in ready]

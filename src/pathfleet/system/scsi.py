@@ -38,26 +38,33 @@ _RESERVATION_CONFLICT: Final = 0x18
 _UNIT_ATTENTION: Final = 6
 _TRIES: Final = 8
 #: The sense key ILLEGAL REQUEST, and the code LOGICAL UNIT NOT SUPPORTED.
-_NOT_SUPPORTED: Final = (5, 0x25)
+_NOT_SUPPORTED: Final = (5, 0x25, 0)
 #: The first byte of INQUIRY's reply without a LUN: qualifier 3, or qualifier 1 with no type, as in the kernel's scan.
-#: Qualifier 1 with the type of a disk is a LUN in the ALUA state `unavailable`.
+#: Qualifier 1 with the type of a disk is a LUN in the ALUA state `unavailable`, except with RDAC.
 _NO_LUN: Final = frozenset((0x3F, *range(0x60, 0x80)))
+_NOT_CONNECTED: Final = 0x20
+#: NOT READY, TARGET PORT IN STANDBY STATE, and the bit in byte 5 of INQUIRY's reply that lets the host end it.
+_STANDBY: Final = (2, 4, 0x0B)
+_EXPLICIT_ALUA: Final = 0x20
+#: The kernel's handlers for older arrays. Each activates a passive path at the first I/O.
+_SWITCHING: Final = ("emc", "hp_sw", "rdac")
 _LEAST_SECONDS: Final = 30
 
 
 class _Reply(Struct, frozen=True):
-    """`data` is None if the command failed. `sense` has the sense key and its additional code."""
+    """`data` is None if the command failed. `sense` has the sense key, its additional code and the qualifier."""
 
     data: bytes | None
     status: int
-    sense: tuple[int, int]
+    sense: tuple[int, int, int]
 
 
 class _Disk(Struct, frozen=True):
-    """An open disk, and the time after which the kernel aborts a command."""
+    """An open disk, the time after which the kernel aborts a command, and its hardware handler."""
 
     descriptor: int
     seconds: int
+    handler: str | None
 
     def send(self, text: bytes, length: int) -> _Reply:
         for _ in range(_TRIES):
@@ -76,12 +83,19 @@ class _Disk(Struct, frozen=True):
         data = None if status or host_status or driver_status else page.raw[: length - max(missing, 0)]
         sense = buffer.raw
         # SPC: the formats 0x72 and 0x73 have the key and the code at other places
-        key, code = (sense[1], sense[2]) if sense[0] & 0x7E == _DESCRIPTOR_FORMAT else (sense[2], sense[12])
-        return _Reply(data, status, (key & 0x0F, code))
+        key, code, qualifier = sense[1:4] if sense[0] & 0x7E == _DESCRIPTOR_FORMAT else (sense[2], *sense[12:14])
+        return _Reply(data, status, (key & 0x0F, code, qualifier))
 
     def is_denied(self) -> bool:
         reply = self.send(*_INQUIRY)
-        return reply.data[0] in _NO_LUN if reply.data else reply.sense == _NOT_SUPPORTED
+        if not reply.data:
+            return reply.sense == _NOT_SUPPORTED
+        return reply.data[0] in _NO_LUN or (self.handler, reply.data[0]) == ("rdac", _NOT_CONNECTED)
+
+    def can_be_activated(self, refusal: _Reply) -> bool:
+        if self.handler == "alua" and refusal.sense == _STANDBY:
+            return any(byte & _EXPLICIT_ALUA for byte in (self.send(*_INQUIRY).data or b"")[5:6])
+        return self.handler in _SWITCHING and any(refusal.sense) and refusal.sense != _NOT_SUPPORTED
 
     def page(self, length: int) -> bytes:
         return self.send(b"\x12\x01\x83" + length.to_bytes(2, "big") + b"\0", length).data or b""
@@ -97,7 +111,8 @@ def _opened(node: Path) -> Iterator[_Disk]:
     try:
         # If an abort fails, the kernel resets the LUN. Vendors raise these timeouts to prevent that.
         timeouts = map(sysfs.text, (f"block/{node.name}/device/timeout", "module/scsi_mod/parameters/inq_timeout"))
-        yield _Disk(descriptor, max([_LEAST_SECONDS, *(int(text) for text in timeouts if text and text.isdecimal())]))
+        seconds = max([_LEAST_SECONDS, *(int(text) for text in timeouts if text and text.isdecimal())])
+        yield _Disk(descriptor, seconds, sysfs.text(f"block/{node.name}/device/dh_state"))
     finally:
         os.close(descriptor)
 
@@ -129,7 +144,8 @@ def completes_io(node: Path) -> bool:
     """Return whether I/O on a path ends now. A map does not queue I/O that a reservation rejects. Raises OSError."""
     with _opened(node) as disk:
         reply = disk.send(*_TEST_UNIT_READY)
-        return (reply.data is not None or reply.status == _RESERVATION_CONFLICT) and not disk.is_denied()
+        is_ready = reply.data is not None or reply.status == _RESERVATION_CONFLICT
+        return (is_ready or disk.can_be_activated(reply)) and not disk.is_denied()
 
 
 def tells_size(node: Path) -> bool:

@@ -79,7 +79,7 @@ def _is_connected():
 
 
 def examination(*faults_and_moment):
-    """Have the agent start an examination, and return how many seconds it took.
+    """Have the agent start an examination, and return its seconds and whether the faults came before its end.
 
     The faults `unmap` and `cut` happen so many seconds after its start. With a negative moment, it starts later.
     """
@@ -96,13 +96,14 @@ def examination(*faults_and_moment):
             time.sleep(-float(moment))
     finally:
         os.kill(executor, signal.SIGCONT)
-    began = time.monotonic()
+    began, in_time = time.monotonic(), True
     if float(moment) >= 0:
         time.sleep(float(moment))
+        in_time = _is_connected()
         _cause(faults)
     while _is_connected() and time.monotonic() < began + STEP_SECONDS:
         time.sleep(0.02)
-    return time.monotonic() - began
+    return time.monotonic() - began, in_time
 
 
 def _cause(faults):
