@@ -224,6 +224,15 @@ def test_the_preview_names_the_maps_that_multipathd_hides(
     assert hidden["maps"].keys() == {lun(0), lun(1)} - cluster.maps().keys() == {*map(lun, luns)}
 
 
+def test_a_blacklist_rolls_out_after_the_step_that_its_warning_names(machine, cluster):
+    machine.put(f"blacklist {{\n\twwid {lun(1)}\n}}\n".encode(), "/root/hiding.conf")
+    assert b"first run `multipath -f MAP`" in cluster.tries("overrides set /root/hiding.conf --dry-run").stderr
+    machine.run(f"udevadm settle; multipath -f {lun(1)}")
+    cluster.config("overrides set /root/hiding.conf")
+    cluster.wait_applied()
+    assert lun(1) not in cluster.maps()
+
+
 def test_a_change_waits_while_a_map_queues_without_disks(machine: Machine, cluster: Cluster) -> None:
     cluster.write(OVERRIDES, "overrides {\n\tno_path_retry 600\n}\n")
     cluster.wait_applied()

@@ -305,7 +305,8 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     elif wwid not in (await config.read(store)).configuration.wwids:
         hint = await luns.hint(store, wwid)
         raise Refused(
-            f"LUN {wwid} is not on the allowlist{hint}; add it with `pathfleet config lun add {quote(wwid)}`"
+            f"LUN {wwid} is not on the allowlist{hint}; if that is its WWID, add it with `pathfleet config lun add"
+            f" {quote(wwid)}`"
         )
     return wwid
 

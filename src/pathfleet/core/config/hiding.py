@@ -55,7 +55,9 @@ class Hiding(Struct, frozen=True, rename="kebab"):
         if not self.is_whole:
             maps, harm = f"some paths of {maps}", "multipathd stops using them"
         remedy = "; remove the line, or if you want this, first run `multipathd reconfigure` there"
-        return f"{self.entry} hides {maps}: {harm}, and that can stop the rollout{remedy if self.is_local else ''}"
+        if not self.is_local:
+            remedy = "; if you want this, first run `multipath -f MAP` there" if self.is_whole else ""
+        return f"{self.entry} hides {maps}: {harm}, and that can stop the rollout{remedy}"
 
 
 class _Entry(Struct, frozen=True):

@@ -64,7 +64,9 @@ def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, r
     obstacle = None
     if until is None and problem.code == work_unfinished.code:
         return Plan(
-            problem, "dropped", ("Stop reporting this work. Its completed steps stay, and no other one runs.",)
+            problem,
+            "dropped",
+            ("Stop reporting this work, without an undo. Its completed steps stay, and no other one runs.",),
         )
     if until is None and cause and _ends_if_replaced(cause, san, examined.now):
         step = f"Mark the part as replaced, so that its {len(cause.losses)} past losses no longer count."
