@@ -7,7 +7,7 @@ import pytest
 from pathfleet.cluster import forgotten, locks, lun_preview, storage
 from pathfleet.cluster.guard import who_may_use
 from pathfleet.cluster.nodes import InUse
-from pathfleet.cluster.retire import retire, warnings_of
+from pathfleet.cluster.retire import retire, scope_of, warnings_of
 from pathfleet.cluster.volumes import Volumes
 from pathfleet.core.guests import last_known
 from pathfleet.core.guests.usage import Target
@@ -74,7 +74,7 @@ async def falls_silent(store, kind, name, lun=WWID):
         (("guest", "VM web"), "vm-100-disk-0", True),
         (("guest", "VM web", "3600b"), "data", False),
         (("mount", "/srv"), "data", True),
-        (("volume-group", "vms"), "data", False),
+        (("volume-group", "vms"), "data", True),
     ],
 )
 async def test_a_last_known_user_keeps_the_volumes_that_it_may_have(user, volume, needs_force, without):
@@ -98,8 +98,7 @@ async def test_a_last_known_user_keeps_its_lun(without):
         await falls_silent(store, "guest", "VM web")
         if not without:
             await forgotten.remove(store, "b", 1)
-            with pytest.raises(InUse, match="VM web"):
-                await retire(store, san, WWID, Told(), only=["a"])
+            assert (await scope_of(store, WWID, without=(), only=["a"])).keeping == ("b",)
         with pytest.raises(InUse, match="VM web"):
             await retire(store, san, WWID, Told(), without=without)
         with pytest.raises(InUse, match="VM web"):

@@ -39,6 +39,8 @@ def test_the_guests_of_a_forgotten_node_keep_their_disks():
         assert "VM 102" in refused
         assert "`pathfleet store forget pve2 --force`" in refused
         assert "VM 102" in (await admin.types(f"{FREE} --force --dry-run")).out
+        for command in ("impact fabric:B", "maintenance start fabric:B --for 1h --reason x --dry-run"):
+            assert "leaves out VM 102" in (await admin.types(command, code=None)).out
         await admin.types("store forget pve2 --force")
         await admin.types(FREE)
 

@@ -52,8 +52,10 @@ async def last_users(store: Store, name: str) -> LastKnown:
     """Return the guests, mounts and pools that may still use LUNs on a node. Raises StoreError, Malformed."""
     columns = dict((await look(store)).columns)
     last = last_known.of_node(columns.pop(name, None), (await kept_users(store)).get(name))
-    last = last_known.remaining({name: last}, columns.values(), await guests.configured(store))[name]
-    return LastKnown(last.time, tuple(user for user in last.users if user.kind != GROUP))
+    configured = await guests.configured(store)
+    groups = last_known.unexplained_groups(last, configured)
+    last = last_known.remaining({name: last}, columns.values(), configured)[name]
+    return LastKnown(last.time, tuple(user for user in last.users if user.kind != GROUP or user in groups))
 
 
 async def keep_users(store: Store, name: str, last: LastKnown) -> None:

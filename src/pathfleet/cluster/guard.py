@@ -146,7 +146,8 @@ class _Records(Struct, frozen=True, dict=True):
             if users := tuple(user for user in last.users if user.kind != GROUP and self._may_use(user, target)):
                 last_seen.append(LastSeen(node, users, age, is_forgotten))
             elif users := tuple(user for user in last.users if not user.luns.isdisjoint(target.luns)):
-                nearby.append(LastSeen(node, users, age, is_forgotten))
+                is_unexplained = not last_known.unexplained_groups(known[node], self.configured).isdisjoint(users)
+                (last_seen if is_unexplained else nearby).append(LastSeen(node, users, age, is_forgotten))
         return replace(usage, last_seen=tuple(last_seen), nearby=tuple(nearby))
 
     def _with_configured(self, usage: Usage, everyone: Guests) -> Usage:

@@ -11,6 +11,7 @@ from pathfleet.core import forgotten, unfinished
 from pathfleet.core.config import configuration
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes, windows
+from pathfleet.core.guests import last_known
 from pathfleet.core.matrix.column import Column, reported_luns
 from pathfleet.core.matrix.expectation import Expectations, expectations
 from pathfleet.core.report import proxmox
@@ -26,6 +27,7 @@ FILES: Final = (
     windows.FILE,
     forgotten.FILE,
     unfinished.FILE,
+    last_known.FILE,
 )
 _PROBLEMS_SHOWN = 10
 
@@ -47,12 +49,14 @@ class ClusterFiles:
         self.defect: str | None = None
         self.forgotten: forgotten.Forgotten = {}
         self.runs: tuple[unfinished.Run, ...] = ()
+        self.last_users: Mapping[str, last_known.LastKnown] = {}
         self._by_proxmox = False
         self._reported: tuple[tuple[proxmox.Lun, ...], ...] = ()
 
     def take(self, files: Mapping[str, bytes]) -> Expectations:
         """Take all of FILES that exist. Return where LUNs are expected."""
         self.forgotten = forgotten.salvage(files.get(forgotten.FILE))
+        self.last_users = last_known.salvage(files.get(last_known.FILE))
         self.runs = unfinished.salvage(files.get(unfinished.FILE))
         try:
             self.mutes, self.mutes_trouble = mutes.decode(files.get(mutes.FILE)), None

@@ -157,6 +157,7 @@ class View:
         self._changes += self.matrix.name(self.fabric.stored_notes.lun_names)
         self.fabric.plan(files.get(windows.FILE))
         self._changes += self.matrix.expect(self.files.take(files))
+        self.fabric.last_users = self.files.last_users
         if digest not in ("", self.files.digest):
             self._rolls_until = now + ROLLOUT_SECONDS
 

@@ -35,7 +35,9 @@ from pathfleet.core.fabric.untried import with_luns
 from pathfleet.core.fabric.users import Blocking
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.guests import last_known
 from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.pasting import argument
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import users
 from pathfleet.core.report.examination import mark, split
@@ -74,6 +76,8 @@ class Fabric:
         self.windows_trouble: str | None = None
         #: Members without a column because their agent was removed, each with whether it is online.
         self.forgotten: Mapping[str, bool | None] = {}
+        #: What forgotten nodes reported last.
+        self.last_users: Mapping[str, last_known.LastKnown] = {}
         #: The guests of Proxmox VE by their configurations, None unless these were read.
         self.stopped: Stopped | None = None
         self._placed: tuple[Window, ...] = ()
@@ -204,6 +208,14 @@ class Fabric:
     def _unseen(self) -> tuple[str, ...]:
         """What each answer leaves out, in words."""
         return tuple(f"{node} is forgotten, so its paths and guests are not seen" for node in in_order(self.forgotten))
+
+    def _left_behind(self) -> Iterator[str]:
+        """Yield in words what may still need a part on the nodes that were removed."""
+        for node in in_order(self.last_users.keys() - self._columns.keys()):
+            yield (
+                f"This leaves out {listed(map(last_known.title, self.last_users[node].users))} on the forgotten node"
+                f" {node}. If that is off for good, run `pathfleet store forget {argument(node, 'NODE')} --force`"
+            )
 
     @property
     def _in_doubt(self) -> tuple[str, ...]:
@@ -362,7 +374,8 @@ class Fabric:
             found, (_rebooting(self._columns[node], self._graph) for node in nodes if node in self._columns), names
         )
         unheard = self.guests(part.id for part in parts if part.kind == "node" and part.name in self.unknown)
-        found = replace(found, limits=(*(f"{text}." for text in (*unheard, *self._unseen)), *found.limits))
+        unseen = *unheard, *self._unseen, *self._left_behind()
+        found = replace(found, limits=(*(f"{text}." for text in unseen), *found.limits))
         if self._distrust and (found.is_safe or (self.is_store_lost and found.answer == "cannot-tell")):
             found = replace(found, answer="cannot-tell", reason=self._distrust)
         if self.trouble and found.is_safe and not all(part.node for part in parts):  # ids may mean other parts

@@ -56,6 +56,13 @@ def decode(content: bytes | None) -> dict[str, LastKnown]:
     return found.nodes if found else {}
 
 
+def salvage(content: bytes | None) -> dict[str, LastKnown]:
+    """Return the users of forgotten nodes. A file that cannot be read has none; a rule reports it."""
+    with suppress(Malformed):
+        return decode(content)
+    return {}
+
+
 def encode(nodes: Mapping[str, LastKnown]) -> bytes | None:
     """Return the file, None if no node has users."""
     used = {node: last for node, last in nodes.items() if last.users}
@@ -137,6 +144,15 @@ def remaining(
         return user.kind != UNNAMED or existing is None
 
     return {node: replace(last, users=tuple(filter(stays, last.users))) for node, last in nodes.items()}
+
+
+def unexplained_groups(last: LastKnown, configured: Guests | None) -> set[User]:
+    """Return the groups with active volumes but no guest or mount. A program such as a database may have them open.
+
+    On Proxmox VE, volumes belong to guests, whose configurations are known.
+    """
+    explained = {wwid for user in last.users if user.kind != GROUP for wwid in user.luns}
+    return {user for user in last.users if user.kind == GROUP and configured is None and not user.luns & explained}
 
 
 def may_have_volume(user: User, owner: int | None, *, has_configurations: bool) -> bool:
