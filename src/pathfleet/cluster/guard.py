@@ -138,7 +138,7 @@ class _Records(Struct, frozen=True, dict=True):
         if not known:
             return usage
         others = (column for node, column in columns.items() if node not in known)
-        last_seen, nearby = [], []
+        last_seen, nearby = list[LastSeen](), list[LastSeen]()
         for node, last in last_known.remaining(known, others, self.configured).items():
             age = None if last.time is None else max(0, int(time.time()) - last.time)
             is_forgotten = node not in columns or node in self.view.view.forgotten
