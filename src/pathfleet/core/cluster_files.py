@@ -49,14 +49,15 @@ class ClusterFiles:
         self.defect: str | None = None
         self.forgotten: forgotten.Forgotten = {}
         self.runs: tuple[unfinished.Run, ...] = ()
-        self.last_users: Mapping[str, last_known.LastKnown] = {}
+        self.last_users: Mapping[str, tuple[str, ...]] = {}
         self._by_proxmox = False
         self._reported: tuple[tuple[proxmox.Lun, ...], ...] = ()
 
     def take(self, files: Mapping[str, bytes]) -> Expectations:
         """Take all of FILES that exist. Return where LUNs are expected."""
         self.forgotten = forgotten.salvage(files.get(forgotten.FILE))
-        self.last_users = last_known.salvage(files.get(last_known.FILE))
+        kept = last_known.salvage(files.get(last_known.FILE))
+        self.last_users = {node: tuple(map(last_known.title, last.users)) for node, last in kept.items()}
         self.runs = unfinished.salvage(files.get(unfinished.FILE))
         try:
             self.mutes, self.mutes_trouble = mutes.decode(files.get(mutes.FILE)), None

@@ -35,7 +35,6 @@ from pathfleet.core.fabric.untried import with_luns
 from pathfleet.core.fabric.users import Blocking
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
-from pathfleet.core.guests import last_known
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths.maps import Daemon
@@ -76,8 +75,8 @@ class Fabric:
         self.windows_trouble: str | None = None
         #: Members without a column because their agent was removed, each with whether it is online.
         self.forgotten: Mapping[str, bool | None] = {}
-        #: What forgotten nodes reported last.
-        self.last_users: Mapping[str, last_known.LastKnown] = {}
+        #: The names of the users that forgotten nodes reported last.
+        self.last_users: Mapping[str, tuple[str, ...]] = {}
         #: The guests of Proxmox VE by their configurations, None unless these were read.
         self.stopped: Stopped | None = None
         self._placed: tuple[Window, ...] = ()
@@ -213,7 +212,7 @@ class Fabric:
         """Yield in words what may still need a part on the nodes that were removed."""
         for node in in_order(self.last_users.keys() - self._columns.keys()):
             yield (
-                f"This leaves out {listed(map(last_known.title, self.last_users[node].users))} on the forgotten node"
+                f"This leaves out {listed(self.last_users[node])} on the forgotten node"
                 f" {node}. If that is off for good, run `pathfleet store forget {argument(node, 'NODE')} --force`"
             )
 
