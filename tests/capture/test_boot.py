@@ -220,10 +220,12 @@ def test_the_initramfs_of_a_host_with_fibre_channel_is_not_examined(tmp_path):
     found = Audited([capture]).document()
     assert found.result == "healthy"
     assert "whether the initramfs has all WWIDs" in [each.what for each in found.not_examined]
-    image = Initramfs("/boot/initrd.img-db1", True, {capture.maps[0].uuid: "payroll"})
+    image = Initramfs("/boot/initrd.img-db1", True, exposed=(capture.maps[0].uuid,))
+    image = image.activating({capture.maps[0].uuid: "payroll"})
     told = replace(capture, facts=replace(capture.facts, boot=replace(capture.facts.boot, initramfs=image)))
     hidden = Anonymizer().capture(told)
-    assert hidden.facts.boot.initramfs == Initramfs("file1", True, {hidden.maps[0].uuid: "group1"})
+    groups = {hidden.maps[0].uuid: "group1"}
+    assert hidden.facts.boot.initramfs == Initramfs("file1", True, groups, exposed=(*groups,), activated=groups)
 
 
 def test_without_root_the_script_says_what_it_cannot_read():
@@ -291,6 +293,14 @@ def test_what_another_unit_may_start_is_no_fault(source, fault, unit, tmp_path):
     host.enable(*unit)
     assert advice(getattr(host, source)()) == []
     assert SECRET not in host.printed()
+
+
+@pytest.mark.parametrize(("below", "is_read"), [("mpath-3600", False), ("CRYPT-local", True)])
+def test_the_script_reads_no_script_on_a_lun(below, is_read, tmp_path):
+    files = {"opt/iscsi.sh": "#!/bin/sh\niscsiadm -m node --login\n", "sys/dev/block/9:9/slaves/a/dm/uuid": below}
+    host = Host(tmp_path, MANUAL, files | {"proc/self/mountinfo": "5 1 9:9 / /opt rw - xfs /dev/md9 rw\n"})
+    host.enable("san.service", "ExecStart=/opt/iscsi.sh\n", "etc")
+    assert ("iscsiadm --login" in host.printed()) is is_read
 
 
 def test_the_script_tells_a_masked_unit(tmp_path):

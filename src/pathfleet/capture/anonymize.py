@@ -46,7 +46,7 @@ _ROWS: Final[Mapping[_Rule, str]] = {
     "pv": "pv",
     "serial": "serial",
     "slot": "slot",  # a location code has the serial number of the machine
-    "_wwid": "wwid wwids uuid map answered non_optimized namespaces written unusable stranded luns",
+    "_wwid": "wwid wwids uuid map answered non_optimized namespaces written unusable stranded luns exposed",
     "_alias": "Map.name Namespace.name MapFacts.name Doubt.name",
     "_end": "host_wwpn target_wwpn host_adapter initiator target targets fabric interface portals nqn traddr "
     "host_traddr host_iface hostnqn hostid Session.source Initiator.name Target.name Target.node PhysicalPort.name "
@@ -68,7 +68,8 @@ _ROWS: Final[Mapping[_Rule, str]] = {
     "_kind": "Capture.kind",
     ("_wwid", "_word"): "Capture.rounded Capture.kernel",
     ("_end", "_word"): "Capture.groups Capture.attachments",
-    ("_wwid", "group"): "unlisted",
+    ("_wwid", "group"): "unlisted activated",
+    ("_wwid", "pv"): "physical_volumes",
     ("_part", "_why_unread"): "BootFacts.unread",
     ("_word", "_reason"): "Failover.unread",
     ("_word", "_message"): "messages",
