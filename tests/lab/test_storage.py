@@ -207,7 +207,8 @@ async def test_a_lun_in_use_is_not_retired(demo: Demo) -> None:
 
 async def test_the_doctor_and_a_configuration_change_need_no_program(demo: Demo) -> None:
     assert "2 nodes examined" in (await on(demo, "pve1", "doctor")).out
-    await done(demo, "pve1", "config", "set", "no-path-retry=24", "--no-canary")
+    ran = await on(demo, "pve1", "config", "set", "no-path-retry=24", "--no-canary")
+    assert (ran.code, "this first configuration replaces no_path_retry 6 with 24" in ran.err) == (0, True)
     await applied(demo, "pve2")
     assert demo.san.node("pve2").daemon.configuration.of(wwid(demo, "vm1"), "no_path_retry") == "24"
 
