@@ -93,9 +93,10 @@ test-reboot: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_REBOOT=1 $(RUN)pytest -s -v tests/vm_reboot
 
+# Each worker has a guest of its own, so that the waits overlap.
 test-verdicts: .venv/ready
 	tools/system_deps
-	PATHFLEET_VM_VERDICTS=1 $(RUN)pytest -s tests/vm_verdicts
+	PATHFLEET_VM_VERDICTS=1 $(RUN)pytest -rA -n 3 --dist loadfile tests/vm_verdicts
 
 test-traffic: .venv/ready
 	tools/system_deps

@@ -9,6 +9,8 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from tests.vm.image import lock
+
 REPOSITORY = Path(__file__).parents[2]
 
 
@@ -16,10 +18,13 @@ REPOSITORY = Path(__file__).parents[2]
 def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The package for the architecture of this machine."""
     architecture = subprocess.run(["dpkg", "--print-architecture"], capture_output=True, text=True, check=True)
-    directory = tmp_path_factory.mktemp("package")
+    base = tmp_path_factory.getbasetemp()
+    directory = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "package"  # one for all workers
     command = [sys.executable, "tools/build_deb.py", str(directory), architecture.stdout.strip()]
     quick = {**os.environ, "DPKG_DEB_COMPRESSOR_LEVEL": "0"}
-    subprocess.run(command, cwd=REPOSITORY, env=quick, check=True, timeout=600)
+    with lock(directory):
+        if not directory.exists():
+            subprocess.run(command, cwd=REPOSITORY, env=quick, check=True, timeout=600)
     (built,) = directory.glob("*.deb")
     return built
 

@@ -33,8 +33,7 @@ def guest() -> Iterator[Machine]:
     lacking = image.missing_tools() + machine.missing_tools()
     if lacking:
         pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
-    # A second CPU costs the emulator a quarter more time for the same work.
-    with Machine(image.image(SUITE), cpus=1, kernel_options=machine.LEAN_KERNEL) as started:
+    with Machine(image.image(SUITE)) as started:
         installation.install_commands(started)
         started.run(f"san target {LUNS} {SIZE_MIB} && san login")
         started.run(f"san healthy {HEALTHY_SECONDS}")

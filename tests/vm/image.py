@@ -13,8 +13,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -47,6 +47,7 @@ DPKG_OPTIONS = (
     "path-exclude=/usr/share/doc/*",
     "path-exclude=/usr/share/man/*",
     "path-exclude=/usr/share/locale/*",
+    "force-unsafe-io",  # dpkg would wait for the disk after each file
 )
 
 # Runs outside the new tree, whose root directory is $1.
@@ -118,8 +119,20 @@ set -eu
 view=$(mktemp -d)
 mount --bind "$1" "$view"
 mke2fs -q -t ext4 -O ^has_journal -L root -d "$view" "$DISK"
+[ -z "$TREE" ] || tar -c --numeric-owner --exclude='./dev/*' -C "$view" . > "$TREE"
 umount "$view"
 rmdir "$view"
+"""
+
+# The package compiles its modules, which takes seconds here and minutes in an emulator.
+INSTALL_PACKAGE = r"""
+set -eu
+cd "$1"
+cat "$PACKAGE" > root/pathfleet.deb
+chroot . dpkg --install /root/pathfleet.deb
+chroot . systemctl disable pathfleet-agent pathfleet-executor
+rm -f root/pathfleet.deb usr/sbin/policy-rc.d
+echo guest > etc/hostname
 """
 
 
@@ -135,6 +148,11 @@ class Image:
     @property
     def disk(self) -> Path:
         return self.directory / "root.img"
+
+    @property
+    def tree(self) -> Path:
+        """The files of the disk as a tar archive."""
+        return self.directory / "root.tar"
 
     @property
     def kernel(self) -> Path:
@@ -179,24 +197,38 @@ def image(
     if rebooting:
         name, packages = f"{suite}+rebooting", (*packages, *REBOOTING_PACKAGES)
         directory = cache_directory() / f"{name}-{_digest(packages, BEFORE_REBOOTING, AFTER_REBOOTING)}"
-    built = Image(suite, directory, full_kernel, rebooting)
-    with lock(directory):
-        if not directory.exists():
-            _build(built, packages)
-            _prune(name, directory)
-        os.utime(directory)
-    return built
+    return _cached(Image(suite, directory, full_kernel, rebooting), lambda new: _bootstrap(new, packages))
 
 
-def _build(wanted: Image, packages: tuple[str, ...]) -> None:
-    suite, directory = wanted.suite, wanted.directory
-    started = time.monotonic()
-    _report(f"building the {suite} guest (about a minute, once)")
-    work = Path(tempfile.mkdtemp(prefix=f".{suite}-", dir=directory.parent))
+def with_package(base: Image, package: Path) -> Image:
+    """Return an image that also has pathfleet's Debian package, with its services disabled. Raises ImageError."""
+    digest = _digest(base.directory.name, INSTALL_PACKAGE, hashlib.sha256(package.read_bytes()).digest())
+    directory = cache_directory() / f"{_kind(base)}+package-{digest}"
+    return _cached(replace(base, directory=directory), lambda new: _install(new, base, package))
+
+
+def _kind(of: Image) -> str:
+    return of.directory.name.rpartition("-")[0]
+
+
+def _cached(wanted: Image, fill: Callable[[Image], None]) -> Image:
+    with lock(wanted.directory):
+        if not wanted.directory.exists():
+            _build(wanted, fill)
+            _prune(_kind(wanted), wanted.directory)
+        os.utime(wanted.directory)
+    return wanted
+
+
+def _build(wanted: Image, fill: Callable[[Image], None]) -> None:
+    directory, started = wanted.directory, time.monotonic()
+    _report(f"building the guest {_kind(wanted)} (about a minute, once)")
+    work = Path(tempfile.mkdtemp(prefix=f".{wanted.suite}-", dir=directory.parent))
     try:
         unfinished = replace(wanted, directory=work)
-        _make_key(unfinished)
-        _bootstrap(unfinished, packages)
+        with unfinished.disk.open("wb") as disk:
+            disk.truncate(DISK_MIB << 20)
+        fill(unfinished)
         if wanted.full_kernel and not wanted.rebooting:
             copy_out(unfinished.disk, "/initrd", unfinished.initrd)
         work.rename(directory)
@@ -220,19 +252,30 @@ def _make_key(unfinished: Image) -> None:
 
 
 def _bootstrap(unfinished: Image, packages: tuple[str, ...]) -> None:
-    with unfinished.disk.open("wb") as disk, unfinished.kernel.open("wb") as kernel:
-        disk.truncate(DISK_MIB << 20)
-        # Without root, mmdebstrap uses other user IDs, which cannot access the directory. So it gets open descriptors,
-        # and all users can write to the files during the build.
-        for output in (disk, kernel):
-            os.fchmod(output.fileno(), 0o666)
-        outputs = {
-            "DISK": f"/proc/self/fd/{disk.fileno()}",
-            "KERNEL": f"/proc/self/fd/{kernel.fileno()}",
-        }
-        _mmdebstrap(unfinished, packages, outputs, (disk.fileno(), kernel.fileno()))
-        for output in (disk, kernel):
-            os.fchmod(output.fileno(), 0o444)
+    _make_key(unfinished)
+    hooks = [*([KEEP_INITRD] if unfinished.full_kernel else []), SET_UP]
+    if unfinished.rebooting:
+        hooks = [BEFORE_REBOOTING, SET_UP, AFTER_REBOOTING]
+    options = [
+        "--variant=minbase",
+        f"--include={','.join(packages)}",
+        *(f"--aptopt={option}" for option in APT_OPTIONS),
+        *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
+        *(f"--customize-hook={hook}" for hook in hooks),
+    ]
+    _mmdebstrap(unfinished, options, inputs={}, outputs={"KERNEL": unfinished.kernel, "TREE": unfinished.tree})
+
+
+def _install(unfinished: Image, base: Image, package: Path) -> None:
+    for file in (base.kernel, base.key, base.key.with_suffix(".pub")):
+        shutil.copy(file, unfinished.directory)
+    options = [
+        *("--variant=custom", "--skip=update", "--skip=cleanup"),
+        # mmdebstrap had set a program aside when the archive was made, and does so again
+        '--setup-hook=tar -x --numeric-owner --exclude=start-stop-daemon.REAL -C "$1" -f "$BASE"',
+        f"--customize-hook={INSTALL_PACKAGE}",
+    ]
+    _mmdebstrap(unfinished, options, inputs={"BASE": base.tree, "PACKAGE": package}, outputs={})
 
 
 def copy_out(disk: Path, path: str, copy: Path) -> None:
@@ -248,26 +291,33 @@ def replay_journal(disk: Path) -> None:
     subprocess.run(command, env={"PATH": _search_path()}, check=True, capture_output=True, timeout=60)
 
 
-def _mmdebstrap(
-    unfinished: Image, packages: tuple[str, ...], outputs: dict[str, str], descriptors: tuple[int, ...]
-) -> None:
-    environment = {
-        **os.environ,
-        **outputs,
-        "PATH": _search_path(),
-        "CONFIGURATION": str(CONFIGURATION),
-        "PUBLIC_KEY": unfinished.key.with_suffix(".pub").read_text().strip(),
-    }
+def _mmdebstrap(unfinished: Image, options: list[str], *, inputs: dict[str, Path], outputs: dict[str, Path]) -> None:
+    """Build a tree, and write it to the image's disk. Hooks find each input and output in a variable of its name."""
     log = unfinished.directory / "build.log"
-    with log.open("wb") as output:
+    with ExitStack() as stack:
+        # Without root, mmdebstrap uses other user IDs, which cannot access the directory. So it gets open descriptors,
+        # and all users can write to the files during the build.
+        descriptors = {name: stack.enter_context(_opened(file, "rb")) for name, file in inputs.items()}
+        for name, file in {"DISK": unfinished.disk, **outputs}.items():
+            descriptors[name] = stack.enter_context(_opened(file, "ab"))
+            file.chmod(0o666)
+            stack.callback(file.chmod, 0o444)
+        environment = {
+            **os.environ,
+            "TREE": "",
+            **{name: f"/proc/self/fd/{descriptor}" for name, descriptor in descriptors.items()},
+            "PATH": _search_path(),
+            "CONFIGURATION": str(CONFIGURATION),
+            "PUBLIC_KEY": unfinished.key.with_suffix(".pub").read_text().strip(),
+        }
         try:
             code = subprocess.run(
-                _command(unfinished, packages),
+                _command(unfinished, options),
                 env=environment,
                 stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-                pass_fds=descriptors,
+                stdout=stack.enter_context(log.open("wb")),
+                stderr=subprocess.STDOUT,
+                pass_fds=[*descriptors.values()],
                 timeout=BUILD_SECONDS,
                 check=False,
             ).returncode
@@ -278,20 +328,22 @@ def _mmdebstrap(
         raise ImageError(f"{unfinished.suite}: mmdebstrap exited with status {code}; end of its log:\n{tail}")
 
 
-def _command(wanted: Image, packages: tuple[str, ...]) -> list[str]:
-    hooks = [*([KEEP_INITRD] if wanted.full_kernel else []), SET_UP, MAKE_DISK]
-    if wanted.rebooting:
-        hooks = [BEFORE_REBOOTING, SET_UP, AFTER_REBOOTING, MAKE_DISK.replace("^has_journal", "has_journal")]
+@contextmanager
+def _opened(file: Path, mode: str) -> Iterator[int]:
+    """Give a descriptor above 9. mmdebstrap needs the lower ones, since its shell cannot name others."""
+    with file.open(mode) as low, os.fdopen(fcntl.fcntl(low, fcntl.F_DUPFD_CLOEXEC, 10), mode) as high:
+        yield high.fileno()
+
+
+def _command(wanted: Image, options: list[str]) -> list[str]:
+    make_disk = MAKE_DISK.replace("^has_journal", "has_journal") if wanted.rebooting else MAKE_DISK
     return [
         "mmdebstrap",
         "--mode=root" if os.geteuid() == 0 else "--mode=unshare",
-        "--variant=minbase",
         "--format=null",
         f"--keyring={KEYRING}",
-        f"--include={','.join(packages)}",
-        *(f"--aptopt={option}" for option in APT_OPTIONS),
-        *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
-        *(f"--customize-hook={hook}" for hook in hooks),
+        *options,
+        f"--customize-hook={make_disk}",
         wanted.suite,
         "/dev/null",
         *mirrors(wanted.suite),

@@ -13,6 +13,7 @@ from tests.vm.machine import PRELOADED, Guest
 
 REPOSITORY = Path(__file__).parents[2]
 HOME = "/opt/pathfleet"
+PACKAGED = "/usr/lib/pathfleet"
 GUEST_HOME = "/opt/bench"
 PROGRAMS = Path(__file__).parent / "guest"
 PROJECT_PROGRAMS = [PROGRAMS / f"{name}.py" for name in ("values", "latency", "interrupted", "unchecked")]
@@ -37,7 +38,7 @@ sys.path.insert(0, "{HOME}")
 runpy.run_path("{HOME}/{{name}}.py", run_name="__main__")
 """
 PRELOAD = (
-    "systemctl stop preloaded 2> /dev/null;"
+    f"systemctl stop preloaded 2> /dev/null; rm -f {preloaded.ADDRESS};"
     f" systemd-run --quiet --collect --unit=preloaded --working-directory={GUEST_HOME}"
     f" python3 -m guest.preloaded {HOME} {GUEST_HOME} && until test -e {preloaded.ADDRESS}; do sleep 0.1; done"
 )
@@ -55,8 +56,14 @@ def install_commands(machine: Guest) -> None:
         for name in ("san", "ask"):
             launcher = LAUNCHER.format(home=GUEST_HOME, module=f"guest.{name}")
             _add_command(tree, f"/usr/local/sbin/{name}", launcher)
+        _add_stand_in(tree, "/usr/bin/pathfleet")
         machine.put_tree(tree, "/")
-    machine.run(PRELOAD)
+    machine.run(f"if test -d {PACKAGED}; then ln -sfn {PACKAGED} {HOME}; else rm {PRELOADED}/pathfleet; fi; {PRELOAD}")
+
+
+def start_package(machine: Guest) -> None:
+    """Start the services of an image that has the package, now and at each boot."""
+    machine.run("systemctl enable --now pathfleet-agent pathfleet-executor")
 
 
 def install(machine: Guest, *programs: Path) -> None:
@@ -80,12 +87,6 @@ def install(machine: Guest, *programs: Path) -> None:
     machine.run(f"systemd-sysusers && systemctl daemon-reload; {PRELOAD}")
 
 
-def install_agent(machine: Guest) -> None:
-    """Install the project and start the agent by its unit."""
-    install(machine)
-    machine.run("systemctl start pathfleet-agent")
-
-
 def configure_executor(machine: Guest, *, storage: bool) -> None:
     """Use the drop-in that turns storage tasks off, unless `storage`."""
     drop_ins = "/etc/systemd/system/pathfleet-executor.service.d"
@@ -97,11 +98,18 @@ def configure_executor(machine: Guest, *, storage: bool) -> None:
 
 def _add_command(tree: Path, path: str, launcher: str) -> None:
     """Add a Python command, and its stand-in that runs it preloaded."""
-    stand_in = preloaded.CLIENT.format(program=path)
-    for file, text in ((tree / f".{path}", launcher), (tree / f".{PRELOADED}/{Path(path).name}", stand_in)):
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(text)
-        file.chmod(0o755)
+    _add_program(tree / f".{path}", launcher)
+    _add_stand_in(tree, path)
+
+
+def _add_stand_in(tree: Path, path: str) -> None:
+    _add_program(tree / f".{PRELOADED}/{Path(path).name}", preloaded.CLIENT.format(program=path))
+
+
+def _add_program(file: Path, text: str) -> None:
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text(text)
+    file.chmod(0o755)
 
 
 def _add_units(tree: Path) -> None:

@@ -31,7 +31,7 @@ PRELOADED = "/opt/preloaded"
 # Some guests' ssh server omits the sbin directories.
 _SEARCH_PATH = f"{PRELOADED}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #: Options of a guest's kernel that save the emulator work.
-LEAN_KERNEL = (
+_LEAN_KERNEL = (
     "clearcpuid=112",  # rep_good: the kernel would clear and copy memory with `rep`, which is slow to emulate
     "tsc=reliable",  # else each look at the clock reads an emulated device
     *("init_on_alloc=0", "hardened_usercopy=off", "randomize_kstack_offset=off", "lsm=capability", "audit=0"),
@@ -202,20 +202,19 @@ class Machine(Guest):
         *,
         memory_mib: int = 512,
         code_mib: int = 1024,
-        cpus: int = 2,
+        cpus: int = 1,
         name: str = "guest",
         lans: Sequence[Lan] = (),
-        kernel_options: Sequence[str] = (),
         connected: bool = True,
     ) -> None:
         """Start a guest. Without `connected`, call `connect` to wait for it.
 
         `code_mib`: the most memory for translated code. When it is full, the emulator translates all code again.
+        A second CPU costs a quarter more time for the same work, and can crash a kernel that patches its own code.
         The emulator accepts QMP commands on the unix socket `orders` in the guest's directory.
         """
         super().__init__(image, Path(tempfile.mkdtemp(prefix="pathfleet-vm-")), free_ports(1)[0])
         self._hardware = (memory_mib, code_mib, cpus, name, lans)
-        self._kernel_options = kernel_options
         self._qemu = self._start(*self._hardware)
         try:
             if connected:
@@ -259,7 +258,7 @@ class Machine(Guest):
             *("qemu-system-x86_64", "-nodefaults", "-no-user-config", "-no-reboot", "-name", name),
             *("-display", "none", "-accel", f"tcg,thread=multi,tb-size={code_mib}"),
             *("-m", str(memory_mib), "-smp", str(cpus)),
-            *("-kernel", str(self._image.kernel), "-append", " ".join((boot, *self._kernel_options))),
+            *("-kernel", str(self._image.kernel), "-append", " ".join((boot, *_LEAN_KERNEL))),
             *self._storage(),
             *("-device", "nvme,drive=root,serial=root"),
             *("-netdev", forward, "-device", "virtio-net-pci,netdev=lan,romfile="),
@@ -290,7 +289,7 @@ class RebootingMachine(Machine):
     def __init__(self, image: Image, *, memory_mib: int, wwns: Sequence[str] = ()) -> None:
         """Start a guest of a `rebooting` image. Each of `wwns` is a disk with two paths, as behind two HBAs."""
         self._wwns = wwns
-        super().__init__(image, memory_mib=memory_mib)
+        super().__init__(image, memory_mib=memory_mib, cpus=2)
 
     def boot_again(self, seconds: float) -> bool:
         """Wait for the shutdown, start the guest and log in. Raises MachineError.

@@ -6,6 +6,7 @@ import os
 import pytest
 
 from tests.cli.commands import run
+from tests.packaging.conftest import package as package  # noqa: PLC0414 - a fixture
 from tests.vm import image, installation
 from tests.vm.guest import nvmet
 from tests.vm.machine import Machine
@@ -54,9 +55,9 @@ def verdict(status):
 
 
 @pytest.fixture(scope="module")
-def guest(tmp_path_factory):
-    built = image.image("trixie", audited=True)
-    with Machine(built, memory_mib=1024) as machine:
+def guest(package, tmp_path_factory):
+    built = image.with_package(image.image("trixie", audited=True), package)
+    with Machine(built, memory_mib=1024, cpus=2) as machine:
         node = Audited(machine, built.key, tmp_path_factory.mktemp("audit"))
         installation.install_commands(machine)
         node.make_networks()
@@ -66,7 +67,7 @@ def guest(tmp_path_factory):
         node.run(f"{AT_ARRAY} /usr/local/sbin/san target 3 64 && san login && san healthy {SECONDS}")
         node.run("useradd -mp '*' admin && cp -r /root/.ssh ~admin && chown -R admin ~admin")
         node.run("echo 'admin ALL=NOPASSWD: ALL' > /etc/sudoers.d/admin")
-        installation.install_agent(machine)
+        node.run("systemctl start pathfleet-agent")
         node.audit("ssh://root@guest", "--save", node.directory / "before")
         yield node
 

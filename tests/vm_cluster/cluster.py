@@ -116,7 +116,7 @@ def started(image: Image, nodes: int = NODES) -> Iterator[Cluster]:
     with ExitStack() as stack:
         machines = {
             # An emulator stops with the thread that started it.
-            name: stack.enter_context(Machine(image, cpus=1, name=name, lans=_lans(groups, number), connected=False))
+            name: stack.enter_context(Machine(image, name=name, lans=_lans(groups, number), connected=False))
             for name, number in numbers.items()
         }
         with _timed(f"{len(machines)} guests start"):

@@ -7,9 +7,8 @@ import zlib
 
 from tests.patience import block_until
 from tests.vm import installation
-from tests.vm.guest import array, preloaded
+from tests.vm.guest import array
 from tests.vm.guest.target import PORTALS
-from tests.vm.machine import PRELOADED
 from tests.vm_audit.test_audit import Audited
 from tests.vm_verdicts.node import AT_ARRAY, OWN, SECONDS
 
@@ -90,8 +89,8 @@ class Host(Audited):
     def write(self, path, text):
         self.machine.run(f'mkdir -p "$(dirname {path})" && cat > {path}', stdin=text.encode())
 
-    def set_up(self, package):
-        """Give every LUN two paths that return, and install the package."""
+    def set_up(self):
+        """Give every LUN two paths that return, and start pathfleet."""
         installation.install_commands(self.machine)
         for file in _FILES.items():
             self.write(*file)
@@ -100,11 +99,7 @@ class Host(Audited):
         for name in array.TARGETS:
             self._log_in(name)
         self.run("systemctl start nvmf-autoconnect")
-        self.machine.put(package, "/root/pathfleet.deb")
-        self.run("dpkg --install /root/pathfleet.deb")
-        self.machine.put(preloaded.CLIENT.format(program="/usr/bin/pathfleet").encode(), f"{PRELOADED}/pathfleet")
-        self.run(f"chmod +x {PRELOADED}/pathfleet; ln -s /usr/lib/pathfleet {installation.HOME}")
-        self._preload()
+        installation.start_package(self.machine)
         self.until_whole()
 
     def _log_in(self, name):
@@ -115,9 +110,6 @@ class Host(Audited):
         settings = {"node.startup": "automatic", **(_CHAP if name == "good" else {})}
         self.run(f"{node} -o update {' '.join(f'-n {key} -v {value}' for key, value in settings.items())}")
         self.run(f"{node} --login")
-
-    def _preload(self):
-        self.run(f"rm -f {preloaded.ADDRESS}; {installation.PRELOAD}")
 
     def until_whole(self):
         """Wait until the kernel and the agent have all paths."""
@@ -155,7 +147,7 @@ class Host(Audited):
         """A disk that a map holds never becomes ready for systemd, so its mount waits until its timeout."""
         self.run("while systemctl list-jobs --no-legend | grep -qv 'dev-sd\\|mnt-numbered'; do sleep 3; done")
         self.run("udevadm settle")
-        self._preload()
+        self.run(installation.PRELOAD)
 
     def paths(self):
         """Return the number of paths in each LUN's multipath device, which is 0 if it has none."""

@@ -96,10 +96,10 @@ def at_the_array(status):
 
 @pytest.fixture(scope="module")
 def host(package, tmp_path_factory):
-    built = image.image("trixie", rebooting=True)
+    built = image.with_package(image.image("trixie", rebooting=True), package)
     with RebootingMachine(built, memory_mib=2048, wwns=[*WWNS.values()]) as machine:
         started = Host(machine, built.key, tmp_path_factory.mktemp("reboot"))
-        started.set_up(package)
+        started.set_up()
         yield started
 
 

@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from tests.packaging.conftest import package as package  # noqa: PLC0414 - a fixture
 from tests.vm import image, machine
 from tests.vm.conftest import SUITE
 from tests.vm.machine import Machine
@@ -11,12 +12,14 @@ from tests.vm_traffic.node import LOG, Node
 
 
 @pytest.fixture(scope="session")
-def installed():
+def installed(request):
     if "PATHFLEET_VM_TRAFFIC" not in os.environ:
         pytest.skip("takes more than half an hour: make test-traffic")
     if lacking := image.missing_tools() + machine.missing_tools():
         pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
-    with Machine(image.image(SUITE), memory_mib=1024) as started:
+    with Machine(
+        image.with_package(image.image(SUITE), request.getfixturevalue("package")), memory_mib=1024
+    ) as started:
         node = Node(started)
         node.set_up()
         yield node

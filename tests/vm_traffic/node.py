@@ -45,7 +45,7 @@ class Node(node.Node):
             self.run(f"echo {address} > {port}/addr_traddr && {AT_ARRAY} ln -s {nvmet.SUBSYSTEM} {port}/subsystems/")
         self.connect()
         self._shape(line for portal in OWN for line in _queues(portal))
-        installation.install_agent(self.machine)
+        self.run("systemctl start pathfleet-agent")
 
     def connect(self):
         for portal, address in target.PORTALS.items():

@@ -18,12 +18,9 @@ def installed(package: Path) -> Iterator[Node]:
     if lacking:
         pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
     suite = os.environ.get("PATHFLEET_VM_SUITE", "trixie")
-    # With a second CPU, the emulator can crash a kernel that patches its own code, as it does for a trace.
-    with Machine(
-        image.image(suite, full_kernel=True), memory_mib=1024, cpus=1, kernel_options=machine.LEAN_KERNEL
-    ) as started:
+    with Machine(image.with_package(image.image(suite, full_kernel=True), package), memory_mib=1024) as started:
         node = Node(started)
-        node.install(package)
+        node.set_up()
         yield node
 
 

@@ -2,13 +2,12 @@
 
 import json
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 from tests.patience import block_until
 from tests.vm import installation
-from tests.vm.guest import preloaded, target
-from tests.vm.machine import PRELOADED, Machine
+from tests.vm.guest import target
+from tests.vm.machine import Machine
 
 SECONDS = 300
 LUNS = [target.wwid(number) for number in range(3)]
@@ -34,7 +33,7 @@ class Node:
                 f" && ip address add {OWN[portal]}/24 dev {link} && ip -n array address add {address}/24 dev {link}"
             )
 
-    def install(self, package: Path) -> None:
+    def set_up(self) -> None:
         installation.install_commands(self.machine)
         self.run("modprobe scsi_dh_alua")
         self.make_networks()
@@ -42,11 +41,7 @@ class Node:
         # implicit ALUA, as on most arrays: the host cannot activate a standby port
         self.run(f"echo 1 | tee {target.BACKSTORES}/lun*/alua/portal*/alua_access_type")
         self.run(f"san login && san healthy {SECONDS}")
-        self.machine.put(package, "/root/pathfleet.deb")
-        self.run("rm -f /usr/sbin/policy-rc.d && dpkg --install /root/pathfleet.deb")
-        self.machine.put(preloaded.CLIENT.format(program="/usr/bin/pathfleet").encode(), f"{PRELOADED}/pathfleet")
-        self.run(f"chmod +x {PRELOADED}/pathfleet; ln -s /usr/lib/pathfleet {installation.HOME}")
-        self.run(f"rm {preloaded.ADDRESS}; {installation.PRELOAD}")
+        installation.start_package(self.machine)
 
     def forget_outages(self) -> None:
         self.run("systemctl stop pathfleet-agent; rm -f /var/lib/pathfleet/connections.json")
@@ -79,6 +74,7 @@ class Node:
             lambda: self.text(f"{command} -o json")[1],
             lambda printed: printed and condition(json.loads(printed)),
             seconds=SECONDS,
+            every=2,  # each command takes the guest's CPU from the agent
         )
         return json.loads(printed)
 
