@@ -6,6 +6,8 @@ RUN := .venv/bin/
 PYTEST_WORKERS ?= $(shell expr $$(nproc) + 2)
 # A test that takes this long fails with the place where it hangs. The slowest one builds a virtual machine.
 HUNG_SECONDS ?= 900
+# Two workers with a guest each take the tests in their order. With more guests than processors, deadlines pass.
+TWO_GUESTS := -rA -n 2 --dist load --maxschedchunk 1
 FUZZ_EXAMPLES ?= 20000
 FAULT_SECONDS ?= 240
 IMPORT_CASES ?= 1000
@@ -87,16 +89,15 @@ test-nvme: .venv/ready
 
 test-audit: .venv/ready
 	tools/system_deps
-	PATHFLEET_VM_AUDIT=1 $(RUN)pytest -s tests/vm_audit
+	PATHFLEET_VM_AUDIT=1 $(RUN)pytest $(TWO_GUESTS) tests/vm_audit
 
 test-reboot: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_REBOOT=1 $(RUN)pytest -s -v tests/vm_reboot
 
-# Each worker has a guest of its own, so that the waits overlap.
 test-verdicts: .venv/ready
 	tools/system_deps
-	PATHFLEET_VM_VERDICTS=1 $(RUN)pytest -rA -n 3 --dist loadfile tests/vm_verdicts
+	PATHFLEET_VM_VERDICTS=1 $(RUN)pytest $(TWO_GUESTS) tests/vm_verdicts
 
 test-traffic: .venv/ready
 	tools/system_deps

@@ -21,7 +21,9 @@ def package(tmp_path_factory: pytest.TempPathFactory) -> Path:
     base = tmp_path_factory.getbasetemp()
     directory = (base.parent if "PYTEST_XDIST_WORKER" in os.environ else base) / "package"  # one for all workers
     command = [sys.executable, "tools/build_deb.py", str(directory), architecture.stdout.strip()]
-    quick = {**os.environ, "DPKG_DEB_COMPRESSOR_LEVEL": "0"}
+    # After a commit of tests alone, the package is the same, so the images that have it are used again.
+    changed = subprocess.check_output(["git", "log", "-1", "--format=%ct", "src"], cwd=REPOSITORY, text=True)
+    quick = {**os.environ, "DPKG_DEB_COMPRESSOR_LEVEL": "0", "SOURCE_DATE_EPOCH": changed.strip()}
     with lock(directory):
         if not directory.exists():
             subprocess.run(command, cwd=REPOSITORY, env=quick, check=True, timeout=600)

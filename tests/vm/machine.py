@@ -267,8 +267,9 @@ class Machine(Guest):
             *("-serial", f"file:{self.directory / 'console'}"),
             *("-qmp", f"unix:{self.directory / 'orders'},server=on,wait=off"),
         ]
+        huge_pages = {**os.environ, "GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}  # for its index of translated code
         with (self.directory / "qemu.log").open("wb") as log:
-            return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            return subprocess.Popen(command, env=huge_pages, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def _storage(self) -> list[str]:
         """Return the emulator's options for the initrd and the disks."""

@@ -57,7 +57,7 @@ def verdict(status):
 @pytest.fixture(scope="module")
 def guest(package, tmp_path_factory):
     built = image.with_package(image.image("trixie", audited=True), package)
-    with Machine(built, memory_mib=1024, cpus=2) as machine:
+    with Machine(built, memory_mib=1024) as machine:
         node = Audited(machine, built.key, tmp_path_factory.mktemp("audit"))
         installation.install_commands(machine)
         node.make_networks()

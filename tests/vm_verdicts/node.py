@@ -20,6 +20,7 @@ AT_ARRAY = "nsenter --net=/run/netns/array"
 class Node:
     def __init__(self, machine: Machine) -> None:
         self.machine = machine
+        self._is_used = False
 
     def run(self, command: str) -> str:
         return self.machine.run(command, deadline=3 * SECONDS).stdout.decode().strip()
@@ -44,8 +45,11 @@ class Node:
         installation.start_package(self.machine)
 
     def forget_outages(self) -> None:
-        self.run("systemctl stop pathfleet-agent; rm -f /var/lib/pathfleet/connections.json")
-        self.run("systemctl start pathfleet-agent")
+        """Restart the agent without the outages of earlier tests, if there were tests."""
+        if self._is_used:
+            self.run("systemctl stop pathfleet-agent; rm -f /var/lib/pathfleet/connections.json")
+            self.run("systemctl start pathfleet-agent")
+        self._is_used = True
 
     def drop(self, portal: int) -> None:
         """Lose all packets from a portal, while the link stays up."""

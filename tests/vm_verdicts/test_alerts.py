@@ -71,6 +71,7 @@ class Route:
 def webhook(installed: Node) -> Iterator[Route]:
     installed.run(f"systemd-run --unit=webhook python3 {GUEST_HOME}/guest/webhook.py {PORT} {MESSAGES}")
     installed.run(f"until test -e {MESSAGES}; do sleep 0.2; done")
+    installed.until_healthy()  # while the services start, the check of a route can miss its deadline
     installed.run(f"pathfleet alerts routes add hook json://127.0.0.1:{PORT}/")
     yield Route(installed)
     installed.run("pathfleet alerts routes remove --yes hook; systemctl stop webhook")
@@ -79,7 +80,7 @@ def webhook(installed: Node) -> Iterator[Route]:
 @pytest.fixture
 def route(node: Node, webhook: Route) -> Iterator[Route]:
     """The route of a sound node, which has been examined and has sent nothing."""
-    # on a busy emulator, LVM can miss its deadline
+    # only a doctor examines LVM
     node.until("status", lambda told: not told["problems"] and all(it["what"] == "LVM" for it in told["unexamined"]))
     assert node.text("status --one-line")[0] == 0
     assert not webhook.messages()
@@ -168,10 +169,11 @@ def test_a_path_that_does_not_answer_delays_no_report(node: Node) -> None:
     node.run(f"{portal} --login")
     try:
         node.until_healthy()
-        node.run("udevadm settle; systemctl stop pathfleet-agent")
+        node.run("udevadm settle; systemctl stop pathfleet-agent; echo 300 | tee /sys/block/sd*/device/timeout")
         node.drop(A)
-        node.run(f"systemctl start pathfleet-agent; until {asks}; do sleep 0.2; done")
+        node.run(f"systemctl start pathfleet-agent; until {asks}; do sleep 1; done")
         check_reports_in_time(node)
         node.run(asks)
     finally:
         node.run(f"ip -n array route flush type blackhole; san logout {A}; san login")
+        node.run("echo 30 | tee /sys/block/sd*/device/timeout")

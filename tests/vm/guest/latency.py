@@ -25,7 +25,7 @@ async def measured(store: Store, node: str, device: str) -> float:
             pass
         began = time.monotonic()
         while (await store.values(node))["multipath"] == before:  # noqa: ASYNC110 - the agent writes it
-            await asyncio.sleep(0.005)
+            await asyncio.sleep(0.05)  # the agent needs the same CPU
         return (time.monotonic() - began) * 1000
 
 
