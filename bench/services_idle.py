@@ -18,6 +18,7 @@ from bench import process, release
 from bench.row import Row
 from pathfleet.agent.examination import PERIOD_SECONDS
 from pathfleet.core.report import examination, report
+from pathfleet.core.report import node as node_info
 from pathfleet.lab import san_file
 from pathfleet.lab.node import Node
 from pathfleet.lab.san import San
@@ -96,8 +97,17 @@ class _Services:
     def stored(self) -> dict[str, tuple[int, int]]:
         """Return the revision and the size of each value and file in the store."""
         query = "SELECT key, revision, value FROM node_value UNION ALL SELECT name, revision, content FROM file"
-        with closing(sqlite3.connect(f"file:{self._directory}/state/cluster.db?mode=ro", uri=True)) as database:
+        with self._database() as database:
             return {key: (revision, len(value or b"")) for key, revision, value in database.execute(query)}
+
+    def examined_at(self) -> int:
+        """Return when the last published examination began, in epoch seconds."""
+        with self._database() as database:
+            (value,) = database.execute("SELECT value FROM node_value WHERE key = ?", (node_info.KEY,)).fetchone()
+        return node_info.decode(value).examined or 0
+
+    def _database(self) -> closing[sqlite3.Connection]:
+        return closing(sqlite3.connect(f"file:{self._directory}/state/cluster.db?mode=ro", uri=True))
 
     async def published(self, key: str) -> None:
         while True:
@@ -169,9 +179,10 @@ async def _measured(directory: Path) -> list[dict[str, float]]:
         await _sample(both, _WARM_UP_SECONDS)
         for services in both:
             services.begin()
+        began = time.time()
         await _sample(both, PERIOD_SECONDS)
-        if not both[1].cpu_seconds()["children"]:
-            raise RuntimeError("no examination ran LVM during the interval; is lvm2 installed?")
+        if both[1].examined_at() < began:
+            raise RuntimeError("the agent published no examination during the interval")
         return [services.used() for services in both]
 
 
