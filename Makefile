@@ -101,7 +101,7 @@ test-verdicts: .venv/ready
 
 test-traffic: .venv/ready
 	tools/system_deps
-	PATHFLEET_VM_TRAFFIC=1 $(RUN)pytest -s tests/vm_traffic
+	PATHFLEET_VM_TRAFFIC=1 $(RUN)pytest $(TWO_GUESTS) --dist loadgroup tests/vm_traffic
 
 test-proofs: .venv/ready
 	tools/system_deps

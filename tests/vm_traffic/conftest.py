@@ -1,6 +1,7 @@
 """A guest with I/O over iSCSI and NVMe/TCP. `make test-traffic` runs these tests."""
 
 import os
+from pathlib import Path
 
 import pytest
 
@@ -11,10 +12,18 @@ from tests.vm.machine import Machine
 from tests.vm_traffic.node import LOG, Node
 
 
+@pytest.hookimpl(tryfirst=True)  # before xdist reads the groups
+def pytest_collection_modifyitems(items):
+    """The quiet test takes as long as all others, so it gets a guest of its own."""
+    for item in items:
+        if item.path.parent == Path(__file__).parent:
+            item.add_marker(pytest.mark.xdist_group("quiet" if item.path.stem == "test_quiet" else "traffic"))
+
+
 @pytest.fixture(scope="session")
 def installed(request):
     if "PATHFLEET_VM_TRAFFIC" not in os.environ:
-        pytest.skip("takes more than half an hour: make test-traffic")
+        pytest.skip("takes more than 20 minutes: make test-traffic")
     if lacking := image.missing_tools() + machine.missing_tools():
         pytest.skip(f"a virtual machine needs {', '.join(lacking)}: run tools/system_deps")
     with Machine(
