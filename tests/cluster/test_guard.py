@@ -1,6 +1,8 @@
 """One function finds the possible users of everything that a change destroys."""
 
 from contextlib import closing
+from copy import copy
+from unittest.mock import Mock
 
 import pytest
 
@@ -182,3 +184,15 @@ async def test_a_lun_is_locked_against_proxmox_ve_and_older_releases(tmp_path):
         async with PmxcfsStore(pve.mount, node="a", service=pve.service("a")) as store, locks.of_lun(store, "eui.0+A"):
             held = {path.name for path in (pve.mount / "priv/lock").iterdir()}
     assert held == {"domain-san-eui.0=2bA", "file-lun-eui-0-a"}
+
+
+async def test_free_does_not_spend_the_time_of_its_lock_on_the_reports_of_all_nodes(monkeypatch):
+    san = San(volumes={"data": GIB})
+    async with opened(san) as store:
+        requests = Mock(wraps=copy(store))
+        for name in ("lock", "all_values"):
+            monkeypatch.setattr(store, name, getattr(requests, name))
+        await Volumes(store, san, "a").free("vms:data", Told())
+    order = [name for name, _, _ in requests.mock_calls]
+    assert "all_values" in order[: order.index("lock")]
+    assert "all_values" not in order[order.index("lock") :]

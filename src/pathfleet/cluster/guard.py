@@ -48,10 +48,16 @@ _NAMED: Final = 5
 
 
 async def who_may_use(
-    store: Store, nodes: Nodes, targets: Iterable[Target], *, without: Collection[str] = ()
+    store: Store,
+    nodes: Nodes,
+    targets: Iterable[Target],
+    *,
+    without: Collection[str] = (),
+    view: live.Live | None = None,
 ) -> list[Usage]:
     """Return the possible users of each target. Nodes `without` are not queried, but their last reports count.
 
+    Under a lock, pass a `view` from just before it, because reading all reports can outlast the lock.
     Raises Unfit for an invalid `without`, StoreError.
     """
     everyone = await names(store, without)
@@ -70,7 +76,7 @@ async def who_may_use(
             replies.append((await ask(nodes, sick, Openers(wwid)))[0])
         unreachable |= {node: error for node, error in silent.items() if isinstance(error, Unreachable)}
         found.append(Usage(target, replies[0] if replies else {}, silent, _holders(target, replies)))
-    records = await _records(store)  # after the replies, which can take a minute
+    records = await _records(store, view)  # after the replies, which can take a minute
     return [records.complete(usage) for usage in found]
 
 
@@ -83,8 +89,8 @@ def _holders(target: Target, replies: Iterable[Mapping[str, MapUse]]) -> dict[st
     return found
 
 
-async def _records(store: Store) -> _Records:
-    view, configured = await live.look(store), await guests.configured(store)
+async def _records(store: Store, view: live.Live | None = None) -> _Records:
+    view, configured = view or await live.look(store), await guests.configured(store)
     storages = view.files.storages.storages
     try:  # after the view, because `store forget` writes the file before it removes the values
         return _Records(view, storages, configured, await forgotten.kept_users(store))

@@ -8,7 +8,7 @@ from shlex import quote
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, guard, guests, locks, luns, namespaces, proxmox
+from pathfleet.cluster import config, guard, guests, live, locks, luns, namespaces, proxmox
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import Nodes, Step, Stopped, ask, names, refuse_silent
@@ -233,9 +233,10 @@ async def make(
     target = Target((wwid,), keeping=plan.vgname)
     await _unused(store, nodes, target, without, force=force)  # a node that hangs would outlast the lock
     others = [node for node in await names(store, without) if node != plan.node]
-    async with locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname), tracked(store, _work(plan)):
+    view = await live.look(store)
+    async with tracked(store, _work(plan)), locks.of_lun(store, wwid) as held, locks.of_group(store, plan.vgname):
         await _fitting(store, plan, digest)
-        usage = await _unused(store, nodes, target, without, force=force)
+        usage = await _unused(store, nodes, target, without, force=force, view=view)
         held.begin()
         made = await nodes.do(plan.node, tasks.CreateGroup(wwid, plan.vgname))
         try:
@@ -311,9 +312,11 @@ async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     return wwid
 
 
-async def _unused(store: Store, nodes: Nodes, target: Target, without: Collection[str], *, force: bool) -> Usage:
+async def _unused(
+    store: Store, nodes: Nodes, target: Target, without: Collection[str], *, force: bool, view: live.Live | None = None
+) -> Usage:
     """Raise InUse if any node or guest uses the LUN, because the blank disk of a guest looks like an unused one."""
-    (usage,) = await guard.who_may_use(store, nodes, [target], without=without)
+    (usage,) = await guard.who_may_use(store, nodes, [target], without=without, view=view)
     what = f"LUN {target.luns[0]}"
     guard.refuse_users(usage, what, force=force, advice="Stop that first, or choose another LUN")
     guard.refuse_offered(usage, "choose another LUN")

@@ -13,7 +13,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, guard, guests, left_out, locks, namespaces, storage
+from pathfleet.cluster import config, guard, guests, left_out, live, locks, namespaces, storage
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
 from pathfleet.cluster.unfinished import tracked
@@ -196,14 +196,14 @@ class Volumes:
         return [Step(self._here, what), *warnings]
 
     async def _unused(
-        self, place: Storage, name: str, without: tuple[str, ...], *, force: bool
+        self, place: Storage, name: str, without: tuple[str, ...], *, force: bool, view: live.Live | None = None
     ) -> tuple[LogicalVolume, list[Step]]:
         """Return a volume that can be freed, and the warnings about nodes that were not checked."""
         group = storage.group_of(place)
         volume = await self._changeable(group, name)
         status = await self._nodes.do(self._here, tasks.GroupStatus(group))
         target = Target(tuple(disk.wwid for disk in status.disks if disk.wwid), volume=f"{group}/{name}")
-        (usage,) = await guard.who_may_use(self._store, self._nodes, [target], without=without)
+        (usage,) = await guard.who_may_use(self._store, self._nodes, [target], without=without, view=view)
         what = f"volume {place.id}:{name}"
         if volume.open and not usage.configured:
             raise InUse(f"{what} is in use on node {self._here}, nothing was changed; stop that first")
@@ -225,9 +225,10 @@ class Volumes:
         group = storage.group_of(place)
         rate = self._rate(place)
         await self._unused(place, name, without, force=force)  # a node that hangs would outlast the lock
+        view = await live.look(self._store)
         async with AsyncExitStack() as record:
             async with locks.of_group(self._store, group) as held:
-                volume, warnings = await self._unused(place, name, without, force=force)
+                volume, warnings = await self._unused(place, name, without, force=force, view=view)
                 for warning in warnings:
                     tell(warning)
                 unasked = f" without checking {', '.join(without)}" if without else ""
