@@ -3,6 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core.config import retired
 from pathfleet.core.doctor import local
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems import advice, in_turn, named, problems, unchecked
@@ -56,6 +57,13 @@ def test_a_published_match_is_the_finding_of_the_doctor():
     assert "vgchange -an san" in direct.remedy
     assert codes(problems(examined)) == ["lvm-on-component-device"]
     assert codes(advice(examined)) == ["lvm-filter-missing"]
+
+
+@pytest.mark.parametrize("wwid", [WWID, OTHER])
+def test_only_a_retired_lun_with_a_group_on_one_path_is_to_be_unmapped(wwid):
+    drop_in = ConfFile(f"/etc/multipath/conf.d/{retired.FILE}", retired.text_of([wwid]))
+    (finding,) = found(cluster(local.examination(replace(ON_A_PATH, files=(drop_in,)))), "lvm-on-component-device")
+    assert ("unmap it" in finding.seen + finding.remedy) == (wwid == WWID)
 
 
 def test_a_match_stays_while_its_facts_cannot_be_read_and_ends_when_they_can():

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from pathfleet.core import typed
-from pathfleet.core.config import blacklist, syntax
+from pathfleet.core.config import blacklist, retired, syntax
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.facts import Disk, LvmDevice, NodeFacts
@@ -40,8 +40,7 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     "use, data can be destroyed.",
     "On NODE, stop everything that uses the volume group, and run `vgchange -an GROUP`. If LVM does not find the "
     "group, remove each active volume, as with `dmsetup remove VOLUME`. Reject path devices in "
-    "lvm.conf (see `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`. If you have "
-    "retired the LUN, unmap it on the array instead.",
+    "lvm.conf (see `lvm-filter-missing`). Then run `multipathd add map WWID` and `vgchange -ay GROUP`.",
     title="LVM uses a single path of {luns} on {nodes}",
     action="move the volume group to the map",
     is_local=True,
@@ -64,6 +63,10 @@ def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
                 seen = f"LVM uses the path {shortened(device, 40)} on {shortened(node, 100)}"
                 seen += f" for group {shortened(group, 128)!r}" if group else ""
                 seen += f"; active volumes: {listed(volumes)}" if volumes else ""
+                if any(
+                    wwid in retired.wwids_in(file.text) for file in facts.files if file.name.endswith(retired.FILE)
+                ):
+                    seen += "; the LUN is retired there, so unmap it on the array instead of adding its map"
                 yield Match("lun", wwid, seen, (node,), {"GROUP": group, "DEV": device, "VOLUME": volume})
 
 
