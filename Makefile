@@ -163,7 +163,7 @@ release: .venv/ready
 
 test-deb: .venv/ready
 	tools/system_deps gpg lintian
-	PATHFLEET_VM_PACKAGE=1 $(RUN)pytest -s tests/packaging
+	PATHFLEET_VM_PACKAGE=1 $(RUN)pytest $(TWO_GUESTS) tests/packaging
 
 test-rpm: .venv/ready
 	tools/system_deps rpm

@@ -50,7 +50,7 @@ def node(request: pytest.FixtureRequest) -> Iterator[Guest]:
     """A guest with healthy LUNs and without pathfleet."""
     require_machines()
     print(f"\n{request.param}:")
-    with Machine(image.image(request.param), cpus=2) as started:
+    with Machine(image.image(request.param)) as started:
         started.run("rm -f /usr/sbin/policy-rc.d")  # forbids the start of services while the image is built
         started.run("rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*")  # the guest has no network
         connect_luns(started)

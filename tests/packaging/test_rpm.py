@@ -80,7 +80,7 @@ def node(built: dict[str, Path], builder: ModuleType, tmp_path: Path) -> Iterato
         "older": builder.pack(builder.spec(root, OLDER).replace("w6.xzdio", "w1.gzdio"), "x86_64", tmp_path),
         "newer": built["x86_64"],
     }
-    with Machine(image.image("bookworm", rpm=True), memory_mib=768, cpus=2) as started:
+    with Machine(image.image("bookworm", rpm=True), memory_mib=768) as started:
         for name, file in packages.items():
             started.put(file, f"/root/{name}.rpm")
         connect_luns(started)
