@@ -26,6 +26,8 @@ def require_machines() -> None:
 
 def connect_luns(node: Guest) -> None:
     installation.install_commands(node)
+    # a preloaded command would keep the modules of the package before an upgrade
+    node.run(f"rm -f {machine.PRELOADED}/pathfleet {installation.HOME}")
     node.run(f"san target {LUNS} {SIZE_MIB} && san login", deadline=SECONDS)
     node.run(f"san healthy {HEALTHY_SECONDS}", deadline=SECONDS)
 
