@@ -202,7 +202,6 @@ class Machine(Guest):
         *,
         memory_mib: int = 512,
         code_mib: int = 1024,
-        cpus: int = 1,
         name: str = "guest",
         lans: Sequence[Lan] = (),
         connected: bool = True,
@@ -210,11 +209,11 @@ class Machine(Guest):
         """Start a guest. Without `connected`, call `connect` to wait for it.
 
         `code_mib`: the most memory for translated code. When it is full, the emulator translates all code again.
-        A second CPU costs a quarter more time for the same work, and can crash a kernel that patches its own code.
+        The guest has one CPU. A second costs a quarter more time, and can crash a kernel that patches its own code.
         The emulator accepts QMP commands on the unix socket `orders` in the guest's directory.
         """
         super().__init__(image, Path(tempfile.mkdtemp(prefix="pathfleet-vm-")), free_ports(1)[0])
-        self._hardware = (memory_mib, code_mib, cpus, name, lans)
+        self._hardware = (memory_mib, code_mib, name, lans)
         self._qemu = self._start(*self._hardware)
         try:
             if connected:
@@ -245,9 +244,7 @@ class Machine(Guest):
         _end(self._qemu)
         shutil.rmtree(self.directory, ignore_errors=True)
 
-    def _start(
-        self, memory_mib: int, code_mib: int, cpus: int, name: str, lans: Sequence[Lan]
-    ) -> subprocess.Popen[bytes]:
+    def _start(self, memory_mib: int, code_mib: int, name: str, lans: Sequence[Lan]) -> subprocess.Popen[bytes]:
         # With random addresses, the emulator would translate the same libraries again for each process.
         boot = "root=/dev/nvme0n1 rw console=ttyS0 net.ifnames=0 mitigations=off norandmaps quiet panic=-1"
         boot += f" systemd.hostname={name}"
@@ -257,7 +254,7 @@ class Machine(Guest):
             *("setpriv", "--pdeathsig", "TERM"),
             *("qemu-system-x86_64", "-nodefaults", "-no-user-config", "-no-reboot", "-name", name),
             *("-display", "none", "-accel", f"tcg,thread=multi,tb-size={code_mib}"),
-            *("-m", str(memory_mib), "-smp", str(cpus)),
+            *("-m", str(memory_mib)),
             *("-kernel", str(self._image.kernel), "-append", " ".join((boot, *_LEAN_KERNEL))),
             *self._storage(),
             *("-device", "nvme,drive=root,serial=root"),
@@ -290,7 +287,7 @@ class RebootingMachine(Machine):
     def __init__(self, image: Image, *, memory_mib: int, wwns: Sequence[str] = ()) -> None:
         """Start a guest of a `rebooting` image. Each of `wwns` is a disk with two paths, as behind two HBAs."""
         self._wwns = wwns
-        super().__init__(image, memory_mib=memory_mib, cpus=2)
+        super().__init__(image, memory_mib=memory_mib)
 
     def boot_again(self, seconds: float) -> bool:
         """Wait for the shutdown, start the guest and log in. Raises MachineError.
@@ -303,15 +300,7 @@ class RebootingMachine(Machine):
         has_ended = self._qemu.poll() == 0
         _end(self._qemu)
         self._qemu = self._start(*self._hardware)
-        try:
-            self.connect()
-        except MachineError:
-            # With a thread for each CPU, QEMU can run a breakpoint that the kernel has already patched away.
-            if "Oops: int3" not in self.console():
-                raise
-            _end(self._qemu)
-            self._qemu = self._start(*self._hardware)
-            self.connect()
+        self.connect()
         return has_ended
 
     def _storage(self) -> list[str]:
