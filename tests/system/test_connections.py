@@ -179,3 +179,14 @@ def test_a_port_has_the_name_of_its_slot(tmp_path, address, slot):
     write(tmp_path, "bus/pci/slots/2-1/address", address)
     (session,) = Connections(Sysfs(tmp_path), interfaces=dict).read()
     assert (session.initiator.adapter, session.initiator.slot) == ("0000:41:00", slot)
+
+
+def test_a_virtual_port_names_the_physical_port_above_it(tmp_path: Path) -> None:
+    (tmp_path / "class/fc_host").mkdir(parents=True)
+    for number, above in ((1, "host1"), (12, "host1/vport-1:0-0/host12")):
+        device = f"devices/pci0000:00/0000:3b:00.0/{above}/fc_host/host{number}"
+        write(tmp_path, f"{device}/port_name", f"0x{number}")
+        (tmp_path / f"class/fc_host/host{number}").symlink_to(f"../../{device}")
+    found = Connections(Sysfs(tmp_path), interfaces=dict)
+    found.read()
+    assert [found.current(Initiator(name, "nvme-fc")).parent for name in ("0x1", "0x12")] == [None, "0x1"]

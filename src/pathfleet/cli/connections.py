@@ -92,6 +92,8 @@ def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) ->
 
 def _further(found: FabricReport) -> Iterator[str]:
     for port in found.initiators:
+        if port.parent:
+            yield f"{port.name} is a virtual port of {port.parent}"
         if port.physical:
             yield f"{port.name} uses " + ", ".join(f"{each.name} (link {each.link or '?'})" for each in port.physical)
         if port.among is not None:

@@ -149,13 +149,14 @@ class Connections:
         # lpfc also calls a port point-to-point while a switch refuses its login
         kind = self._slow("fc_host", host, "port_type") if self._states["fc_host"][host] == "Online" else None
         direct = _FC_DIRECT.get((kind or "").partition(" ")[0])
+        virtual = re.search(r"/vport-([0-9]+):", self._link(f"class/fc_host/{host}") or "")
+        parent = self._slow("fc_host", f"host{virtual[1]}", "port_name") if virtual else None
         slot = self._slot_name(adapter)
+        port = Initiator(name, "fc", link, adapter=adapter, direct=direct, host=host, slot=slot, parent=parent)
         if direct:
-            return Initiator(name, "fc", link, adapter=adapter, direct=True, host=host, slot=slot)
+            return port
         domain = _domain(self._slow("fc_host", host, "port_id"))
-        return Initiator(
-            name, "fc", link, self._slow("fc_host", host, "fabric_name"), domain, adapter, direct, host=host, slot=slot
-        )
+        return replace(port, fabric=self._slow("fc_host", host, "fabric_name"), switch=domain)
 
     def _iscsi(self, flows: _Flows) -> Iterator[Session]:
         ports: dict[str, Initiator] = {}

@@ -2,6 +2,8 @@
 
 from random import Random
 
+from msgspec.structs import replace
+
 from pathfleet.core.fabric import components
 from pathfleet.core.fabric.causes import causes
 from pathfleet.core.fabric.graph import build
@@ -24,7 +26,7 @@ def drawn(name, random):
         near = Initiator(
             one(*"abc", ""), one("fc", ""), link, fabric, switch, one(None, "1"), one(None, None, True), below
         )
-        return near, Target(
+        return replace(near, parent=one(None, None, *"ap")), Target(
             one(*"tuv", "i@p:1", "j@p:1", "p:2", ""), one(None, *"txy"), one(None, 1, 2), one(None, 1, 2)
         )
 

@@ -3,8 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import edits, notes
+from pathfleet.core.fabric import components, edits, notes
 from pathfleet.core.fabric.graph import build
+from pathfleet.core.fabric.naming import Names
 from pathfleet.core.fabric.report import Initiator, PhysicalPort, Target
 from pathfleet.core.fabric.successor import successor
 from pathfleet.errors import Malformed
@@ -131,3 +132,30 @@ def test_notes_of_a_later_release_are_read_and_not_overwritten():
     assert san.fabric_of["n1/a"] == "X"
     with pytest.raises(Malformed, match="later release"):
         notes.encode(san.notes)
+
+
+def virtual(name, link="up"):
+    return [(replace(near, name=name, parent="a"), far) for near, far in fc(link)[:2]]
+
+
+@pytest.mark.parametrize("own", [2, 0], ids=["with-own-paths", "without"])
+def test_a_physical_port_takes_its_virtual_ports_with_it(own):
+    luns = {"guest": "uu--" + "-" * own, "host": "--uu" + "u" * own}
+    nodes = [node("n1", [*virtual("v"), *fc()[2:], *fc()[:own]], luns)]
+    assert [each.luns for each in asked(nodes, "host-port:n1/a").lost] == [("guest",)]
+    assert build(nodes).parts["host-port:n1/v"].through == 0b11
+    ports = components.fabric(build(nodes), (), Names({}.get, {}), ()).host_ports
+    assert [(each.name, each.fabric, each.place) for each in ports] == [
+        ("a", "fabric:A", ""),
+        ("b", "fabric:B", ""),
+        ("v", "fabric:A", "NPIV on a"),
+    ]
+
+
+@pytest.mark.parametrize("name", ["0", "v"])
+@pytest.mark.parametrize("own", [2, 0])
+def test_a_lost_link_is_the_fault_of_the_physical_port_and_a_lost_login_that_of_the_virtual_one(name, own):
+    unplugged = node("n1", [*virtual(name, "down"), *fc("down")[2 - own :]], down=range(2 + own))
+    assert [*told([unplugged, node("n2", fc())])] == ["host-port:n1/a"]
+    refused = node("n1", [*virtual(name), *fc()[2 - own :]], down=range(2))
+    assert [*told([refused, node("n2", fc())])] == [f"host-port:n1/{name}"]

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from pathfleet.core.boot.left_out import NotLoggedIn
 from pathfleet.core.fabric.membership import membership
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
-from pathfleet.core.fabric.parts import DIRECT_CABLES, KINDS, Connection, Part, parts_of
+from pathfleet.core.fabric.parts import DIRECT_CABLES, KINDS, Connection, Part, parts_of, with_parents
 from pathfleet.core.fabric.report import (
     DOWN,
     GONE,
@@ -267,7 +267,7 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         luns=luns,
         current=heard,
         unsteady=union(_set(each.report.unsteady) << start for each, start in current if each.report.watched is None),
-        initiators=initiators,
+        initiators=with_parents(initiators),
         targets=ports.targets,
         fabric_of=ports.fabric_of,
         array_of=ports.array_of,

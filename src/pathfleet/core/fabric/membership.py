@@ -103,6 +103,8 @@ def fabrics(reports: Mapping[str, FabricReport]) -> dict[str, str]:
         for initiator, target, _ in report.nexuses:
             near, far = report.initiators[initiator], report.targets[target]
             ends = {f"{node}/{near.name}": near.switch, far.name: far.switch}
+            if near.parent:
+                ends[f"{node}/{near.parent}"] = near.switch
             domains |= {name: _NO_DOMAIN if switch is None else switch for name, switch in ends.items()}
             joined.join([*ends, _NAME + near.fabric] if near.fabric and not near.direct else ends)
             if near.direct:

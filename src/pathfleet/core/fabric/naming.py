@@ -126,7 +126,7 @@ def place_of(part: Part, graph: Graph) -> str:
     if part.kind != "host-port":
         return ""
     port = graph.initiators[part.of or "", part.name]
-    devices = (port.host, *(each.name for each in port.physical or ()))
+    devices = (port.host, port.parent and f"NPIV on {port.parent}", *(each.name for each in port.physical or ()))
     return ", ".join(
         filter(None, (*devices, port.slot and f"slot {port.slot}", port.adapter and f"PCI {port.adapter}"))
     )

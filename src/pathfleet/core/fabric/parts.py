@@ -8,9 +8,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.membership import DIRECT
-from pathfleet.core.fabric.report import DOWN, Detour, Initiator, PhysicalPort, Target, portal_of
+from pathfleet.core.fabric.report import DOWN, UP, Detour, Initiator, PhysicalPort, Target, portal_of
 
 #: From the likeliest to break to the least likely.
 KINDS: Final = (
@@ -80,6 +81,15 @@ def carriers(port: Initiator | Detour) -> Sequence[PhysicalPort]:
     return [each for each in port.physical or () if each.link != DOWN] or port.physical or ()
 
 
+def with_parents(initiators: Mapping[OfNode, Initiator]) -> dict[OfNode, Initiator]:
+    """Add the physical ports that only virtual ones use. Each has link if one of those has."""
+    found = dict(initiators)
+    for (node, _), port in sorted(initiators.items(), key=lambda each: each[1].link != UP):
+        if port.parent:
+            found.setdefault((node, port.parent), replace(port, name=port.parent, host=None, parent=None))
+    return found
+
+
 def parts_of(
     connections: Iterable[Connection],
     initiators: Mapping[OfNode, Initiator],
@@ -132,6 +142,8 @@ def _at_one_address(through: Mapping[_Key, int]) -> dict[_Key, int]:
 def _near(node: str, port: Initiator, letter: str) -> Iterator[_Key]:
     """Yield the parts that can be the first hop from the node."""
     yield "host-port", port.name, node
+    if port.parent:
+        yield "host-port", port.parent, node
     yield "node", node, None
     yield "fabric", letter, None
     if port.switch is not None and letter != DIRECT:

@@ -85,6 +85,7 @@ class Initiator(Struct, frozen=True, omit_defaults=True):
     `physical`: the interfaces below an IP address. VLANs share one, and a bond works while one of its own has link.
     `host`: the `hostN` of a Fibre Channel port or an iSCSI card. `slot`: the firmware's name for the adapter's slot.
     `among`: the node does not show which of these further interfaces the address uses; if empty, it can be any.
+    `parent`: the physical port of a virtual Fibre Channel port (NPIV).
     """
 
     name: _Name
@@ -99,6 +100,7 @@ class Initiator(Struct, frozen=True, omit_defaults=True):
     slot: _Name | None = None
     among: Annotated[tuple[PhysicalPort, ...], Meta(max_length=INITIATORS)] | None = None
     detours: Annotated[tuple[Detour, ...], Meta(max_length=INITIATORS)] | None = None
+    parent: _Name | None = None
 
 
 class Target(Struct, frozen=True, omit_defaults=True):

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.cover import Suspect, suspect
 from pathfleet.core.fabric.graph import Graph, Part, members, union
@@ -13,6 +14,8 @@ from pathfleet.core.fabric.parts import AT_ARRAY, DIRECT_CABLES
 
 #: A switch is down if it has so many ports without link for each one that claims link and reaches nothing.
 _OUTWEIGH: Final = 3
+#: Decides between a virtual port, which has a login of its own, and its physical port, which has the link.
+_VIRTUAL: Final = 0.001
 
 
 class Evidence(Struct, frozen=True):
@@ -35,7 +38,10 @@ def suspects(graph: Graph, parts: Iterable[Part], evidence: Evidence) -> Iterato
             first = graph.cabled if part.kind in AT_ARRAY else 0 if isolated else part.first
             reach = part.through | _crossing(graph, part, evidence)
             if covers := reach & evidence.down & ~(evidence.unlinked & ~first):
-                yield suspect(part, covers, isolated=isolated)
+                found = suspect(part, covers, isolated=isolated)
+                if part.kind == "host-port" and graph.initiators[part.of or "", part.name].parent:
+                    found = replace(found, weight=found.weight + (-_VIRTUAL if isolated else _VIRTUAL))
+                yield found
 
 
 def _is_isolated(graph: Graph, part: Part, evidence: Evidence) -> bool:
@@ -46,7 +52,8 @@ def _is_isolated(graph: Graph, part: Part, evidence: Evidence) -> bool:
 
 
 def _ports(graph: Graph, connections: int) -> int:
-    return len({(each.node, each.initiator) for each in map(graph.connections.__getitem__, members(connections))})
+    ports = {(each.node, each.initiator) for each in map(graph.connections.__getitem__, members(connections))}
+    return len({(node, graph.initiators[node, name].parent or name) for node, name in ports})
 
 
 def _crossing(graph: Graph, part: Part, evidence: Evidence) -> int:
