@@ -50,6 +50,8 @@ def _by_kind() -> Iterator[list[Case]]:
     for name, fault in FAULTS.items():
         if name in ("lag", "errors"):  # they change no path, and tests/agent/test_traffic.py follows them over time
             continue
+        if name == "drop":  # its states change with time, and test_stalls.py follows them
+            continue
         if name == "reuse":  # only an examination finds it, so `maps` differs from the matrix; the histories have it
             continue
         if name == "detach":  # the LUN is then rightly absent if it is on demand; the histories have it

@@ -20,6 +20,7 @@ from tests.truth import hardware
 
 _DELAYS = {"error": 60, "warning": 120}
 _OF_CODES = {
+    "io-stalled": 60,
     **dict.fromkeys(("part-slow", "single-point-of-failure"), 300),
     **dict.fromkeys(("part-unsteady", "luns-marginal", "luns-below-peers", "no-optimized-path"), 600),
     **dict.fromkeys(("luns-non-optimal", "luns-mixed-priorities"), 3600),

@@ -100,6 +100,7 @@ class Connections:
         self._working: set[Pair | str] | None = None
         self._returned: Mapping[Pair | str, float] = {}
         self._working_of: object = None
+        self._diskless: set[Pair] = set()
         self._ways_of = Reused[Verdict, observation.Ways](observation.ways)
         self._groups: dict[str, int | None] = {}
         self._devices = _Devices()
@@ -151,7 +152,10 @@ class Connections:
             working |= {verdict.map.uuid for verdict in maps if verdict.active}
         self._working_of = states, maps
         before = working if self._working is None else self._working
-        returned = observation.returned(self._returned, before, working, now)
+        diskless = observation.diskless(self._letters.values()) if self._returned else set()
+        if scanned := (self._diskless - diskless) & self._returned.keys():  # further disks follow the first
+            before = before - scanned
+        returned, self._diskless = observation.returned(self._returned, before, working, now, diskless), diskless
         self._states, self._working = states, None if verdicts is None else working
         if (sessions, unsteady, returned, devices) == (self._sessions, self._unsteady, self._returned, self._devices):
             return False

@@ -11,9 +11,8 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from pathfleet.core import typed
-from pathfleet.core.fabric.causes import UNSTEADY
 from pathfleet.core.fabric.document import CauseEntry
-from pathfleet.core.fabric.slow import SLOW
+from pathfleet.core.fabric.successor import part_of
 from pathfleet.core.history import Change, Entry, Point, Query, completed, grouped, lun_changes, node_changes, steps
 from pathfleet.decoding import decoded
 
@@ -203,7 +202,7 @@ def record_causes(
         before = known.pop(cause.id, None)
         if before is None or before.after != cause.state:
             change = Change("cause", cause.title, before.after if before else None, cause.state, cause.id)
-            names = (cause.id, cause.id.removeprefix(UNSTEADY).removeprefix(SLOW), *cause.ports)
+            names = (cause.id, part_of(cause.id), *cause.ports)
             add(ids, (not before and cause.since) or now, change, cause.nodes, cause.luns, names)
             row = (ids[cause.id], msgspec.json.encode(change))
             db.execute("INSERT OR REPLACE INTO present VALUES (?, 0, ?)", row)

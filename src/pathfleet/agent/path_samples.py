@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.report import Pair, portal_of
 from pathfleet.core.paths.health import Verdict, initiator_of, target_of, usable
@@ -41,6 +42,8 @@ class SampledLun(Struct, gc=False):
     paths: list[SampledPath]
     at: float = -math.inf
     is_busy: bool = True
+    #: Its source does not respond, so these are its last known paths.
+    is_unknown: bool = False
 
 
 class PathSamples:
@@ -52,11 +55,14 @@ class PathSamples:
         self.luns: dict[str, SampledLun] = {}
         self.over: dict[Pair, list[SampledPath]] = {}
 
-    def arrange(self, verdicts: Sequence[Verdict], ports: Mapping[str, Port]) -> bool:
-        """Take the current maps, and keep the readings of paths that stay. Return whether anything changed."""
-        if self._made_of == (verdicts, ports):
+    def arrange(self, verdicts: Sequence[Verdict], ports: Mapping[str, Port], *, complete: bool = True) -> bool:
+        """Take the current maps, and keep the readings of paths that stay. Return whether anything changed.
+
+        Unless `complete`, other LUNs stay too: multipathd tends to hang just when I/O does.
+        """
+        if self._made_of == (verdicts, ports, complete):
             return False
-        self._made_of = verdicts, ports
+        self._made_of = verdicts, ports, complete
         luns, over = {}, defaultdict[Pair, list[SampledPath]](list)
         sessions: dict[object, tuple[Pair | None, str]] = {}
         for map_ in (verdict.map for verdict in verdicts):
@@ -70,8 +76,11 @@ class PathSamples:
                 if last := known.get((path.dev, pair)):
                     each.content, each.rates = last.content, last.rates
                 lun.paths.append(each)
-                if pair:
-                    over[pair].append(each)
+        for wwid, lun in () if complete else self.luns.items():
+            luns.setdefault(wwid, replace(lun, is_unknown=True))
+        for each in (each for lun in luns.values() for each in lun.paths):
+            if each.pair:
+                over[each.pair].append(each)
         self.luns, self.over = luns, dict(over)
         return True
 
@@ -93,7 +102,7 @@ class PathSamples:
                     moved[each.pair].append(grown)
                     if usable(each.path):
                         alike[each.group, each.path.pri, each.path.chk_st].append((each.pair, grown))
-            if lun.is_busy:
+            if lun.is_busy and not lun.is_unknown:
                 take_turns = not isinstance(lun.map, Namespace) or lun.map.subsystem.iopolicy == "round-robin"
                 groups += (Siblings(paths, seconds, take_turns) for paths in alike.values())
         return groups, moved

@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable, Iterable, Mapping
-from typing import Final, Protocol
+from typing import Final, Protocol, runtime_checkable
 
 from msgspec.structs import replace
 
 from pathfleet.agent.path_samples import PathSamples, SampledLun, SampledPath
+from pathfleet.agent.standstill import Standstill
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.report import Initiator, Pair
 from pathfleet.core.paths.health import usable
@@ -44,6 +45,12 @@ class Reader(Protocol):
         """Return the supported error counters of each port with link."""
 
 
+@runtime_checkable
+class _FileReader(Protocol):
+    def file(self, device: str, name: str) -> bytes | None:
+        """Return a file below the directory of a block device."""
+
+
 class Traffic:
     """The sampled I/O of one node. `sample` replaces its tables whole, so another thread can read them.
 
@@ -61,6 +68,7 @@ class Traffic:
         self._reader = reader
         self._clock, self._wall_clock = clock, wall_clock
         self._paths = PathSamples(reader.stat)
+        self._still = Standstill(reader.file if isinstance(reader, _FileReader) else lambda _device, _name: None)
         self._at = self._ports_at = self._even_at = -math.inf
         self._series: Mapping[Pair, Series] = {}
         self._records: Mapping[Pair, siblings.Record] = {}
@@ -81,7 +89,7 @@ class Traffic:
         now, paths = self._clock(), self._paths
         if abs((offset := self._wall_clock() - now) - self._offset) > INTERVAL:
             self._offset = offset
-        is_new = paths.arrange(luns.verdicts, luns.facts.ports)
+        is_new = paths.arrange(luns.verdicts, luns.facts.ports, complete=complete)
         groups, moved = paths.read(now)
         if is_new:
             self._sessions = {each.session: each.pair for lun in paths.luns.values() for each in lun.paths}
@@ -90,11 +98,13 @@ class Traffic:
             self._read_errors(now, complete=complete)
         if is_new or is_due:
             self._read_timers()
+        self._still.follow(paths, self._pauses, now)
         load = {pair: rates for pair, of in paths.over.items() if (rates := together([each.rates for each in of]))}
         self._series = {pair: (*self._series.get(pair, ()), load.get(pair))[-POINTS:] for pair in paths.over}
         totals = {pair: added((self.totals.get(pair, NOTHING), *moved.get(pair, ()))) for pair in load}
         self.totals = {**self.totals, **totals}  # the sum of a port must not fall when a connection goes
-        before = self._records if complete else siblings.suspended(self._records, paths.over, now)
+        known = (each.pair for lun in paths.luns.values() if not lun.is_unknown for each in lun.paths if each.pair)
+        before = self._records if complete else siblings.suspended(self._records, {*known}, now)
         self._records = siblings.follow(before, siblings.compare(groups, load, self._speeds), now)
         self._at, self._found = now, self._verdicts()
         self._publish(now)
@@ -122,6 +132,8 @@ class Traffic:
             frozenset(pair for pair, of in self._records.items() if of.is_even),
             self._pauses,
             frozenset(pair for pair, of in self._records.items() if not of.samples),
+            self._still.stalled,
+            self._still.silent,
         )
 
     def _publish(self, now: float) -> None:
@@ -145,7 +157,7 @@ class Traffic:
 
     def luns(self, node: str, polling_interval: int | None) -> tuple[LunIo, ...]:
         """Return the I/O and the stalls of all LUNs."""
-        return tuple(self._lun(node, lun, polling_interval) for lun in self._paths.luns.values())
+        return tuple(self._lun(node, lun, polling_interval) for lun in self._paths.luns.values() if not lun.is_unknown)
 
     def _lun(self, node: str, lun: SampledLun, polling_interval: int | None) -> LunIo:
         working = [self._timers.get(each.session, {}) for each in lun.paths if usable(each.path)]

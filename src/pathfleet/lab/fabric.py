@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from enum import StrEnum
+from functools import partial
 from itertools import pairwise, product
 from typing import Literal
 
@@ -15,7 +16,12 @@ from msgspec import Struct
 
 from pathfleet.core import typed
 from pathfleet.errors import SettingsError
+from pathfleet.lab.clock import Clock
 from pathfleet.lab.topology import Array, Host, Initiator, Lun, SanTransport, Target, Topology, named
+
+#: The seconds after which lost frames fail paths, and whether the session ends then. iSCSI and NVMe have keep-alives.
+_BY_SCSI = ((32, False), (115, True))
+_TIMEOUTS = {"fc": _BY_SCSI, "sas": _BY_SCSI, "iscsi": ((10, True),), "nvme-tcp": ((8, True),)}
 
 
 class Access(StrEnum):
@@ -33,7 +39,8 @@ class Nexus(Struct, eq=False):
     `logged_in`: the host wants the session. `connected`: no part between the ports is broken. The host's kernel
     numbers each SCSI host or NVMe controller (`instance`) and each SCSI target (`target_id`), and each `session`.
     `card` and `function` number the initiator port on the PCI bus. `only`: the LUN of a target that has just one.
-    `started`: the host has opened the session since its boot.
+    `started`: the host has opened the session since its boot. `dropping`: since when a part loses all its frames.
+    `timed_out`: commands fail for that reason. `given_up`: the kernel has ended the session for it.
     """
 
     host: str
@@ -51,6 +58,9 @@ class Nexus(Struct, eq=False):
     function: int = 0
     only: str | None = None
     started: bool = True
+    dropping: float | None = None
+    timed_out: bool = False
+    given_up: bool = False
 
     def __post_init__(self) -> None:
         """Collect the names of the components that I/O passes, in addition to those given."""
@@ -116,6 +126,7 @@ class Fabric:
         self.domains = {switch.name: switch.domain or number for number, switch in enumerate(topology.switches, 1)}
         self.broken: set[str] = set()
         self.marginal: set[str] = set()
+        self.dropping: set[str] = set()
         #: Components that delay I/O, and ports whose error counters grow. Neither changes the state of a path.
         self.lagging: set[str] = set()
         self.noisy: set[str] = set()
@@ -196,6 +207,27 @@ class Fabric:
         """Choose whether a component loses some I/O."""
         self._update(name, self.marginal, there=marginal)
 
+    def set_dropping(self, name: str, clock: Clock, *, dropping: bool) -> None:
+        """Choose whether a component loses all frames while its links stay up. Hosts find out by their timers."""
+        (self.dropping.add if dropping else self.dropping.discard)(name)
+        for nexus in self.through(name):
+            if self.dropping.isdisjoint(nexus.parts):
+                nexus.dropping = None
+                self._time_out(nexus, None, given_up=False)
+            elif nexus.dropping is None:
+                nexus.dropping = clock.now
+                for seconds, given_up in _TIMEOUTS[nexus.transport]:
+                    clock.after(seconds, partial(self._time_out, nexus, clock.now, given_up=given_up))
+
+    def _time_out(self, nexus: Nexus, since: float | None, *, given_up: bool) -> None:
+        if nexus.dropping == since:
+            nexus.timed_out, nexus.given_up = since is not None, given_up
+            self._connect(nexus)
+            self._tell(nexus.host, Change("state", nexus))
+
+    def _connect(self, nexus: Nexus) -> None:
+        nexus.connected = self.broken.isdisjoint(nexus.parts) and self.has_link(nexus) and not nexus.given_up
+
     def set_sessions(self, name: str, *, logged_in: bool) -> None:
         """Close or open the sessions through a component; the kernel removes or finds their devices."""
         for nexus in self.through(name):
@@ -259,7 +291,7 @@ class Fabric:
         before = [(self.reachable(nexus), self.is_marginal(nexus)) for nexus in nexuses]
         (faulty.add if there else faulty.discard)(name)
         for nexus, was in zip(nexuses, before, strict=True):
-            nexus.connected = self.broken.isdisjoint(nexus.parts) and self.has_link(nexus)
+            self._connect(nexus)
             if (self.reachable(nexus), self.is_marginal(nexus)) != was:
                 self._tell(nexus.host, Change("state", nexus))
 

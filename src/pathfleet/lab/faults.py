@@ -206,6 +206,11 @@ FAULTS: Mapping[str, Fault] = {
         (*PARTS, "host", "way"),
         lambda san, name, _, there: san.set_broken(name, broken=there),
     ),
+    "drop": Fault(
+        "it loses all frames, but links stay up, so I/O waits for a timeout",
+        (*PARTS, "way"),
+        lambda san, name, _, there: san.fabric.set_dropping(name, san.clock, dropping=there),
+    ),
     "marginal": Fault(
         "it loses some I/O, and multipathd marks its paths as marginal",
         PARTS,

@@ -97,7 +97,7 @@ class Kernel:
         """Whether I/O on a device succeeds."""
         fabric, nexus = self.fabric, path.nexus
         return (
-            not path.offline
+            not (path.offline or nexus.timed_out)
             and fabric.reachable(nexus)
             and fabric.visible(nexus, path.lun)
             and fabric.access(nexus, path.lun) is not Access.UNAVAILABLE

@@ -29,6 +29,8 @@ class LabCounters:
         #: By device, the time of the last reading, and the requests and their milliseconds until then.
         self._counted: dict[str, tuple[float, float, float]] = {}
         self._errors = Counter[str]()
+        #: The devices with a request that was lost.
+        self._open: set[str] = set()
 
     def stat(self, device: str) -> bytes | None:
         """Return the file `stat` of a path device."""
@@ -37,15 +39,35 @@ class LabCounters:
             return None
         nexus, lun, used = found
         at, requests, ms = self._counted.get(device, (now, 0, 0))
+        if not (hangs := self._hangs(nexus)):
+            self._open.discard(device)
         if lun.lun.number < _BUSY_LUNS:
-            if nexus in used and self._fabric.reachable(nexus):
+            if nexus in used and hangs:
+                self._open.add(device)
+            elif nexus in used and self._fabric.reachable(nexus):
                 load = 1 + 0.5 * math.sin(now / 23 + lun.lun.number + sum(nexus.host.encode()))
                 new = (now - at) * 600 * load / (1 + lun.lun.number) / len(used)
                 lag = 0 if self._fabric.lagging.isdisjoint(nexus.parts) else _LAG_MS
                 requests, ms = requests + new, ms + new * (0.6 + 0.3 * load + lag)
             self._counted[device] = now, requests, ms
         fields = (share * each for share in (0.7, 0.3) for each in (requests, 0, requests * _SECTORS, ms))
-        return b" ".join(b"%d" % each for each in (*fields, 0, ms, ms))
+        return b" ".join(b"%d" % each for each in (*fields, device in self._open, ms, ms))
+
+    def _hangs(self, nexus: Nexus) -> bool:
+        return nexus.dropping is not None and self._fabric.reachable(nexus)
+
+    def file(self, device: str, name: str) -> bytes | None:
+        """Return a file with the open requests or the commands of a path device."""
+        if name == "inflight":
+            return b"%d 0" % (device in self._open)
+        path = self._node.kernel.paths.get(device)
+        if path is None or path.nexus.transport == "nvme-tcp" or not path.nexus.connected:
+            return None
+        hangs = self._hangs(path.nexus)
+        # a disk answers one command in each second
+        done = int(path.nexus.dropping or 0 if hangs else self._node.kernel.clock.now)
+        files = {"device/state": b"running", "device/device_busy": b"%d" % hangs, "device/iodone_cnt": b"%#x" % done}
+        return files.get(name)
 
     def _find(self, device: str) -> tuple[Nexus, LiveLun, list[Nexus]] | None:
         """Return the connection and the LUN of a path device, and the connections that carry the LUN's I/O."""

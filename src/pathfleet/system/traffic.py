@@ -26,7 +26,11 @@ class Counters:
 
     def stat(self, device: str) -> bytes | None:
         """Return the file `stat` of a path device."""
-        return self._sysfs.content(f"block/{device}/stat")
+        return self.file(device, "stat")
+
+    def file(self, device: str, name: str) -> bytes | None:
+        """Return a file below the directory of a block device."""
+        return self._sysfs.content(f"block/{device}/{name}")
 
     def timers(self, device: str) -> Timers:
         """Return the timers of a path device's session, remote port or controller."""

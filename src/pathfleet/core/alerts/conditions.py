@@ -16,7 +16,7 @@ from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Concerned, Problem, in_use, title
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of
-from pathfleet.core.fabric.causes import UNSTEADY
+from pathfleet.core.fabric.causes import STALLED, UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.users import LISTED, affected_users, without_users
@@ -228,6 +228,8 @@ def _evidence(problem: Problem, detail: str) -> str:
 
 
 def _delay(problem: Problem) -> int:
+    if problem.id.startswith(STALLED) and problem.severity == "error":  # also if a takeover has failed all paths
+        return BY_CODE["io-stalled"].delay or 0
     if (delay := BY_CODE[problem.code].delay) is not None:
         return delay
     return max(DELAYS[problem.severity], 0 if problem.cause else _FINDING_SECONDS)

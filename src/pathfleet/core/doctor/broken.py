@@ -14,7 +14,7 @@ from pathfleet.core.fabric.maintenance import Planned
 from pathfleet.core.fabric.untried import reasons
 from pathfleet.core.facts import MapFacts, NodeFacts
 from pathfleet.core.matrix import reason
-from pathfleet.core.matrix.cells import OTHER_LUN, cells
+from pathfleet.core.matrix.cells import OTHER_LUN, STALLED, cells
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Cell, State
@@ -127,7 +127,7 @@ def _codes(cell: Cell) -> tuple[str, ...]:
     # standby paths are normal during a failover, in which the cell stays optimal
     flags = {*cell.flags} - ({Flag.STANDBY_ONLY} if cell.state is State.OPTIMAL else set())
     is_whole = cell.paths_active == cell.paths_total
-    is_wrong = OTHER_LUN in flags or corrected(Health.OPTIMAL, flags) is Health.DEGRADED
+    is_wrong = OTHER_LUN in flags or STALLED in flags or corrected(Health.OPTIMAL, flags) is Health.DEGRADED
     is_flagged = Flag.BELOW_EXPECTED in flags or (is_whole and is_wrong)
     is_said = cell.state is State.OPTIMAL or (cell.state is State.DEGRADED and is_flagged)
     own = () if is_said else (f"luns-{cell.state.value}",)

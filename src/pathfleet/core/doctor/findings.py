@@ -409,6 +409,8 @@ def code_of(cause: CauseEntry) -> str:
         return "lun-not-served"
     if cause.kind == LOGIN:
         return "not-logged-in"
+    if any(each.effect == "stalled" for each in cause.cells):
+        return "io-stalled"
     if cause.slowness:
         return "part-slow"
     return "part-unsteady" if cause.state == "unsteady" else "part-down"

@@ -27,6 +27,7 @@ from pathfleet.core.typed import in_order
 _KINDS: Final[Mapping[str, tuple[Severity, str, str]]] = {
     "no-path": ("error", "has no path to {}", "have no path to {}"),
     "no-map": ("error", "has no map of {}", "have no map of {}"),
+    "stalled": ("error", "has stalled I/O to {}", "have stalled I/O to {}"),
     "other-lun": ("error", "may send writes for {} to another LUN", "may send writes for {} to another LUN"),
     "one-path": ("error", "uses {} through a single path", "use {} through a single path"),
     "suspended": ("warning", "holds all I/O to {}", "hold all I/O to {}"),
@@ -42,6 +43,7 @@ _RANKS: Final = {kind: rank for rank, kind in enumerate(_KINDS)}
 #: The harm of each code, and of each effect of a cause. The cells tell what `fewer` leaves.
 _OF: Final = {
     "no-path": "no-path",
+    "stalled": "stalled",
     "luns-failed": "no-path",
     "luns-missing": "no-map",
     "luns-without-map": "no-map",

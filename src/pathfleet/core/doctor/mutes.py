@@ -24,7 +24,7 @@ LOWERED: Final = "fewer-paths"
 _WORST_FIRST: Final = ("error", "warning", "info")
 
 #: The findings about causes. Each cause is muted alone, so that a later one is reported.
-OF_CAUSES = ("part-down", "part-unsteady", "part-slow", "lun-not-served", "not-logged-in")
+OF_CAUSES = ("part-down", "part-unsteady", "part-slow", "lun-not-served", "not-logged-in", "io-stalled")
 
 #: Codes that the store has under an earlier name, which nodes with an earlier release need.
 _EARLIER = {"local-config-conflict": "local-config-fights", "duplicate-wwid": "two-luns-one-wwid"}

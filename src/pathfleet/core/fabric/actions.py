@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from pathfleet.core.fabric.causes import LOGIN
+from pathfleet.core.fabric.causes import LOGIN, STALLED
 from pathfleet.core.fabric.document import CauseEntry
 
 _LINK: Final = "check cable and transceiver"
@@ -57,6 +57,8 @@ def action_of(cause: CauseEntry) -> str:
     """Return the first step of the remedy of a cause."""
     if cause.maintenance is not None and cause.kind != LOGIN:
         return f"finish maintenance {cause.maintenance}"
+    if cause.id.startswith(STALLED):
+        return "check the array and the switch"
     if cause.slowness:
         if cause.slowness.counters:
             return "clean or replace the cable"

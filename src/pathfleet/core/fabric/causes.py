@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.cover import Suspect, explained, smallest, suspect
 from pathfleet.core.fabric.flapping import Flapping, flapping
-from pathfleet.core.fabric.graph import Graph, Part, union
+from pathfleet.core.fabric.graph import Graph, Part, members, union
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.fabric.slow import SLOW, Slowness, slow_parts
 from pathfleet.core.fabric.suspects import Evidence, suspects
@@ -19,6 +19,8 @@ State = Literal["down", "isolated", "unsteady"]
 
 #: The prefix of causes that come and go. A part can be down at the same time, which is another cause.
 UNSTEADY: Final = "unsteady:"
+#: The prefix of parts at which I/O stands still, or that do not answer although their connections are up.
+STALLED: Final = "stalled:"
 #: The kind of a cause on the node itself: its boot has left out logins.
 LOGIN: Final = "login"
 #: With more failed single connections than this in one fabric, no part is named.
@@ -48,6 +50,11 @@ class Cause(Struct, frozen=True):
     flapping: Flapping | None = None
     slowness: Slowness | None = None
 
+    @property
+    def hangs(self) -> bool:
+        """Whether its connections hang instead of being down."""
+        return self.id.startswith(STALLED)
+
 
 def causes(graph: Graph, now: float = 0.0, served: Mapping[str, int] | None = None) -> list[Cause]:
     """Return the causes of all failures in a graph.
@@ -56,6 +63,7 @@ def causes(graph: Graph, now: float = 0.0, served: Mapping[str, int] | None = No
     """
     return [
         *_scattered(graph, [*_of_down(graph), *_of_luns(graph, served or {})]),
+        *_of_hanging(graph),
         *_of_logins(graph),
         *_of_unsteady(graph, now),
         *_of_slow(graph),
@@ -67,6 +75,25 @@ def _of_down(graph: Graph) -> Iterator[Cause]:
         evidence = Evidence(down, graph.current & ~graph.down, graph.linked, graph.unlinked)
         for each, others in explained(down, [*suspects(graph, graph.parts.values(), evidence)]):
             yield _cause(each, "isolated" if each.isolated else "down", others)
+
+
+def _of_hanging(graph: Graph) -> Iterator[Cause]:
+    """Yield the parts that hang, once I/O stands still or paths fail.
+
+    A node without I/O notices later, so it does not clear a part on which several others agree.
+    """
+    if not (hanging := graph.hanging):
+        return
+    failed = union(group.paths & ~group.usable & ~group.returning for group in graph.luns) & ~graph.down
+    possible = []
+    for part in (part for part in graph.parts.values() if part.through & hanging and part.id != DIRECT_CABLES):
+        nodes = {graph.connections[number].node for number in members(part.through & hanging)}
+        witnesses = union(map(graph.of_node, nodes)) if len(nodes) > 1 else graph.current
+        if not part.through & witnesses & ~hanging & ~graph.down:
+            possible.append(suspect(part, part.through & hanging))
+    for each, others in explained(hanging, possible):
+        if each.covers & graph.stalled or graph.held_up_by(each.covers) & failed:
+            yield Cause(STALLED + each.part.id, each.part.kind, "down", each.covers, each.part, also_possible=others)
 
 
 def _of_logins(graph: Graph) -> Iterator[Cause]:
@@ -111,8 +138,9 @@ def failing_alone(graph: Graph) -> dict[str, tuple[int, int]]:
     """
     failing: dict[str, int] = defaultdict(int)
     working: dict[str, int] = defaultdict(int)
+    unanswered = graph.down | graph.held_up_by(graph.hanging)
     for group in graph.luns:
-        fails = group.paths & ~group.usable & ~graph.down & ~group.returning & ~group.untried
+        fails = group.paths & ~group.usable & ~unanswered & ~group.returning & ~group.untried
         for wwid in group.luns if fails else ():
             failing[wwid] |= fails
     for group in graph.luns if failing else ():

@@ -37,8 +37,9 @@ class Possible(Struct, frozen=True):
 class CauseEntry(Struct, frozen=True, rename="kebab"):
     """A cause. `settled`: it will not change without a further break. `since`: epoch seconds, null if not known.
 
-    `severity` is `error` if a LUN has no path left on a node, `info` if no LUN is concerned. `nodes` and `luns` are
-    all that it concerns. `cells` says exactly which LUN on which node is in its state because of it.
+    `severity` is `error` if a LUN has no path left on a node or its I/O stands still, `info` if no LUN is concerned.
+    `nodes` and `luns` are all that it concerns.
+    `cells` says exactly which LUN on which node is in its state because of it.
     `disks` use the part without a map. `losses`: when a part that comes and goes was lost (epoch seconds).
     `slowness`: the evidence against a part that is slow or lossy. Its state is `unsteady`.
     `maintenance`: the window that explains it, which makes it `info`. `name`: what an admin called its part.
@@ -181,7 +182,7 @@ def _with_evidence(entry: CauseEntry, cause: Cause, graph: Graph, now: float) ->
 
 
 def _severity(found: Affected) -> Severity:
-    return "error" if found.lost or found.cut_off else "warning" if found.nodes else "info"
+    return "error" if found.lost or found.cut_off or "stalled" in found.left else "warning" if found.nodes else "info"
 
 
 def _urgency(found: Affected) -> tuple[int, bool, bool, int]:

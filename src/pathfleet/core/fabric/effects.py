@@ -14,11 +14,11 @@ from pathfleet.core.fabric.naming import UNPLACED
 from pathfleet.core.fabric.report import NAMESPACES
 from pathfleet.core.typed import in_order
 
-Effect = Literal["no-path", "fewer-paths", "marginal", "unknown"]
+Effect = Literal["no-path", "fewer-paths", "marginal", "unknown", "stalled"]
 #: What a LUN has left on a node, the worst first.
-Left = Literal["none", "standby", "last", "fewer", "marginal"]
+Left = Literal["none", "stalled", "standby", "last", "fewer", "marginal"]
 
-_EFFECTS: Final[Mapping[Left, Effect]] = {"none": "no-path", "marginal": "marginal"}
+_EFFECTS: Final[Mapping[Left, Effect]] = {"none": "no-path", "marginal": "marginal", "stalled": "stalled"}
 
 
 class Cells(Struct, frozen=True):
@@ -82,6 +82,10 @@ def affected(
             halves.add(is_half or kind != "fewer")
         elif gone := concerned - failing if group.paths & ~graph.down and not cause.luns else concerned:
             left["none"][group.node].update(gone)
+    for node, waiting in _waiting(cause, graph):
+        nodes.add(node)
+        luns.update(waiting)
+        left["stalled"][node].update(waiting)
     taken = cause.through if cause.state == "unsteady" else cause.through & graph.down
     disks = tuple(disk for disk, over in graph.disks if over & taken)
     gaps = tuple(gap for gap in graph.gaps if (gap.over or graph.of_node(gap.node)) & taken)
@@ -102,15 +106,23 @@ def affected(
     )
 
 
+def _waiting(cause: Cause, graph: Graph) -> Iterator[tuple[str, frozenset[str]]]:
+    """Yield by node the LUNs whose I/O stands still, unless their paths are known to lie elsewhere."""
+    for node, luns in graph.waiting.items() if cause.hangs else ():
+        if over := graph.held_up_by(cause.through & graph.stalled & graph.of_node(node)):
+            yield node, luns.difference(*(each.luns for each in graph.groups_near(over) if not each.paths & over))
+
+
 def _is_cut_off(gap: Gap, graph: Graph) -> bool:
     return gap.reason == NAMESPACES and bool(gap.over) and not gap.over & ~graph.down
 
 
 def _concerned(cause: Cause, graph: Graph) -> Iterator[tuple[LunGroup, frozenset[str]]]:
     own, down = frozenset(cause.luns), graph.down
-    for group in graph.groups_near(cause.through):
+    through = graph.held_up_by(cause.through) & ~down if cause.hangs else cause.through
+    for group in graph.groups_near(through):
         paths = group.paths if cause.state == "unsteady" else group.paths & (down | ~group.usable)
-        if paths & cause.through:
+        if paths & through:
             alone = own and (cause.kind == LOGIN or not paths & cause.through & down)
             if luns := own.intersection(group.luns) if alone else frozenset(group.luns):
                 yield group, luns

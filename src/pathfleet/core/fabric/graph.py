@@ -63,6 +63,7 @@ class Testimony(Struct, frozen=True):
 
     `wwids` is None if they do not belong to `report`. A node that is not `current` only shapes the graph.
     `lacks`: why `report` does not have all LUNs of the node. `left_out`: the logins that its boot left out.
+    `stalled`: the WWIDs whose I/O stands still.
     """
 
     node: str
@@ -71,6 +72,7 @@ class Testimony(Struct, frozen=True):
     current: bool = True
     lacks: str | None = None
     left_out: NotLoggedIn | None = None
+    stalled: frozenset[str] = frozenset()
 
 
 class LunGroup(Struct, frozen=True):
@@ -156,6 +158,10 @@ class Graph(Struct, frozen=True, dict=True):
     left_out: Mapping[str, NotLoggedIn] = {}
     #: The connections that were slow when they were last measured, and whose paths are unknown now.
     last_slow: int = 0
+    #: The connections on which I/O stands still, its LUNs by node, and the connections that answer no command.
+    stalled: int = 0
+    waiting: Mapping[str, frozenset[str]] = {}
+    silent: int = 0
 
     def of_node(self, node: str) -> int:
         """Return the connections of a node."""
@@ -212,6 +218,17 @@ class Graph(Struct, frozen=True, dict=True):
             if connection.session in (DOWN, GONE) or connection.link == DOWN or fails:
                 found |= bit
         return found & self.current
+
+    @cached_property
+    def hanging(self) -> int:
+        """The connections on which I/O stands still, or that are up and do not answer."""
+        return self.stalled | self.silent & ~self.down
+
+    def held_up_by(self, hanging: int) -> int:
+        """Return these connections and those of their adapters' ports, which stop while the kernel recovers one."""
+        ports = {(each.node, each.initiator) for each in map(self.connections.__getitem__, members(hanging))}
+        shared = (self.parts["host-port:{}/{}".format(*port)] for port in ports if self.initiators[port].host)
+        return hanging | union(part.through for part in shared)
 
     @cached_property
     def idle(self) -> int:
@@ -291,6 +308,9 @@ def build(testimonies: Iterable[Testimony], notes: Notes = NO_NOTES) -> Graph:
         last_luns=tuple(group for each in placed if not each[0].current for group in _luns(*each)),
         left_out={each.node: each.left_out for each, _ in current if each.left_out},
         last_slow=_set(one.over for one in verdicts if not one.counter) & ~measured,
+        stalled=union(_set(each.report.stalled) << start for each, start in current),
+        waiting={each.node: each.stalled for each, _ in current if each.stalled},
+        silent=union(_set(each.report.silent) << start for each, start in current),
     )
 
 

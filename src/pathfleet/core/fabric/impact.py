@@ -210,6 +210,7 @@ class _Paths:
         causes = [*causes]
         self.slow = union(cause.through for cause in causes if cause.slowness)
         self.shaky = graph.unsteady | self.slow | union(cause.through for cause in causes if cause.flapping)
+        self.shaky |= graph.hanging
         self._parts_of: dict[int, list[Part]] = defaultdict(list)
         shared = (part for part in graph.parts.values() if part.kind in _NARROWEST and part.id != DIRECT_CABLES)
         for part in sorted(shared, key=lambda part: _NARROWEST.index(part.kind)):
@@ -334,10 +335,12 @@ class _Removal:
             group.refused or group.paths & self.removed & (down | group.returning) for group, _ in of["pathless"]
         )
         is_slow = any(group.usable & ~self.removed & self._paths.slow for group, _ in of["unsteady"])
+        hangs = any(group.usable & ~self.removed & self._paths.graph.hanging for group, _ in of["unsteady"])
         rules: tuple[tuple[object, Answer, str], ...] = (
             (of["lost"], "no", "LUNs would lose their last path"),
             (self.disks, "no", listed(map(disk_use, self.disks))),
             (of["standby"], "no", "LUNs would keep only standby paths, so the array must fail over first"),
+            (hangs, "no", "LUNs would keep only paths that do not answer or are otherwise unreliable"),
             (is_slow, "no", "LUNs would keep only paths that are slow, lossy or otherwise unreliable"),
             (of["unsteady"], "no", "LUNs would keep only paths that are marginal or come and go"),
             (waiting and is_down, "no", "it is already down, and LUNs that need it have no path"),
@@ -377,6 +380,7 @@ class _Removal:
             for group, _ in self.of[kind]:
                 works = group.usable & ~self._paths.graph.down
                 lacks = works & ~self._paths.sound(group) if cause.state == "unsteady" else group.paths & ~works
+                lacks = group.paths if cause.hangs else lacks
                 kept = -1 if kind == "pathless" else ~self.own
                 if cause.through & lacks & kept and not (luns and luns.isdisjoint(group.luns)):
                     return True

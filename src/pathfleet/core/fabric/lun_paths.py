@@ -36,7 +36,7 @@ class LunPath(Struct, frozen=True, rename="kebab"):
 
 def paths_of(wwid: str, graph: Graph, causes: Iterable[Cause]) -> dict[str, tuple[LunPath, ...]]:
     """Return the paths of a LUN by node. Those of a node that is not current are the last reported ones."""
-    unsteady = union(cause.through for cause in causes if cause.state == "unsteady")
+    unsteady = graph.hanging | union(cause.through for cause in causes if cause.state == "unsteady")
     return {
         group.node: tuple(
             _path(each, _state(1 << each, group, graph, unsteady), graph) for each in members(group.paths)

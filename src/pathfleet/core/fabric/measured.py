@@ -8,14 +8,19 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.report import Impaired, Pair, portal_of
+from pathfleet.core.report.examination import marks
 from pathfleet.core.wire import Content
+
+#: The room for LUNs whose I/O stands still.
+_WAITING = 1000
 
 
 class Measured(Struct, frozen=True):
     """Verdicts by connection or port. Target ports are named without an IQN.
 
     `slow`: since when, and by which factor. `lossy`: since when, and by which counter. `unconfirmed`: slow
-    connections without a sample since their paths were unknown.
+    connections without a sample since their paths were unknown. `stalled`: the WWIDs whose I/O stands still.
+    `silent`: connections that do not answer.
     """
 
     slow: Mapping[Pair, tuple[int, int]] = {}
@@ -23,6 +28,8 @@ class Measured(Struct, frozen=True):
     even: frozenset[Pair] = frozenset()
     pauses: Mapping[Pair, int | None] = {}
     unconfirmed: frozenset[Pair] = frozenset()
+    stalled: Mapping[Pair, frozenset[str]] = {}
+    silent: frozenset[Pair] = frozenset()
 
     def confirmed(self) -> Measured:
         """Return the verdicts for a node whose paths are known again, so that readers count each of them."""
@@ -36,6 +43,9 @@ class Measured(Struct, frozen=True):
             "impaired": [each for place, pair in enumerate(pairs) for each in self._impaired(place, pair)],
             "even": [place for place, pair in enumerate(pairs) if pair in self.even],
             "pauses": pauses if {*pauses} - {None} else [],
+            "stalled": [place for place, pair in enumerate(pairs) if pair in self.stalled],
+            "waiting": marks(sorted(set[str]().union(*self.stalled.values()))[:_WAITING]),
+            "silent": [place for place, pair in enumerate(pairs) if pair in self.silent],
         }
         return {name: each for name, each in fields.items() if each}
 

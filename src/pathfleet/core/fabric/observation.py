@@ -51,6 +51,8 @@ _SOON_SECONDS: Final = 600.0
 _QUIET_SECONDS: Final = 2 * 86400.0
 #: Path checkers need up to 20 s to find all paths usable after a connection or a LUN returned.
 _RETURN_SECONDS: Final = 30.0
+#: A port is online before the kernel has scanned it, and udev and multipathd have added its disks.
+_SCAN_SECONDS: Final = 120.0
 
 _GHOST: Final = "ghost"
 #: Letters of report.py from the best to the worst: of two paths over one connection the better one counts.
@@ -449,11 +451,25 @@ def _is_burst(times: tuple[float, ...]) -> bool:
 
 
 def returned(
-    before: Mapping[Pair | str, float], old: set[Pair | str], new: set[Pair | str], now: float
+    before: Mapping[Pair | str, float],
+    old: set[Pair | str],
+    new: set[Pair | str],
+    now: float,
+    diskless: Collection[Pair] = (),
 ) -> dict[Pair | str, float]:
     """Return the connections and LUNs that began to work recently, each with the time. `old` and `new` work."""
     times = before if new is old else {**before, **dict.fromkeys(new - old, now)}
-    return {each: at for each, at in times.items() if each in new and abs(now - at) < _RETURN_SECONDS}
+    return {
+        each: at
+        for each, at in times.items()
+        if each in new and abs(now - at) < (_SCAN_SECONDS if each in diskless else _RETURN_SECONDS)
+    }
+
+
+def diskless(luns: Iterable[Mapping[Pair, str]]) -> set[Pair]:
+    """Return the connections over which the paths of all these LUNs are gone."""
+    paths = {path for letters in {id(each): each for each in luns}.values() for path in letters.items()}
+    return {pair for pair, _ in paths} - {pair for pair, letter in paths if letter != "g"}
 
 
 def _within_bounds(states: Mapping[Pair, str], room: int) -> list[Pair]:

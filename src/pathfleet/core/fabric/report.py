@@ -46,6 +46,9 @@ UNNAMED: Final = "unnamed"
 NO_ROOM: Final = "no-room"
 UNREADABLE: Final = "unreadable"
 
+#: I/O has stood still for at least this time when it is reported.
+STALL_SECONDS: Final = 30
+
 #: The largest value that is read: one node must not cost the others their answers.
 INITIATORS, TARGETS, NEXUSES = 64, 1024, 4096
 OUTAGES, DISKS = 128, 256
@@ -169,6 +172,9 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
 
     `even`: connections that are measured as fast as their siblings. `pauses`: for each connection, the seconds that
     its I/O waits when it drops. `last`: the last profiles of LUNs that cannot be read now, each with their marks.
+
+    `stalled`: connections on which I/O stands still. `waiting`: the marks of its LUNs. `silent`: connections whose
+    disks answer no command.
     """
 
     time: Time
@@ -188,6 +194,9 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     even: tuple[_Place, ...] = ()
     pauses: tuple[Count | None, ...] = ()
     last: tuple[tuple[str, str], ...] = ()
+    stalled: tuple[_Place, ...] = ()
+    waiting: str = ""
+    silent: tuple[_Place, ...] = ()
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
@@ -259,7 +268,7 @@ def decode(value: bytes) -> FabricReport:
         raise Malformed(f"`{KEY}` has a profile that does not fit its connections")
     if any(not _CUT <= place < len(found.profiles) for place, _ in found.luns):
         raise Malformed(f"`{KEY}` names a profile that it does not have")
-    places = [*found.unsteady, *(disk.over for disk in found.bare)]
+    places = [*found.unsteady, *found.stalled, *found.silent, *(disk.over for disk in found.bare)]
     places += (place for outage in found.outages for place in outage.over)
     places += (place for omission in found.omitted for place in omission.over)
     places += (*found.even, *(each.over for each in found.impaired), *range(len(found.pauses)))

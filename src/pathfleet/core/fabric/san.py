@@ -298,6 +298,7 @@ class Fabric:
             made = Testimony(column.node, before.report, before.wwids, current, UNPLACED, left_out)
         else:
             made = Testimony(column.node, found, None, current, UNPLACED)
+        made = replace(made, stalled=column.stalled)
         return before if before == made else made
 
     def causes(self, now: float) -> CausesDocument:
@@ -312,7 +313,11 @@ class Fabric:
 
     def _worded(self, seen: Seen, now: float) -> CausesDocument:
         others = [_entry(trouble, seen.since.get(trouble.id)) for trouble in self._troubles]
-        found = document.entries(seen, self._graph, self.names, now)
+        names = self.names
+        # an agent follows the users of its last maps while multipathd hangs
+        blind = (self._columns[node] for node in self._graph.waiting if self._broken_daemon(node))
+        names = replace(names, users={**names.users, **reported_users(replace(each, doubt=None) for each in blind)})
+        found = document.entries(seen, self._graph, names, now)
         by_id = {cause.id: cause for cause in seen.causes}
         cut_off = self._silent().cut_off()
         marked = (self._maintenance.marked(each, by_id.get(each.id), cut_off) for each in (*found, *others))

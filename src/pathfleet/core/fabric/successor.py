@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Final
 
-from pathfleet.core.fabric.causes import LOGIN, UNSTEADY, Cause
+from pathfleet.core.fabric.causes import LOGIN, STALLED, UNSTEADY, Cause
 from pathfleet.core.fabric.graph import Graph, union
 from pathfleet.core.fabric.slow import SLOW
 
@@ -31,6 +31,10 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
         return former
     if former.startswith(UNSTEADY):  # that the part is down now is another cause
         return _wider(former, UNSTEADY, through & graph.current, causes)
+    if former.startswith(STALLED):  # the kernel gives up its connections one by one
+        heirs = (each for each in causes if each.state != "unsteady" and not each.luns and each.through & through)
+        is_lost = _of_part(through, graph)
+        return next((each.id for each in heirs if each.hangs or is_lost), None)
     fails = _of_lun(wwid, through, graph) if wwid else _of_part(through, graph)
     if not fails:
         return _of_slow(former, through, causes, graph) if former.startswith(SLOW) else None
@@ -67,7 +71,12 @@ def _subject(cause: str) -> tuple[str, str]:
     """Return the WWID and the part in the id of a cause. Each can be empty."""
     kind, _, rest = cause.partition(":")
     wwid, _, place = rest.partition("@")
-    return (wwid, place) if kind in ("lun", "path") else ("", cause.removeprefix(UNSTEADY).removeprefix(SLOW))
+    return (wwid, place) if kind in ("lun", "path") else ("", part_of(cause))
+
+
+def part_of(cause: str) -> str:
+    """Return the id of the part in that of its cause."""
+    return cause.removeprefix(UNSTEADY).removeprefix(SLOW).removeprefix(STALLED)
 
 
 def _of_login(former: str, own: int, causes: Iterable[Cause], graph: Graph) -> str | None:

@@ -73,6 +73,10 @@ _LEFT: Mapping[Left, tuple[str, str]] = {
 }
 _HALVED = ("runs on half its paths", "run on half their paths")
 _DELAYED = ("uses it, and its I/O is delayed each time", "use it, and their I/O is delayed each time")
+_HANGING = (
+    "Check the log and the load of the array, then errors and congestion at the switch. If other paths work, disable "
+    "the port at the switch: I/O then fails over."
+)
 _DISKS_NAMED = 3
 
 
@@ -119,6 +123,8 @@ def _of_part(cause: Cause, graph: Graph, names: Names) -> str:
     name = part_name(part, graph, names)
     if cause.kind == "scattered":
         return f"{count(cause.through.bit_count(), 'connection')} in {name} fail with nothing in common"
+    if cause.hangs:
+        return _hanging(cause, name, graph)
     if cause.state == "unsteady":
         return _unsteady(cause, name)
     if cause.state == "isolated":
@@ -136,6 +142,13 @@ def _of_part(cause: Cause, graph: Graph, names: Names) -> str:
             initiator, target = names.ends(part)
             return f"{part.of} does not reach {target} from {initiator}; both work otherwise"
     return f"{name} is down"
+
+
+def _hanging(cause: Cause, name: str, graph: Graph) -> str:
+    if not cause.through & graph.silent:
+        return f"I/O stands still at {name}"
+    verb = "does not answer" if cause.kind in AT_ARRAY else "gets no answer"
+    return f"{name} {verb}{', and I/O stands still' if cause.through & graph.stalled else ''}"
 
 
 def _isolated(name: str) -> str:
@@ -172,6 +185,8 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
         yield from _of_gaps(found, names)
         return
     yield from _of_lost(found, names)
+    if "stalled" in found.left:
+        yield f"I/O to {_sentence(found.left['stalled'], ('stands still', 'stands still'))}"
     if found.disks:
         uses = listed(map(disk_use, found.disks), _DISKS_NAMED)
         yield f"Without a map, {uses}: I/O fails{' each time' if cause.state == 'unsteady' else ''}."
@@ -219,6 +234,8 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
         return untried.remedy(node, graph.left_out[node])
     if cause.kind in ("lun", "path"):
         return _for_luns(cause, has_agents=has_agents)
+    if cause.hangs:
+        return _HANGING
     if cause.slowness and part and graph and names:
         return slow.remedy(cause.slowness, part, cause.also_possible, graph, names)
     text = _BY_MEDIUM.get(medium, {}).get(cause.kind) or _REMEDIES.get(cause.kind, "")
@@ -232,7 +249,9 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
         # another failure hides its other ports
         hidden = (each for each in cause.also_possible if each.kind == "controller" and each.through != part.through)
         text += "".join(f" It can also be {part_name(each, graph, names)}." for each in hidden)
-    if graph and _has_gone_controller(cause, graph):
+    if graph and medium != "ip" and _has_gone_controller(cause, graph):
+        text += f" {nvme.ENDED_ON_FC}"
+    elif graph and _has_gone_controller(cause, graph):
         text += " The kernel has given up, so run `nvme connect` after the repair."
         text += " A boot connects only to the ports in /etc/nvme/discovery.conf."
     of_fabrics = [each for each in causes if each.kind in ("switch", "fabric") and each.state != "unsteady"]

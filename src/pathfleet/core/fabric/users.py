@@ -26,7 +26,7 @@ from pathfleet.core.report.users import (
 )
 from pathfleet.core.typed import in_order, natural
 
-Fate = Literal["no-path", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
+Fate = Literal["no-path", "stalled", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
 #: A fate, a node, and the LUNs that have it there.
 Hit = tuple[Fate, str, Collection[str]]
 
@@ -36,6 +36,7 @@ _NAMED: Final = 4
 #: The words for one user and for several, the worst first.
 _WORDS: Final[Mapping[Fate, tuple[str, str]]] = {
     "no-path": ("has a LUN without a path", "have a LUN without a path"),
+    "stalled": ("waits for its I/O", "wait for their I/O"),
     "offline": ("goes offline", "go offline"),
     "standby": ("waits for a failover", "wait for a failover"),
     "unsteady": ("runs on unreliable paths", "run on unreliable paths"),
@@ -100,7 +101,7 @@ def hits_of(found: Affected, graph: Graph, *, is_unsteady: bool) -> Iterator[Hit
     if is_unsteady:
         yield from (("unsteady", node, found.luns) for node in found.nodes)
         return
-    fates: Mapping[str, Fate] = {"none": "no-path", "standby": "standby", "last": "last-path"}
+    fates: Mapping[str, Fate] = {"none": "no-path", "stalled": "stalled", "standby": "standby", "last": "last-path"}
     for left, by_node in found.left.items():
         yield from ((fates.get(left, "fewer-paths"), node, luns) for node, luns in by_node.items())
     fewer = found.left.get("fewer", {})

@@ -14,8 +14,9 @@ from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.report import NO_MAP, MapReport
 
-#: A flag that only cells have, because an examination finds it and not the report.
-OTHER_LUN = "other-lun"
+#: Flags that only cells have, because they do not follow from the states of paths.
+OTHER_LUN, STALLED = "other-lun", "stalled"
+_SAYS = {OTHER_LUN: "a path leads to another LUN", STALLED: "I/O stands still"}
 _WORKING = (State.OPTIMAL, State.DEGRADED)
 _REPORTED = {state.value: state for state in (Health.OPTIMAL, Health.DEGRADED, Health.FAILED)}
 _BY_PROXMOX = "reported by Proxmox VE"
@@ -36,7 +37,8 @@ def cells(column: Column, expectations: Expectations) -> dict[str, Cell]:
     for source in column.sources:
         found |= _reported(source, expectations, native=source is column.nvme)
     if misled := column.misled:
-        found |= {w: _misled(cell) for w, cell in found.items() if cell.state in _WORKING and mark(w) in misled}
+        found |= {w: _flagged(cell, OTHER_LUN) for w, cell in found.items() if mark(w) in misled}
+    found |= {wwid: _flagged(found[wwid], STALLED) for wwid in column.stalled if wwid in found}
     made: dict[object, Cell] = {}
     had = column.had
     for wwid in (*had, *(wwid for wwid, expected in expectations.items() if expected.on(column.node))):
@@ -56,9 +58,10 @@ def _kinds(column: Column, wwid: str, expected: Expected) -> tuple[bool, ...]:
     return (False, True) if is_namespace(wwid) and wwid not in column.had else (False,)
 
 
-def _misled(cell: Cell) -> Cell:
-    why = f"{cell.reason}; a path leads to another LUN"
-    return replace(cell, state=State.DEGRADED, reason=why, flags=(*cell.flags, OTHER_LUN))
+def _flagged(cell: Cell, flag: str) -> Cell:
+    if cell.state not in _WORKING:
+        return cell
+    return replace(cell, state=State.DEGRADED, reason=f"{cell.reason}; {_SAYS[flag]}", flags=(*cell.flags, flag))
 
 
 def _told_by_proxmox(cell: Cell) -> Cell:

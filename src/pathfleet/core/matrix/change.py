@@ -177,7 +177,7 @@ class Matrix:
         self._columns[node] = column
         if old is None or _timeless(node_head(old)) != _timeless(node_head(column)):
             touched.nodes.append(NodeChange(node, node_head(column)))
-        if old is None or not _is_refresh(old, column) or old.misled != column.misled:
+        if old is None or not _is_refresh(old, column) or (old.misled, old.stalled) != (column.misled, column.stalled):
             self._fill(node, cells(column, self._expectations), touched)
             touched.rows |= _luns_with_new_facts(old, column, touched.rows) if old else frozenset()
 

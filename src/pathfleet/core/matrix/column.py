@@ -16,6 +16,7 @@ from pathfleet.core.paths import arrays
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import proxmox
 from pathfleet.core.report.detail import MapDetail
+from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.report import NO_MAP, MapReport, Report
 from pathfleet.core.report.users import KEY as _USERS_KEY
 from pathfleet.core.report.users import OLD, STARTING, Users
@@ -171,6 +172,12 @@ class Column(Struct, frozen=True, dict=True):
     def misled(self) -> frozenset[str]:
         """The marks of the LUNs that have a path to another LUN."""
         return self.published.examination.misled if self.published.examination else frozenset()
+
+    @cached_property
+    def stalled(self) -> frozenset[str]:
+        """The WWIDs of the LUNs whose I/O stands still by the agent's last report."""
+        marks = {*split(self.published.fabric.waiting)} if self.published.fabric and not self.by_proxmox else ()
+        return frozenset(wwid for wwid in (*self.maps, *self.had) if mark(wwid) in marks) if marks else frozenset()
 
     @property
     def is_nvme_only(self) -> bool:

@@ -21,6 +21,9 @@ SERVING: Final = frozenset(("optimized", "non-optimized", NO_ANA))
 #: The ANA states without I/O, each with the ALUA state that has the same effect.
 REFUSING: Final = {"inaccessible": "unavailable", "persistent-loss": "unavailable", "change": "transitioning"}
 UNKNOWN: Final = "unknown"
+ENDED_ON_FC = (
+    "The kernel removes an NVMe/FC controller after `dev_loss_tmo`. When the port returns, udev connects it again."
+)
 
 
 class Association(Struct, frozen=True, order=True, rename="kebab", omit_defaults=True):

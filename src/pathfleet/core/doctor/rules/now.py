@@ -34,7 +34,7 @@ from pathfleet.core.doctor.leaving import RETIRE, may_be_deleted, with_command
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.fabric import untried
 from pathfleet.core.fabric.document import STORE_TITLE
-from pathfleet.core.fabric.report import DOWN, GONE
+from pathfleet.core.fabric.report import DOWN, GONE, RETURNING, UP, profiles_of
 from pathfleet.core.fabric.untried import changes, with_luns
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
@@ -53,6 +53,7 @@ _NOT_NEEDED = (
     "multipathd does not run. No LUN is known to need it, but a new one would get no map, so `status --one-line` "
     "warns."
 )
+_RETURNING = "The connections work again, and the paths are coming back. That can take two minutes."
 _CAPTURE_AGAIN = "Capture the node with `pathfleet audit --sudo ssh://HOST`."
 
 
@@ -85,6 +86,8 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpa
         for match in matches(examined):
             if all(each.left_out for each in match.broken):
                 yield replace(match, remedy=_for_logins(match.broken), action="start multipathd, and log in")
+            elif PATHS in more.get("groups", ()) and _are_returning(match.broken, examined):
+                yield replace(match, remedy=_RETURNING, action="wait: the paths are coming back")
             elif remedy.endswith(RETIRE) and examined.captures is None:
                 text = with_command(remedy, ((each.wwid, each.node) for each in match.broken), examined)
                 yield replace(match, remedy=filled(text, match))
@@ -103,6 +106,18 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpa
         yield from together(found, examined, None)
 
     return Rule(code, severity, meaning, remedy, find, **more)
+
+
+def _are_returning(cells: Sequence[Broken], examined: Examined) -> bool:
+    """Return whether each of these LUNs is about to get a path back."""
+    back = set[tuple[str, str]]()
+    for column in filter(None, map(examined.columns.get, {each.node for each in cells})):
+        if (report := column.published.fabric) and any(RETURNING in each for each in report.profiles):
+            for profile, luns in profiles_of(report, column.counted_by(report) or ()):
+                paths = zip(profile, report.nexuses, strict=True)
+                if any(letter == RETURNING and session == UP for letter, (_, _, session) in paths):
+                    back.update((column.node, wwid) for wwid in luns)
+    return all((each.node, each.wwid) in back for each in cells)
 
 
 def _for_logins(cells: Sequence[Broken]) -> str:
@@ -236,6 +251,14 @@ def maintenance_overdue(examined: Examined) -> Iterator[Match]:
 def maintenance(examined: Examined) -> Iterator[Match]:
     return _windows(examined, "active", "is in progress")
 
+
+io_stalled = _of_causes(
+    "io-stalled",
+    "error",
+    "Requests through this part of the SAN do not complete. Guests hang, even if all paths count as usable.",
+    "Check the array and the switch. If other paths work, disable the port at the switch: I/O then fails over.",
+    delay=60,
+)
 
 part_down = _of_causes(
     "part-down",

@@ -11,7 +11,7 @@ from pathfleet.core.boot.facts import Session
 from pathfleet.core.doctor.findings import TOGETHER, Examined, Match, filled, listed, on_node, rule
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.paths.nvme import Controller
+from pathfleet.core.paths.nvme import ENDED_ON_FC, Controller
 from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.typed import in_order
 
@@ -67,7 +67,7 @@ def nvme_dead_disk(examined: Examined) -> Iterator[Match]:
     "warning",
     "An NVMe controller was disconnected, or its `ctrl_loss_tmo` has ended. The kernel never connects it again.",
     "Repair the connection, then run `nvme connect` on NODE. `pathfleet doctor` prints each command. "
-    f"{_LASTING} {_ON_PURPOSE}",
+    f"{_LASTING} On Fibre Channel, udev connects instead. {_ON_PURPOSE}",
     title="{nodes} needs a new NVMe connect",
     action="repair the connection, then connect",
     groups=(TOGETHER,),
@@ -77,19 +77,26 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
     tried = ((node, _tried(examined, node, told)) for node, told in _reported(examined))
     lacking = {node: told for node, told in tried if told.given_up}
     planned = {node for each in examined.planned.cells for node in each.nodes}
+    on_fc = {node for node, told in lacking.items() if all(each.transport == "fc" for each in told.given_up)}
     for node, told in lacking.items():
         ports, names = ({getattr(each, field) for each in told.given_up} for field in ("traddr", "nqn"))
         found = on_node(node, f"no controller for {listed(sorted(names))} at {listed(in_order(ports))}")
         commands = [each.command for each in told.given_up]
+        steps, on_purpose = "`nvme connect`", f" {filled(_ON_PURPOSE, found)}" if examined.captures is None else ""
         if all(each.isprintable() and "`" not in each and len(each) < _COMMAND_LIMIT for each in commands):
             steps = " and ".join(f"`{each}`" for each in commands) + (f" and {told.more} more" if told.more else "")
             remedy = f"Repair the connection, then run on {node} {steps}. Add the keys if the array needs any."
-            remedy += f" {_LASTING}"
-            on_purpose = f" {filled(_ON_PURPOSE, found)}" if examined.captures is None else ""
-            found = replace(found, remedy=remedy + on_purpose)
-        if (alike := sum((each in planned) == (node in planned) for each in lacking)) > 1:
+            found = replace(found, remedy=f"{remedy} {_LASTING}{on_purpose}")
+        if node in on_fc:
+            remedy = f"Repair the connection. Only if udev does not connect then, run on {node} {steps}.{on_purpose}"
+            title = f"{node} has lost an NVMe/FC controller"
+            found = replace(found, title=title, meaning=ENDED_ON_FC, remedy=remedy, action="repair the connection")
+        kind = node in planned, node in on_fc
+        if (alike := sum((each in planned, each in on_fc) == kind for each in lacking)) > 1:
             key = "planned" if node in planned else "cluster"
             found = replace(found, key=key, title=f"{alike} nodes need a new NVMe connect")
+            if node in on_fc:
+                found = replace(found, key=f"{key}-fc", title=f"{alike} nodes have lost NVMe/FC controllers")
         yield found
 
 

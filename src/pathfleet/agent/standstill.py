@@ -1,0 +1,63 @@
+"""Find the connections of this node on which I/O stands still, and those that do not answer."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Final
+
+from pathfleet.agent.path_samples import PathSamples, SampledLun
+from pathfleet.core.fabric.report import Pair
+from pathfleet.core.paths.health import usable
+from pathfleet.core.traffic import standstill
+from pathfleet.core.traffic.standstill import Commands, Wait
+
+#: The disks of each connection whose commands are counted.
+_WITNESSES: Final = 3
+
+
+class Standstill:
+    """`stalled`: the WWIDs whose I/O waits for each connection. `silent`: the connections that do not answer."""
+
+    def __init__(self, file: Callable[[str, str], bytes | None]) -> None:
+        self._file = file
+        self._waits: dict[str, Wait] = {}
+        self._commands: dict[str, Commands | None] = {}
+        self.stalled: Mapping[Pair, frozenset[str]] = {}
+        self.silent: frozenset[Pair] = frozenset()
+
+    def follow(self, paths: PathSamples, pauses: Mapping[Pair, int | None], now: float) -> None:
+        """Judge the LUNs that were read `now`. One with open requests is read again next time."""
+        self._listen(paths)
+        before, self._waits = self._waits, {}
+        stalled = defaultdict[Pair, set[str]](set)
+
+        def wait(lun: SampledLun, device: str, stat: bytes | None) -> Wait | None:
+            if found := standstill.wait(before.get(device), stat, partial(self._file, device), now):
+                self._waits[device], lun.is_busy = found, True
+            return found
+
+        for wwid, lun in ((wwid, lun) for wwid, lun in paths.luns.items() if lun.at == now):
+            waits = [(each.pair, wait(lun, each.path.dev, each.content)) for each in lun.paths if each.pair]
+            over = [pair for pair, found in waits if found and found.is_stall(now, pauses.get(pair))]
+            # While a host port recovers from a timeout, the map holds the requests for all its paths.
+            ports = {each.pair[0] for each in lun.paths if each.pair and usable(each.path)} if self.silent else ()
+            if near := [pair for pair in self.silent if pair[0] in ports]:
+                held = wait(lun, lun.map.sysfs, self._file(lun.map.sysfs, "stat"))
+                if held and not any(found and (found.reads or found.writes) for _, found in waits):
+                    over = [pair for pair in near if held._replace(reads=True).is_stall(now, pauses.get(pair))]
+            for pair in over:
+                stalled[pair].add(wwid)
+        self.stalled = {pair: frozenset(luns) for pair, luns in stalled.items()}
+
+    def _listen(self, paths: PathSamples) -> None:
+        before, self._commands, silent = self._commands, {}, set()
+        for pair, over in paths.over.items():
+            disks = [each.path.dev for each in over[:_WITNESSES]]
+            found = [standstill.commands(partial(self._file, disk)) for disk in disks]
+            self._commands.update(zip(disks, found, strict=True))
+            moves = (each.rates and each.rates.read_bytes + each.rates.write_bytes for each in over)
+            if standstill.is_silent([*map(before.get, disks)], found, was=pair in self.silent) and not any(moves):
+                silent.add(pair)
+        self.silent = frozenset(silent)

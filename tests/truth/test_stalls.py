@@ -1,0 +1,117 @@
+"""Parts that lose all frames, and paths that take long to return, from the agents to the messages."""
+
+from pathfleet.core.alerts.follow import follow
+from pathfleet.core.alerts.record import Record
+from pathfleet.lab.faults import inflict, relieve
+from tests.truth.test_alerts import now
+from tests.truth.test_harm import _users
+from tests.truth.test_maintenance import ISCSI, NVME, in_lab
+
+PORT = "array1-ct0-p0"
+
+
+class Watch:
+    def __init__(self, site):
+        self.site, self.san, self.record, self.sent, self.codes = site, site.cluster.san, Record(), {}, set()
+        site.cluster.users = _users
+
+    async def after(self, seconds):
+        for _ in range(seconds // 10):
+            for agent in self.site.cluster.agents.values():
+                await agent._collector.sample()
+            for _ in range(2):
+                await self.site.cluster.after(5, examines=False)
+                self.record = follow(self.record, now(self.site))
+                self.sent |= {each.title: each.text for each in self.record.messages}
+                self.codes |= {each.code for each in self.site.live.document().problems}
+        return self.site.live.document().problems
+
+
+@in_lab()
+async def test_a_port_that_drops_frames_is_one_error_until_the_kernel_gives_it_up(site):
+    watch = Watch(site)
+    inflict(watch.san, "drop", PORT)
+    assert await watch.after(30) == ()
+    (problem,) = await watch.after(10)
+    port = f"array-port:{watch.san.fabric.through(PORT)[0].target.address}"
+    assert (problem.code, problem.id, problem.plugin) == ("io-stalled", f"stalled:{port}", "CRITICAL")
+    assert problem.title.endswith("does not answer, and I/O stands still")
+    assert "VM " in problem.detail
+    cells = [lun.nodes["pve1"] for lun in site.live.document().luns if "stalled" in lun.nodes["pve1"].flags]
+    assert [each.state for each in cells] == ["degraded"]
+    assert not watch.sent
+    await watch.after(40)
+    assert [*watch.sent] == [problem.title]
+    assert [(each.id, each.severity) for each in await watch.after(80)] == [(port, "warning")]
+    assert site.live.fabric.successor(problem.id) == port
+    relieve(watch.san, "drop", PORT)
+    assert await watch.after(40) == ()
+    assert "lun-not-served" not in watch.codes
+
+
+@in_lab()
+async def test_a_takeover_of_45_seconds_sends_nothing(site):
+    watch = Watch(site)
+    inflict(watch.san, "drop", "array1-ct0")
+    watch.san.clock.after(45, lambda: relieve(watch.san, "drop", "array1-ct0"))
+    assert await watch.after(200) == ()
+    assert "io-stalled" in watch.codes
+    assert not watch.sent
+
+
+@in_lab()
+async def test_a_port_without_answers_is_no_spare(site):
+    watch = Watch(site)
+    inflict(watch.san, "drop", "pve1-hba0")
+    await watch.after(20)
+    assert "do not answer" in site.live.fabric.impact(["fabric:B"]).reason
+    (problem,) = await watch.after(20)
+    found = site.live.fabric.impact(["fabric:B"])
+    assert (found.answer, found.repair_first) == ("no", (problem.id,))
+    assert problem.id.startswith("stalled:host-port:pve1/")
+    assert site.live.fabric.impact(["fabric:A"]).is_safe
+
+
+@in_lab()
+async def test_a_stall_is_found_while_multipathd_hangs(site):
+    watch = Watch(site)
+    await watch.after(10)
+    inflict(watch.san, "hung", "pve1")
+    await watch.after(10)
+    inflict(watch.san, "drop", "pve1-hba0")
+    stall, daemon = await watch.after(40)
+    assert (stall.code, stall.nodes, len(stall.luns), daemon.id) == ("io-stalled", ("pve1",), 2, "daemon:pve1")
+
+
+@in_lab()
+async def test_a_port_without_io_does_not_answer_and_is_a_warning(site):
+    watch = Watch(site)
+    for lun in watch.san.fabric.luns:
+        inflict(watch.san, "unused", lun)
+    inflict(watch.san, "drop", PORT)
+    (problem,) = await watch.after(90)
+    assert (watch.codes, problem.severity) == ({"part-down"}, "warning")
+    assert problem.title.endswith("does not answer")
+
+
+@in_lab((ISCSI,), (NVME,))
+async def test_keep_alives_end_the_session_before_io_stands_still(site):
+    watch = Watch(site)
+    inflict(watch.san, "drop", PORT)
+    (problem,) = await watch.after(90)
+    assert (watch.codes, problem.id.partition(":")[0]) == ({"part-down"}, "array-port")
+    relieve(watch.san, "drop", PORT)
+    assert await watch.after(30) == ()
+
+
+@in_lab()
+async def test_a_port_that_returns_without_disks_gets_two_minutes(site):
+    watch = Watch(site)
+    await site.breaks(PORT)
+    await site.passes(700)
+    for node in watch.san.nodes.values():
+        node.kernel.observer = None  # udev has not passed the disks on
+    relieve(watch.san, "break", PORT)
+    assert [each.action for each in await watch.after(100)] == ["wait: the paths are coming back"]
+    assert "lun-not-served" not in watch.codes
+    assert [each.code for each in await watch.after(40)] == ["lun-not-served"]
