@@ -211,19 +211,27 @@ def test_the_routes_of_the_kernel_tell_the_cable(files, steps, ports, expected, 
     assert (DETOUR in codes(Audited(found).document())) == ports[1].endswith(">e1")
 
 
-@pytest.mark.parametrize(("netdev", "ports"), [("(null)", ["10.0.1.12>e1"]), ("e2", ["10.0.1.12"])])
-def test_an_iscsi_session_follows_the_route_unless_it_is_bound(netdev, ports, tmp_path):
+@pytest.mark.parametrize(
+    ("host", "port"),
+    [
+        ({"ipaddress": "10.0.1.12", "netdev": "(null)"}, "10.0.1.12>e1"),
+        ({"ipaddress": "10.0.1.12", "netdev": "e2"}, "10.0.1.12"),
+        pytest.param({"netdev": "(null)"}, "10.0.1.11", id="iser"),
+    ],
+)
+def test_an_iscsi_session_follows_the_route_unless_it_is_bound(host, port, tmp_path):
     session, connection = (
         "devices/platform/host2/session1/iscsi_session/session1",
         "class/iscsi_connection/connection1:0",
     )
     files = {f"{session}/state": "LOGGED_IN", f"{session}/targetname": "iqn.box"}
-    files |= {"class/iscsi_host/host2/ipaddress": "10.0.1.12", "class/iscsi_host/host2/netdev": netdev}
+    files |= {f"class/iscsi_host/host2/{name}": text for name, text in host.items()}
     for prefix in ("", "persistent_"):
         files |= {f"{connection}/{prefix}address": "10.0.1.2", f"{connection}/{prefix}port": "3260"}
     link = f'mkdir "$1/sys/class/iscsi_session" && ln -s ../../{session} "$1/sys/class/iscsi_session/"'
     live, (found,) = in_namespace(tmp_path, files, link)
-    assert (live, bool(found.sessions[0].initiator.detours)) == (ports, netdev != "e2")
+    near = found.sessions[0].initiator
+    assert (live, near.name, bool(near.detours), near.among) == ([port], port.partition(">")[0], ">" in port, None)
 
 
 def test_a_saved_capture_with_other_names_keeps_its_cables(tmp_path):

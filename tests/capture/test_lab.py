@@ -82,7 +82,10 @@ def test_a_failed_session_that_was_redirected_blames_no_port():
 def test_a_controller_whose_paths_all_nodes_removed_is_a_warning():
     with tempfile.TemporaryDirectory() as directory:
         before, after, _ = timelapse.run(broken(shapes.SHAPES["fc"], Path(directory)))
-    assert [codes(Audited(each).document()) for each in (before, after)] == [[], ["no-optimized-path"]]
+    assert [codes(Audited(each).document()) for each in (before, after)] == [
+        [],
+        ["no-optimized-path", "target-ports-lost"],
+    ]
 
 
 @pytest.mark.parametrize("shape", ["fc", "iscsi"])

@@ -74,6 +74,13 @@ def test_a_report_names_the_node_and_the_port_that_is_down(tmp_path, files, comp
     assert (found.captures[0].kind, found.result, found.impact.answer) == (files.__name__, "warning", "no")
 
 
+@pytest.mark.parametrize("files", [sos, supportconfig])
+def test_a_report_names_the_port_whose_paths_the_kernel_removed(tmp_path, files):
+    later = {name: text.replace("Blocked", "Not Present").replace(MAPS, listing(UP)) for name, text in files().items()}
+    (tmp_path / "report").write_bytes(archive(later))
+    assert "Host port 0x2100000000000008 on db1 is down" in [each.title for each in read_captures(tmp_path).problems]
+
+
 def test_pvereport_has_ports_but_cannot_clear_one(tmp_path):
     links = "".join(
         f"lrwxrwxrwx 1 root root 9 Mar  2 10:00 pci-0000:0{h}:00.0-fc-0x50000000000000{h}{t}-lun-1 -> ../../{name}\n"

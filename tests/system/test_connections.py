@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.capture import tree as captured
 from pathfleet.core.fabric.report import DOWN, UP, Initiator
 from pathfleet.lab import san_file
 from pathfleet.lab.clock import Clock
@@ -179,6 +180,17 @@ def test_a_port_has_the_name_of_its_slot(tmp_path, address, slot):
     write(tmp_path, "bus/pci/slots/2-1/address", address)
     (session,) = Connections(Sysfs(tmp_path), interfaces=dict).read()
     assert (session.initiator.adapter, session.initiator.slot) == ("0000:41:00", slot)
+
+
+def test_an_iser_session_keeps_the_address_of_its_route_while_it_is_down() -> None:
+    sysfs = captured.Tree()
+    sysfs.link("class/iscsi_session/session1", "devices/platform/host2/session1")
+    sysfs.write("class/iscsi_connection/connection1:0", persistent_address="192.0.2.1", persistent_port="3260")
+    found = Connections(sysfs, interfaces=dict)
+    for word, source, state in (("LOGGED_IN", "192.0.2.9", UP), ("FAILED", "198.51.100.9", DOWN)):
+        sysfs.write("class/iscsi_session/session1", targetname="iqn.box", state=word)
+        sysfs.routes["192.0.2.1", None, None] = addresses.Route("eth0", source)
+        assert [(each.initiator.name, each.state) for each in found.read()] == [("192.0.2.9", state)]
 
 
 def test_a_virtual_port_names_the_physical_port_above_it(tmp_path: Path) -> None:

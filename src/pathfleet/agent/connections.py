@@ -129,6 +129,10 @@ class Connections:
         """The ports of this node."""
         return tuple(self._known.initiators.values())
 
+    def assume(self, known: Known) -> None:
+        """Begin with these earlier connections, where there is no state file."""
+        self._known = known
+
     def targets_of(self, wwid: str) -> Iterator[str]:
         """Yield the target ports at which this node has or had a LUN."""
         return (far for _, far in self._known.luns.get(wwid, ()))

@@ -67,7 +67,7 @@ def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -
         settings=effective.of_maps(found.maps, config, found.settings),
     )
     mounts = _mounts(text("mounts") if "mounts" in outputs else "unreadable")
-    capture = with_kernel(capture, tree, status, mounts)
+    capture = with_kernel(capture, tree, status, mounts, at_start=tree.names("at-start"))
     there = {each.subsystem.nqn for each in capture.namespaces}
     lost = (each for each in subsystems.lost(tree) if each.subsystem.nqn not in there)
     capture = replace(capture, namespaces=(*capture.namespaces, *lost))

@@ -11,6 +11,7 @@ from msgspec.structs import asdict, replace
 
 from pathfleet.capture import facts, problems, replay, scsi
 from pathfleet.capture.changes import Difference, differences
+from pathfleet.capture.lost_ports import LostPorts
 from pathfleet.capture.model import LACKS, NEEDS, Capture, Kind
 from pathfleet.core.doctor.findings import SEVERITIES, Captured
 from pathfleet.core.doctor.rules import RULES
@@ -142,11 +143,13 @@ class Audited:
             node: replay.values(each, self._peers, self._old.get(node), _NOW) for node, each in self._all.items()
         }
         self._unread = {node: each.trouble for node, each in self._all.items() if each.trouble}
+        lost = LostPorts(captures)
         told = {
             node: Captured(
                 each.time if each.is_known else None,
                 each.trouble,
                 self._old[node].trouble if node in self._old else None,
+                tuple(lost.of(each)) if node in self._new else (),
             )
             for node, each in (self._old | self._all).items()
         }
@@ -227,7 +230,7 @@ class Audited:
             doubt = Doubt(nodes, "the capture does not name all parts")
             return Impact(tuple(parts), "cannot-tell", reason="no capture has this part", doubts=(doubt,))
         if found.is_safe and self._doubts:
-            doubt = Doubt(tuple(in_order(self._doubts)), "some lines of the capture were not read")
+            doubt = Doubt(tuple(in_order(self._doubts)), "the capture shows only a part of the node")
             found = replace(found, answer="cannot-tell", reason="unknown LUNs may depend on it", doubts=(doubt,))
         if found.is_safe and (nodes := self._lacking("cables")):
             doubt = Doubt(nodes, "the capture does not show which addresses share a cable")

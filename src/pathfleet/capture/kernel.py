@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Protocol
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import Final, Protocol
 
 from msgspec.structs import replace
 
 from pathfleet.agent import connections
 from pathfleet.agent.kernel import KernelPaths
-from pathfleet.capture.model import Capture, paths
+from pathfleet.capture.model import Capture, Doubt, paths
 from pathfleet.capture.tree import Unwatched
-from pathfleet.core.fabric.report import Initiator
+from pathfleet.core.fabric.observation import Session
+from pathfleet.core.fabric.report import GONE, Initiator, Target
 from pathfleet.core.paths.dmstatus import unmangled
 from pathfleet.core.paths.health import KernelMap
 from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.core.paths.ports import Port
-from pathfleet.system.connections import Connections
+from pathfleet.system.connections import Connections, fc_host_of
 from pathfleet.system.examine_disks import Mounts
 from pathfleet.system.nvme import Namespaces
 from pathfleet.system.ports import completed, pci_function
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.unmapped import UnmappedDisks
+
+_CHANGED: Final = "the maps changed during the capture"
 
 
 class Reader(connections.Reader, connections.DeviceReader, Protocol):
@@ -34,16 +37,25 @@ def with_kernel(
     status: KernelPaths,
     mounts: tuple[Mounts, str | None],
     reader: Reader | None = None,
+    *,
+    at_start: Collection[str] | None = None,
 ) -> Capture:
-    """Return a capture with namespaces, sizes, ports and connections. Its own ports count where sysfs has none."""
+    """Return a capture with namespaces, sizes, ports and connections. Its own ports count where sysfs has none.
+
+    `at_start`: the block devices before multipathd was asked.
+    """
+    is_listed = capture.daemon is Daemon.RUNNING and not capture.trouble
+    if doubts := tuple(_changed(capture, sysfs, status, at_start) if is_listed else ()):
+        unknown = {each.wwid for each in doubts}
+        kept = tuple(map_ for map_ in capture.maps if map_.uuid not in unknown)
+        capture = replace(capture, maps=kept, trouble=_CHANGED, doubts=(*capture.doubts, *doubts))
     unwatched = sysfs if isinstance(sysfs, Unwatched) else Unwatched(sysfs.root)
-    listed = {map_.uuid for map_ in capture.maps}
+    listed = {map_.uuid for map_ in capture.maps} | {each.wwid for each in doubts}
     unlisted = [
         Map(each.name or wwid, wwid, each.dm)
         for wwid, each in (sysfs.multipath_maps() or {}).items()
         if wwid not in listed
     ]
-    is_listed = capture.daemon is Daemon.RUNNING and not capture.trouble
     maps, nvme = (*capture.maps, *(unlisted if is_listed else ())), Namespaces(sysfs).read()
     # a controller that reconnects hides its local address
     ports = capture.ports | {
@@ -74,8 +86,31 @@ def with_kernel(
         unmapped=unmapped,
         mounts=tuple(dict.fromkeys(place for of in on_disks for place in of)),
     )
-    found = replace(found, idle=_idle(found, sysfs, unwatched.interfaces, reader))
+    found = replace(found, idle=_idle(found, sysfs, unwatched.interfaces, reader), lost=tuple(_lost(sysfs, reader)))
     return _with_ends(found, {**ports, **{disk.device: disk.port for disk in unmapped}}, reader)
+
+
+def _changed(capture: Capture, sysfs: Sysfs, status: KernelPaths, at_start: Collection[str] | None) -> Iterator[Doubt]:
+    """Yield the maps that came or went between the reply of multipathd and the end of the reading of sysfs."""
+    devices, listed = {*(sysfs.names("block") or ())}, {map_.uuid for map_ in capture.maps}
+    for wwid, each in (sysfs.multipath_maps() or {}).items():
+        is_new = status and unmangled(each.name or "") not in status if at_start is None else each.dm not in at_start
+        if is_new and wwid not in listed:
+            yield Doubt(_CHANGED, wwid, each.name or "")
+    removed = {*(at_start or ())} - devices
+    yield from (Doubt(_CHANGED, map_.uuid, map_.name) for map_ in capture.maps if map_.sysfs in removed)
+    disks = (name for name in devices if not name.startswith("dm-"))
+    holders = {name for disk in disks for name in sysfs.names(f"block/{disk}/holders") or ()}
+    if any(name.startswith("dm-") for name in holders - devices):
+        yield Doubt(_CHANGED)
+
+
+def _lost(sysfs: Sysfs, reader: Reader) -> Iterator[Session]:
+    """Yield the remote ports after `dev_loss_tmo`. Only SCSI targets stay: fc_timeout_deleted_rport in the kernel."""
+    for remote in sysfs.names("class/fc_remote_ports") or ():
+        state, far = (sysfs.attribute("fc_remote_ports", remote, each) for each in ("port_state", "port_name"))
+        if state == "Not Present" and far and (near := sysfs.attribute("fc_host", fc_host_of(remote), "port_name")):
+            yield Session(reader.current(Initiator(near, "fc")), Target(far), GONE)
 
 
 def _idle(capture: Capture, sysfs: Sysfs, addresses: Iterable[str], reader: Reader) -> tuple[Initiator, ...]:

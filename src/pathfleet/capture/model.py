@@ -90,6 +90,7 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     Release 0.3 wrote no `facts`. With `maps`, the `daemon` is not running only if multipath printed that.
     `storages`: name, type and targets of those of Proxmox VE that may open sessions.
     The LUNs of the `doubts` are not in `luns`. A doubt is also the `trouble`, so release 0.3 calls the node unknown.
+    `lost`: the Fibre Channel connections that the kernel has given up since the boot.
     """
 
     node: str
@@ -118,6 +119,7 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     facts: NodeFacts | None = None
     storages: tuple[tuple[str, str, dict[str, str]], ...] = ()
     doubts: tuple[Doubt, ...] = ()
+    lost: tuple[Session, ...] = ()
 
     @property
     def unread(self) -> str | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
@@ -31,6 +32,7 @@ async def read(settings: Settings) -> Capture:
     """Return the capture of this node. Only root gets LVM and the answers of the disks."""
     multipathd, sysfs = Multipathd(settings.multipathd_socket), Unwatched(Path(settings.sysfs))
     facts = await examine(settings.node, multipathd=multipathd, sysfs=sysfs.root)
+    at_start = sysfs.names("block")
     outputs = replace(await of_daemon(multipathd, _ASK_SECONDS), mounts=mounts_below(sysfs.root.parent))
     with suppress(OSError):
         sysfs.interfaces = addresses.interfaces()
@@ -38,11 +40,17 @@ async def read(settings: Settings) -> Capture:
     if (sysfs.multipath_maps() or {}).keys() - {map_.uuid for map_ in outputs.maps or () if paths(map_)}:
         with suppress(CannotTell):
             status = await devicemapper.kernel_paths()
-    return capture_of(facts, sysfs, outputs, status)
+    return capture_of(facts, sysfs, outputs, status, at_start=at_start)
 
 
 def capture_of(
-    facts: NodeFacts, sysfs: Sysfs, outputs: Outputs, status: KernelPaths, reader: Reader | None = None
+    facts: NodeFacts,
+    sysfs: Sysfs,
+    outputs: Outputs,
+    status: KernelPaths,
+    reader: Reader | None = None,
+    *,
+    at_start: Collection[str] | None = None,
 ) -> Capture:
     """Return the capture of a node from its facts, its sysfs, and the replies of multipathd with the mounts.
 
@@ -69,4 +77,4 @@ def capture_of(
         maps=maps,
         settings=effective.of_maps(maps, outputs.effective or ""),
     )
-    return with_facts(with_kernel(capture, sysfs, status, outputs.mounts, reader), facts)
+    return with_facts(with_kernel(capture, sysfs, status, outputs.mounts, reader, at_start=at_start), facts)

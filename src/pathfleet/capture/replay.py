@@ -12,6 +12,7 @@ from pathfleet._version import __version__
 from pathfleet.agent.connections import Connections
 from pathfleet.capture import boot, scsi, topology
 from pathfleet.capture import facts as captured
+from pathfleet.capture.lost_ports import LostPorts
 from pathfleet.capture.model import SIZE_LIMIT, Capture, Doubt, paths
 from pathfleet.core import wire
 from pathfleet.core.doctor import local
@@ -43,6 +44,8 @@ class Peers:
     """What captures expect of each other: the most paths that one has to a LUN, and the sizes behind rounded ones."""
 
     def __init__(self, captures: Iterable[Capture] = ()) -> None:
+        captures = tuple(captures)
+        self.lost = LostPorts(captures)
         self.paths: dict[str, int] = {}
         self._exact: dict[tuple[str, str], int] = {}
         for capture in captures:
@@ -150,7 +153,10 @@ def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> 
     connections = Connections(reader, clock=lambda: reader.now)
     # another kind of source can have other names for the same ports, which would look lost
     if before and "ports" not in capture.lacks and ("links" in before.lacks) == ("links" in capture.lacks):
+        connections.assume(peers.lost.known(before))
         reader.show(before, snapshot(before, peers), connections)
+    else:
+        connections.assume(peers.lost.known(capture))
     found = replace(found, connections=reader.show(capture, found, connections))
     info = found.info(now, __version__)
     made = detail.Details(detail.detail_of)

@@ -87,8 +87,9 @@ routes() {
     done
     for session in class/iscsi_session/*; do
         resolve "$session" >/dev/null || continue
-        host=${real%%/session*}
-        read -r near <"class/iscsi_host/${host##*/}/ipaddress" &&
+        host=${real%%/session*} near=
+        host=class/iscsi_host/${host##*/}
+        { ! [ -e "$host/ipaddress" ] || read -r near <"$host/ipaddress"; } &&
             read -r far <"class/iscsi_connection/connection${session##*/session}:0/address" && route "$far" "$near" ''
     done
 }
@@ -465,6 +466,8 @@ main() {
     read -r name <"$root/proc/sys/kernel/hostname" && printf '%s\n' "$name"
     section date
     date -u
+    # Without any, the pattern itself shows that they were listed.
+    at_start=$(for device in "$root"/sys/block/dm-*; do echo "file at-start/${device##*/}"; done)
     state=$(daemon)
     section daemon
     echo "$state"
@@ -489,6 +492,7 @@ main() {
     failover
     boot
     section sysfs
+    echo "$at_start"
     cd -P "$root/sys" && sys=$PWD && sysfs
     section end
 }

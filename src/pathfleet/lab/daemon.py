@@ -119,6 +119,7 @@ class Daemon:
             self.hang()
         else:
             self.kernel.dev_loss_seconds = self.configuration.dev_loss_seconds
+            self.kernel.fast_io_fail_seconds = self.configuration.seconds("fast_io_fail_tmo", 0)
             self.assembly.assemble()
             for map_ in self.kernel.maps.values():
                 if not map_.usable:

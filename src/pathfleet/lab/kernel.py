@@ -75,6 +75,10 @@ class Kernel:
         self.by_wwid: dict[str, list[Path]] = {}
         #: The kernel removes the devices of an absent port after this time; multipathd sets it.
         self.dev_loss_seconds = math.inf
+        #: Only for sysfs. 0 is `off`.
+        self.fast_io_fail_seconds = 0.0
+        #: The connections that were found since the boot.
+        self.found: set[Nexus] = set()
         self._io: dict[str, None] = {}
         self._away: dict[Nexus, float] = {}
         self.nvme = NvmeHost(fabric, host, clock, emit)
@@ -86,6 +90,7 @@ class Kernel:
         for known in (self.paths, self.maps, self._by_nexus, self.by_minor, self.by_wwid, self._io, self._away):
             known.clear()
         self.mounts.clear()
+        self.found.clear()
         self.boots += 1
         self.nvme.boot()
         self._numbers = {"sd": _Numbers(), "nvme": _Numbers(), "dm": _Numbers()}
@@ -297,6 +302,7 @@ class Kernel:
             return []
         found = []
         self._away.pop(nexus, None)
+        self.found.add(nexus)
         known = self._by_nexus.setdefault(nexus, {})
         numbers = self._numbers[_kind(nexus)]
         for lun in luns:

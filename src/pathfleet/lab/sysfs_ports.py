@@ -8,14 +8,21 @@ from __future__ import annotations
 
 from pathfleet.core.fabric.observation import Session
 from pathfleet.core.fabric.report import UP, Initiator, Target
+from pathfleet.core.traffic.link_errors import OF_INITIATOR
 from pathfleet.lab.connections import adapter_of, in_full, interface_name
 from pathfleet.lab.fabric import Nexus
 from pathfleet.lab.identity import iqn
+from pathfleet.lab.kernel import Kernel
 from pathfleet.lab.startup import iface_of, portal_of
 
 #: A tree by path: the content of a file, the target of a link, or None for a directory.
 Entries = dict[str, bytes | str | None]
 
+#: The number of the remote port of a switch's name server, which no target has.
+_NAME_SERVER = 9999
+#: multipathd writes this for `dev_loss_tmo infinity`.
+_NO_LIMIT = 2**32 - 1
+_GIVEN_UP = {"port_state": "Not Present", "roles": "unknown", "port_id": "0x" + "f" * 8, "node_name": "0x" + "f" * 16}
 _PORT_TYPES = {
     True: "Point-To-Point (direct nport connection)",
     False: "NPort (fabric via point-to-point)",
@@ -31,11 +38,18 @@ def write_port(tree: Entries, nexus: Nexus, port: Initiator) -> None:
             tree,
             f"{_host(nexus)}/fc_host/{host}",
             port_name=port.name,
-            port_id=_port_id(port),
+            port_id=_port_id(port) if port.link == UP else "0x000000",
             port_type=_PORT_TYPES[port.direct],
             port_state="Online" if port.link == UP else "Linkdown",
             fabric_name=port.fabric or "0x0",
+            speed="32 Gbit" if port.link == UP else "unknown",
         )
+        write_texts(tree, f"{_host(nexus)}/fc_host/{host}/statistics", **dict.fromkeys(OF_INITIATOR, "0x0"))
+        if port.fabric:
+            name = f"rport-{nexus.instance}:0-{_NAME_SERVER}"
+            told = {"port_name": f"0x21fc{port.fabric[6:]}", "node_name": port.fabric, "port_id": "0xfffffc"}
+            remote = f"{_host(nexus)}/{name}/fc_remote_ports/{name}"
+            _class(tree, remote, **told, roles="Directory Server", port_state="Online", scsi_target_id="-1")
     elif nexus.transport == "sas":
         phy = f"phy-{nexus.instance}:0"
         _class(tree, f"{_host(nexus)}/{phy}/sas_phy/{phy}", sas_address=port.name)
@@ -69,7 +83,7 @@ def write_session(tree: Entries, nexus: Nexus, session: Session) -> None:
             f"{remote}/fc_remote_ports/{name}",
             port_name=nexus.target.address,
             node_name=nexus.node,
-            roles="FCP Target",
+            roles="FCP Target, FCP Initiator",
             port_id=_port_id(session.target),
             port_state="Online" if is_up else "Blocked",
         )
@@ -87,6 +101,23 @@ def write_session(tree: Entries, nexus: Nexus, session: Session) -> None:
         told += f",host_iface={interface_name(nexus, nexus.initiator.name)}"
         state = "live" if is_up else "connecting"
         _class(tree, remote, "nvme", transport="tcp", address=told, subsysnqn=nexus.node, state=state)
+
+
+def write_remote_ports(tree: Entries, kernel: Kernel) -> None:
+    """Write what each Fibre Channel target port keeps until the next boot, also after the kernel gave it up."""
+    listed = {*kernel.listed()}
+    for nexus in kernel.fabric.nexuses[kernel.host]:
+        if nexus.transport == "fc" and nexus in kernel.found:
+            remote = remote_of(nexus)
+            _class(
+                tree,
+                f"{remote}/fc_remote_ports/{remote.rpartition('/')[2]}",
+                port_name=nexus.target.address,
+                scsi_target_id=str(nexus.target_id),
+                dev_loss_tmo=str(int(min(kernel.dev_loss_seconds, _NO_LIMIT))),
+                fast_io_fail_tmo=str(int(kernel.fast_io_fail_seconds) or "off"),
+                **({} if nexus in listed else _GIVEN_UP),
+            )
 
 
 def _write_addresses(tree: Entries, nexus: Nexus, session: Session) -> None:

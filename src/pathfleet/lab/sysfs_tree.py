@@ -13,7 +13,7 @@ from pathfleet.lab import devices
 from pathfleet.lab.connections import LabConnections, access_state, group_of, initiator_of
 from pathfleet.lab.kernel import Kernel
 from pathfleet.lab.startup import Startup
-from pathfleet.lab.sysfs_ports import Entries, remote_of, write_port, write_session, write_texts
+from pathfleet.lab.sysfs_ports import Entries, remote_of, write_port, write_remote_ports, write_session, write_texts
 
 _SECTOR_BYTES = 512
 
@@ -78,6 +78,7 @@ def _entries(kernel: Kernel) -> Entries:
     for nexus, session in LabConnections(kernel).listed():
         if not nexus.array.native:
             write_session(tree, nexus, session)
+    write_remote_ports(tree, kernel)
     for device in kernel.nvme.devices:
         write_texts(tree, device.directory, **device.files)
         tree[device.link] = "../" * device.link.count("/") + device.directory

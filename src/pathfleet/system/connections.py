@@ -128,7 +128,7 @@ class Connections:
     def _fc(self) -> Iterator[Session]:
         hosts = {host: found for host in self._states["fc_host"] if (found := self._fc_host(host))}
         for remote, word in self._states["fc_remote_ports"].items():
-            host = hosts.get(f"host{remote.removeprefix('rport-').partition(':')[0]}")
+            host = hosts.get(fc_host_of(remote))
             name, state = self._slow("fc_remote_ports", remote, "port_name"), _FC_SESSION.get(word)
             # a port that returns is online before it has its roles again
             if (
@@ -172,6 +172,8 @@ class Connections:
                 yield Session(port, Target(far, far.rpartition("@")[0]), UP if word == "LOGGED_IN" else DOWN)
 
     def _binding(self, host: str) -> str:
+        if "ipaddress" not in self._listed(f"iscsi_host/{host}"):  # RDMA or a card, without a socket
+            return host
         told = (self._sysfs.attribute("iscsi_host", host, name) for name in ("netdev", "hwaddress"))
         return next((each for each in told if each and each != "default"), "")
 
@@ -228,6 +230,11 @@ class Connections:
 
     def _listed(self, kind: str) -> tuple[str, ...]:
         return self._sysfs.names(f"class/{kind}") or ()
+
+
+def fc_host_of(remote: str) -> str:
+    """Return the `hostN` of a remote port, `rport-N:C-I`."""
+    return f"host{remote.removeprefix('rport-').partition(':')[0]}"
 
 
 def _slot(path: str | None) -> str | None:

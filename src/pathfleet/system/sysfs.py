@@ -81,7 +81,7 @@ class Sysfs:
         #: The last addresses of sessions and controllers by their directory, and how often one changed.
         self._addresses: dict[tuple[str, str], str] = {}
         self._moves = 0
-        #: The live controllers whose local address was taken from a route.
+        #: The live controllers and sessions whose local address was taken from a route.
         self._routed: set[tuple[str, str]] = set()
 
     def ports(self, devices: Iterable[str]) -> dict[str, Port]:
@@ -235,11 +235,11 @@ class Sysfs:
         return Port(port.transport, self._last(controller, port.target or "", initiator), port.target)
 
     def _source(self, key: tuple[str, str], fields: dict[str, str]) -> str | None:
-        """Return a new local address of a controller that tells none: RDMA, and TCP before Linux 6.1.
+        """Return a new local address of a connection that tells none: RDMA, and TCP before Linux 6.1.
 
         A connection keeps the address that its route had. While it is down, the route may be only the default one.
         """
-        is_live = self.text(f"{key[0]}/state") == "live"
+        is_live = self.text(f"{key[0]}/state") in ("live", "LOGGED_IN")
         if not is_live:
             self._routed.discard(key)
         if key in self._routed or (key in self._addresses and not is_live) or not (target := host_of(key[1])):
@@ -270,7 +270,10 @@ class Sysfs:
             if (name := self.attribute("iscsi_host", host, attribute)) not in (None, "default"):
                 return name
         interfaces = self.names(f"{directory}/../../../net") or ()
-        return interfaces[0] if len(interfaces) == 1 else pci_function(self._link(directory))
+        if name := interfaces[0] if len(interfaces) == 1 else pci_function(self._link(directory)):
+            return name
+        key = f"class/iscsi_session/{session}", self.iscsi_portal(session) or ""
+        return self._last(*key, self._source(key, {}))
 
     def iscsi_portal(self, session: str) -> str | None:
         """Return the target port of an iSCSI session, `IQN@ADDRESS:PORT`, after the array has redirected it."""

@@ -155,12 +155,22 @@ class Noticed(Struct, frozen=True):
     luns: set[str] = set()
 
 
+class LostPort(Struct, frozen=True):
+    """A target port that a host port reached earlier in this boot. `reached_by`: other nodes, unless its own does."""
+
+    initiator: str
+    target: str
+    is_unlinked: bool
+    reached_by: tuple[str, ...]
+
+
 class Captured(Struct, frozen=True):
     """A node of an audit. `trouble`: why its capture cannot be used, and `earlier_trouble` its earlier one."""
 
     time: int | None = None
     trouble: str | None = None
     earlier_trouble: str | None = None
+    lost: tuple[LostPort, ...] = ()
 
 
 class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`

@@ -6,8 +6,11 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from pathfleet.core.doctor.findings import Captured, Examined, Match, Rule, listed, rule
+from msgspec.structs import replace
+
+from pathfleet.core.doctor.findings import Captured, Examined, LostPort, Match, Rule, listed, rule
 from pathfleet.core.fabric.naming import count
+from pathfleet.core.fabric.report import connections_of
 from pathfleet.core.typed import in_order
 
 #: A failure can begin or end between captures that are further apart.
@@ -107,6 +110,60 @@ def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
         seen = f"not in the capture of {listed(in_order(known.difference(of)))}"
         seen += f". LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
         yield _on(of, seen, f"{count(len(luns), 'LUN')} only on {listed(of)}", luns[0], tuple(luns))
+
+
+def _lost(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort]]:
+    """Yield the lost ports with their nodes, except those of connections that the causes cover."""
+    for node, capture in (examined.captures or {}).items():
+        report = examined.columns[node].published.fabric if capture.lost else None
+        known = [*connections_of(report)] if report else []
+        pairs = {(each.initiator.name, each.target.name) for each in known}
+        ports = {name for each in known for name in (each.initiator.name, each.initiator.parent)}
+        for lost in capture.lost:
+            is_covered = lost.initiator in ports if unlinked else (lost.initiator, lost.target) in pairs
+            if lost.is_unlinked == unlinked and not is_covered:
+                yield node, lost
+
+
+@rule(
+    "host-port-down",
+    "warning",
+    "A Fibre Channel port that reached an array since the boot has no link, and the kernel has removed its paths. "
+    "A fabric that no capture reaches has no letter in an audit, so the letters of the others can change.",
+    "Check the cable, the transceiver and the switch port. A port that you retired is listed until the next boot.",
+    action="check the cable and the switch port",
+)
+def host_port_down(examined: Examined) -> Iterator[Match]:
+    targets = defaultdict[tuple[str, str], set[str]](set)
+    for node, each in _lost(examined, unlinked=True):
+        targets[node, each.initiator].add(each.target)
+    for (node, port), of in targets.items():
+        seen = f"it has no link, and has lost {listed(sorted(of))} since the boot"
+        yield _on((node,), seen, f"Host port {port} on {node} is down", f"{node}/{port}")
+
+
+@rule(
+    "target-ports-lost",
+    "warning",
+    "The kernel has given up Fibre Channel ports and removed their paths. A port that was taken out of the zone looks "
+    "the same, so this is only information unless another node still reaches it.",
+    "Check the ports and their controller on the array, then the zoning. A port that you retired is listed until the "
+    "next boot.",
+    action="check the array's ports and the zoning",
+)
+def target_ports_lost(examined: Examined) -> Iterator[Match]:
+    losses = defaultdict[tuple[str, tuple[str, ...]], list[tuple[str, LostPort]]](list)
+    for node, each in _lost(examined, unlinked=False):
+        losses[each.target, each.reached_by].append((node, each))
+    alike = defaultdict[tuple[tuple[str, ...], tuple[str, ...]], list[tuple[str, LostPort]]](list)
+    for (_, others), of in losses.items():
+        alike[tuple(in_order(dict(of))), others] += of
+    for (nodes, others), of in alike.items():
+        targets = sorted({each.target for _, each in of})
+        seen = f"{listed(targets)}, formerly reached from {listed(sorted({each.initiator for _, each in of}))}"
+        seen += f"; still reached by {listed(in_order(others))}" if others else ""
+        title = f"{listed(nodes)} lost {count(len(targets), 'target port')} since the boot"
+        yield replace(_on(nodes, seen, title, f"{nodes[0]}/{targets[0]}"), severity=None if others else "info")
 
 
 def apart(captures: Mapping[str, Captured]) -> str | None:
