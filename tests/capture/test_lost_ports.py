@@ -58,6 +58,10 @@ def test_a_host_port_without_link_that_had_targets_is_down():
     assert losses(audit_of(n1=after("hba")[0]["n1"])) == [("host-port-down", "warning", ("n1",))]
 
 
+def test_the_host_ports_at_a_dead_switch_are_one_problem():
+    assert losses(audit_of(**after("switch")[0])) == [("host-port-down", "warning", ("n1", "n2"))]
+
+
 def test_a_host_port_that_never_had_a_target_is_no_problem():
     text = re.sub(r".*port_state Not Present\n", "", after("hba")[0]["n1"])
     assert "Linkdown" in text

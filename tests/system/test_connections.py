@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from pathfleet.capture import tree as captured
 from pathfleet.core.fabric.report import DOWN, UP, Initiator
 from pathfleet.lab import san_file
 from pathfleet.lab.clock import Clock
@@ -182,14 +181,17 @@ def test_a_port_has_the_name_of_its_slot(tmp_path, address, slot):
     assert (session.initiator.adapter, session.initiator.slot) == ("0000:41:00", slot)
 
 
-def test_an_iser_session_keeps_the_address_of_its_route_while_it_is_down() -> None:
-    sysfs = captured.Tree()
-    sysfs.link("class/iscsi_session/session1", "devices/platform/host2/session1")
-    sysfs.write("class/iscsi_connection/connection1:0", persistent_address="192.0.2.1", persistent_port="3260")
-    found = Connections(sysfs, interfaces=dict)
+def test_an_iser_session_keeps_the_address_of_its_route_while_it_is_down(tmp_path, monkeypatch):
+    session = "devices/platform/host2/session1"
+    write(tmp_path, f"{session}/targetname", "iqn.box")
+    for name, text in {"persistent_address": "192.0.2.1", "persistent_port": "3260"}.items():
+        write(tmp_path, f"class/iscsi_connection/connection1:0/{name}", text)
+    (tmp_path / "class/iscsi_session").mkdir()
+    (tmp_path / "class/iscsi_session/session1").symlink_to(f"../../{session}")
+    found = Connections(Sysfs(tmp_path), interfaces=dict)
     for word, source, state in (("LOGGED_IN", "192.0.2.9", UP), ("FAILED", "198.51.100.9", DOWN)):
-        sysfs.write("class/iscsi_session/session1", targetname="iqn.box", state=word)
-        sysfs.routes["192.0.2.1", None, None] = addresses.Route("eth0", source)
+        write(tmp_path, f"{session}/state", word)
+        monkeypatch.setattr(Sysfs, "route", lambda *_, source=source: addresses.Route("eth0", source))
         assert [(each.initiator.name, each.state) for each in found.read()] == [("192.0.2.9", state)]
 
 

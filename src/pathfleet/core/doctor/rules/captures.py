@@ -130,16 +130,21 @@ def _lost(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort
     "warning",
     "A Fibre Channel port that reached an array since the boot has no link, and the kernel has removed its paths. "
     "A fabric that no capture reaches has no letter in an audit, so the letters of the others can change.",
-    "Check the cable, the transceiver and the switch port. A port that you retired is listed until the next boot.",
+    "Check the cable, the transceiver and the switch port. For several ports, check their switch first. A port that "
+    "you retired is listed until the next boot.",
     action="check the cable and the switch port",
 )
 def host_port_down(examined: Examined) -> Iterator[Match]:
     targets = defaultdict[tuple[str, str], set[str]](set)
     for node, each in _lost(examined, unlinked=True):
         targets[node, each.initiator].add(each.target)
-    for (node, port), of in targets.items():
-        seen = f"it has no link, and has lost {listed(sorted(of))} since the boot"
-        yield _on((node,), seen, f"Host port {port} on {node} is down", f"{node}/{port}")
+    alike = defaultdict[frozenset[str], list[tuple[str, str]]](list)
+    for port in sorted(targets):
+        alike[frozenset(targets[port])].append(port)
+    for lost, ports in alike.items():
+        nodes, named = tuple(in_order(dict(ports))), listed(f"{port} on {node}" for node, port in ports)
+        title = f"{len(ports)} host ports on {listed(nodes)} are down" if ports[1:] else f"Host port {named} is down"
+        yield _on(nodes, f"no link at {named}; lost since the boot: {listed(sorted(lost))}", title, "/".join(ports[0]))
 
 
 @rule(
