@@ -24,6 +24,7 @@ class Standstill:
         self._file = file
         self._waits: dict[str, Wait] = {}
         self._commands: dict[str, Commands | None] = {}
+        self._silent: set[Pair] = set()
         self.stalled: Mapping[Pair, frozenset[str]] = {}
         self.silent: frozenset[Pair] = frozenset()
 
@@ -58,6 +59,7 @@ class Standstill:
             found = [standstill.commands(partial(self._file, disk)) for disk in disks]
             self._commands.update(zip(disks, found, strict=True))
             moves = (each.rates and each.rates.read_bytes + each.rates.write_bytes for each in over)
-            if standstill.is_silent([*map(before.get, disks)], found, was=pair in self.silent) and not any(moves):
+            if standstill.is_silent([*map(before.get, disks)], found, was=pair in self._silent) and not any(moves):
                 silent.add(pair)
-        self.silent = frozenset(silent)
+        # one sample longer, in which path checkers find the failed paths usable again
+        self.silent, self._silent = frozenset(silent | self._silent), silent

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from enum import StrEnum
+from enum import IntEnum, StrEnum
 from functools import partial
 from itertools import pairwise, product
 from typing import Literal
@@ -19,9 +19,19 @@ from pathfleet.errors import SettingsError
 from pathfleet.lab.clock import Clock
 from pathfleet.lab.topology import Array, Host, Initiator, Lun, SanTransport, Target, Topology, named
 
-#: The seconds after which lost frames fail paths, and whether the session ends then. iSCSI and NVMe have keep-alives.
-_BY_SCSI = ((32, False), (115, True))
-_TIMEOUTS = {"fc": _BY_SCSI, "sas": _BY_SCSI, "iscsi": ((10, True),), "nvme-tcp": ((8, True),)}
+
+class Silence(IntEnum):
+    """What a host has made of lost frames: commands fail, then all on its port, and at last the session ends."""
+
+    UNNOTICED = 0
+    TIMED_OUT = 1
+    RECOVERING = 2
+    GIVEN_UP = 3
+
+
+#: The seconds until each stage. iSCSI and NVMe have keep-alives.
+_BY_SCSI = {Silence.TIMED_OUT: 32, Silence.RECOVERING: 75, Silence.GIVEN_UP: 115}
+_TIMEOUTS = {"fc": _BY_SCSI, "sas": _BY_SCSI, "iscsi": {Silence.GIVEN_UP: 10}, "nvme-tcp": {Silence.GIVEN_UP: 8}}
 
 
 class Access(StrEnum):
@@ -40,7 +50,7 @@ class Nexus(Struct, eq=False):
     numbers each SCSI host or NVMe controller (`instance`) and each SCSI target (`target_id`), and each `session`.
     `card` and `function` number the initiator port on the PCI bus. `only`: the LUN of a target that has just one.
     `started`: the host has opened the session since its boot. `dropping`: since when a part loses all its frames.
-    `timed_out`: commands fail for that reason. `given_up`: the kernel has ended the session for it.
+    `timed_out`: its commands fail for that, or because the kernel recovers another connection of its port.
     """
 
     host: str
@@ -60,7 +70,7 @@ class Nexus(Struct, eq=False):
     started: bool = True
     dropping: float | None = None
     timed_out: bool = False
-    given_up: bool = False
+    silence: Silence = Silence.UNNOTICED
 
     def __post_init__(self) -> None:
         """Collect the names of the components that I/O passes, in addition to those given."""
@@ -213,20 +223,27 @@ class Fabric:
         for nexus in self.through(name):
             if self.dropping.isdisjoint(nexus.parts):
                 nexus.dropping = None
-                self._time_out(nexus, None, given_up=False)
+                self._time_out(nexus, None, Silence.UNNOTICED)
             elif nexus.dropping is None:
                 nexus.dropping = clock.now
-                for seconds, given_up in _TIMEOUTS[nexus.transport]:
-                    clock.after(seconds, partial(self._time_out, nexus, clock.now, given_up=given_up))
+                for stage, seconds in _TIMEOUTS[nexus.transport].items():
+                    clock.after(seconds, partial(self._time_out, nexus, clock.now, stage))
 
-    def _time_out(self, nexus: Nexus, since: float | None, *, given_up: bool) -> None:
-        if nexus.dropping == since:
-            nexus.timed_out, nexus.given_up = since is not None, given_up
-            self._connect(nexus)
-            self._tell(nexus.host, Change("state", nexus))
+    def _time_out(self, nexus: Nexus, since: float | None, stage: Silence) -> None:
+        if nexus.dropping != since:
+            return
+        nexus.silence = stage
+        self._connect(nexus)
+        of_port = self.through(nexus.initiator.name)
+        is_held = any(each.silence is Silence.RECOVERING and self.reachable(each) for each in of_port)
+        for each in of_port:
+            was, each.timed_out = each.timed_out, is_held or each.silence is not Silence.UNNOTICED
+            if each is nexus or each.timed_out != was:
+                self._tell(each.host, Change("state", each))
 
     def _connect(self, nexus: Nexus) -> None:
-        nexus.connected = self.broken.isdisjoint(nexus.parts) and self.has_link(nexus) and not nexus.given_up
+        is_whole = self.broken.isdisjoint(nexus.parts) and self.has_link(nexus)
+        nexus.connected = is_whole and nexus.silence is not Silence.GIVEN_UP
 
     def set_sessions(self, name: str, *, logged_in: bool) -> None:
         """Close or open the sessions through a component; the kernel removes or finds their devices."""

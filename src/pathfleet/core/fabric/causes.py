@@ -138,7 +138,7 @@ def failing_alone(graph: Graph) -> dict[str, tuple[int, int]]:
     """
     failing: dict[str, int] = defaultdict(int)
     working: dict[str, int] = defaultdict(int)
-    unanswered = graph.down | graph.held_up_by(graph.hanging)
+    unanswered = graph.down | graph.held_up_by(graph.stalled | graph.silent)
     for group in graph.luns:
         fails = group.paths & ~group.usable & ~unanswered & ~group.returning & ~group.untried
         for wwid in group.luns if fails else ():

@@ -14,7 +14,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.causes import Cause, causes, failing_alone
+from pathfleet.core.fabric.causes import STALLED, Cause, causes, failing_alone
 from pathfleet.core.fabric.graph import Graph, members, union
 from pathfleet.core.fabric.report import STALL_SECONDS, UNTOLD
 
@@ -58,11 +58,13 @@ def follow(before: Seen | None, graph: Graph, now: float, others: Iterable[str] 
     since = {name: before.since.get(name, start or None) for name in others}
     failing = _unseen(before.failing, graph)
     for cause in found:
-        # a stall is older than its report, and goes on when it spreads
-        first, pick = (start and start - STALL_SECONDS, min) if cause.hangs else (start, max)
-        times = {name: before.failing.get(name, first) for name in _failures(cause, graph)}
+        times = {name: before.failing.get(name, start) for name in _failures(cause, graph)}
+        since[cause.id] = before.since.get(cause.id, max(times.values(), default=start) or None)
+        if cause.hangs:  # a stall is older than its report, and goes on when it spreads
+            stalls = (f"{name}\t{STALLED}" for name in _names(cause.through & graph.stalled, graph))
+            times |= {name: before.failing.get(name, start and start - STALL_SECONDS) for name in stalls}
+            since[cause.id] = min(since[cause.id] or 0, *times.values()) or None
         failing |= times
-        since[cause.id] = before.since.get(cause.id, pick([*times.values()] or [start]) or None)
     names, old_names = ({cause.id for cause in each} for each in (found, before.causes))
     is_same = names == old_names and failing.keys() == before.failing.keys()
     return Seen(tuple(found), since, failing, before.changed_at if is_same else now, worked, served)

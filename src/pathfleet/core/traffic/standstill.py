@@ -27,14 +27,16 @@ class Commands(NamedTuple):
 
 
 def commands(file: Files) -> Commands | None:
-    """Return the commands of a disk, None if it has no such counters or its transport has reported a loss."""
+    """Return the commands of a disk, None if it has no such counters or its transport has failed them all."""
     state = (file("device/state") or b"").strip()
-    if state not in (b"running", b"offline"):
+    if not state:
         return None
     try:
         done, busy = int(file("device/iodone_cnt") or b"", 16), int(file("device/device_busy") or b"")
         timeouts = int(file("device/iotmo_cnt") or b"0", 16)
     except ValueError:
+        return None
+    if not busy and state not in (b"running", b"offline"):
         return None
     return Commands(done - timeouts, busy > 0 or (state == b"offline" and timeouts > 0))
 
