@@ -70,11 +70,15 @@ async def _command(config: Path, *arguments: str) -> Ran:
 
 
 async def _status(config: Path, cells: list[tuple[str, str]]) -> Reading:
-    """Read the table of `pathfleet status` by its columns."""
     ran = await _command(config, "status", "--all")
     if ran.code:
         return Reading("status", None, healthy=False, text=ran.err)
-    lines = ran.out.splitlines()
+    return of_table(ran.out, cells)
+
+
+def of_table(printed: str, cells: list[tuple[str, str]]) -> Reading:
+    """Read the table of `pathfleet status` by its columns."""
+    lines = printed.splitlines()
     head = next((line for line in lines if line.startswith("LUN ")), "")
     shown, table = {}, lines[lines.index(head) :] if head else []  # a cause above it can name a WWID too
     for node, wwid in cells:
@@ -105,6 +109,10 @@ async def _matrix(socket: Path, node: str, cells: list[tuple[str, str]]) -> Read
         status: Any = await Client(socket).get(("cluster", "multipath", "status"), dict)
     except PathfleetError as error:
         return Reading(reader, None, healthy=False, text=str(error))
+    return of_matrix(reader, status, cells)
+
+
+def of_matrix(reader: str, status: Any, cells: list[tuple[str, str]]) -> Reading:
     by_wwid = {lun["wwid"]: lun["nodes"] for lun in status["luns"]}
     shown = {(node, wwid): _cell(by_wwid.get(wwid, {}).get(node)) for node, wwid in cells}
     counts = Counter(lun["cluster-state"] for lun in status["luns"])

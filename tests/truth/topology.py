@@ -76,13 +76,29 @@ class Truth(Struct, frozen=True):
 
 def truth(topology: Topology, faults: Iterable[Applied]) -> dict[tuple[str, str], Truth]:
     """Return the truth about each LUN (by WWID) on each node that sees it."""
-    faults = tuple(faults)
+    native = {lun.name for lun in topology.luns for each in topology.arrays if each.name == lun.array and each.native}
+    faults = tuple(_without_standby(each) if each.component in native else each for each in faults)  # NVMe has none
     return {
         (host.name, lun.wwid): _of(lun, host.name, tuple(_ways(topology, host.name, lun.array)), faults)
         for host in topology.hosts
         for lun in topology.luns
         if not lun.hosts or host.name in lun.hosts
     }
+
+
+def serving(topology: Topology, faults: Iterable[Applied], host: str) -> set[tuple[str, str]]:
+    """Return the connection and the LUN's name of each path of a host on which a read succeeds."""
+    refusing = [_without_standby(each) for each in faults]
+    return {
+        (f"{way.initiator}>{way.target}", lun.name)
+        for lun in topology.luns
+        for way in _ways(topology, host, lun.array)
+        if not any(_stops(each, lun, host, way) for each in refusing)
+    }
+
+
+def _without_standby(fault: Applied) -> Applied:
+    return Applied(fault.fault, fault.component, fault.value.replace("=standby", "=unavailable"))
 
 
 def _of(lun: Lun, host: str, ways: tuple[Connection, ...], faults: tuple[Applied, ...]) -> Truth:
@@ -98,7 +114,7 @@ def _of(lun: Lun, host: str, ways: tuple[Connection, ...], faults: tuple[Applied
 
 def _stops(fault: Applied, lun: Lun, host: str, way: Connection) -> bool:
     match fault.fault:
-        case "break" | "logout":
+        case "break" | "logout" | "drop":
             return fault.component in way.parts
         case "offline":  # the kernel chooses device names, so this uses `HOST:INITIATOR>TARGET:LUN`
             return fault.component == f"{host}:{way.initiator}>{way.target}:{lun.name}"

@@ -144,6 +144,7 @@ class Image:
     directory: Path
     full_kernel: bool = False
     rebooting: bool = False
+    audited: bool = False
 
     @property
     def disk(self) -> Path:
@@ -197,7 +198,7 @@ def image(
     if rebooting:
         name, packages = f"{suite}+rebooting", (*packages, *REBOOTING_PACKAGES)
         directory = cache_directory() / f"{name}-{_digest(packages, BEFORE_REBOOTING, AFTER_REBOOTING)}"
-    return _cached(Image(suite, directory, full_kernel, rebooting), lambda new: _bootstrap(new, packages))
+    return _cached(Image(suite, directory, full_kernel, rebooting, audited), lambda new: _bootstrap(new, packages))
 
 
 def with_package(base: Image, package: Path) -> Image:

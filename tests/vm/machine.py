@@ -5,6 +5,7 @@ All its changes are lost when it is closed.
 """
 
 import io
+import json
 import os
 import shutil
 import socket
@@ -121,6 +122,18 @@ class Guest:
         """Return the bytes of a file in the guest."""
         return self.run(f"cat '{remote}'").stdout
 
+    def order(self, *orders: dict[str, object]) -> None:
+        """Send QMP commands to the emulator. Raises MachineError."""
+        with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as lines:
+            connection.settimeout(DEADLINE_SECONDS)
+            connection.connect(str(self.directory / "orders"))
+            answers = (said for said in map(json.loads, lines) if "event" not in said)
+            next(answers)  # its greeting
+            for order in ({"execute": "qmp_capabilities"}, *orders):
+                connection.sendall(json.dumps(order).encode() + b"\n")
+                if error := next(answers, {"error": "it closed the connection"}).get("error"):
+                    raise MachineError(f"the emulator rejects {order}: {error}")
+
     def console(self) -> str:
         """Return the output of the serial console."""
         return self._printed("console")
@@ -160,7 +173,7 @@ class Guest:
     def _answers(self) -> bool:
         try:
             # OpenSSH starts a process for each connection. Attempts that end sooner would pile up in a busy guest.
-            patience = 20 if self._image.rebooting else 2
+            patience = 20 if self._image.audited else 2
             with socket.create_connection(("127.0.0.1", self.port), timeout=patience) as connection:
                 return connection.recv(4) == b"SSH-"
         except OSError:
@@ -204,16 +217,18 @@ class Machine(Guest):
         code_mib: int = 1024,
         name: str = "guest",
         lans: Sequence[Lan] = (),
+        options: Sequence[str] = (),
         connected: bool = True,
     ) -> None:
         """Start a guest. Without `connected`, call `connect` to wait for it.
 
         `code_mib`: the most memory for translated code. When it is full, the emulator translates all code again.
         The guest has one CPU. A second costs a quarter more time, and can crash a kernel that patches its own code.
-        The emulator accepts QMP commands on the unix socket `orders` in the guest's directory.
+        `options` are further ones of the emulator.
         """
         super().__init__(image, Path(tempfile.mkdtemp(prefix="pathfleet-vm-")), free_ports(1)[0])
         self._hardware = (memory_mib, code_mib, name, lans)
+        self._options = options
         self._qemu = self._start(*self._hardware)
         try:
             if connected:
@@ -261,6 +276,7 @@ class Machine(Guest):
             *("-netdev", forward, "-device", "virtio-net-pci,netdev=lan,romfile="),
             *(word for number, lan in enumerate(lans) for word in _card(number, lan)),
             *("-device", "virtio-rng-pci"),
+            *self._options,
             *("-serial", f"file:{self.directory / 'console'}"),
             *("-qmp", f"unix:{self.directory / 'orders'},server=on,wait=off"),
         ]
