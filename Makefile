@@ -13,8 +13,10 @@ FAULT_SECONDS ?= 240
 IMPORT_CASES ?= 1000
 TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
+STEPS ?= 15
+SEED ?= 1
 
-.PHONY: demo test prepare-tests test-audit test-reboot test-cluster test-traffic test-verdicts test-nvme test-proofs lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb rpm test-deb test-rpm apt-repository release clean help
+.PHONY: demo test prepare-tests test-audit test-reboot test-cluster test-traffic test-verdicts test-nvme test-proofs test-transports test-histories test-real lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb rpm test-deb test-rpm apt-repository release clean help
 
 help:
 	@echo "make demo            simulate an array and four hosts, and print a link to the web UI"
@@ -29,6 +31,9 @@ help:
 	@echo "make test-verdicts   break real iSCSI in a virtual machine and check what the package says"
 	@echo "make test-nvme       break real NVMe/TCP in a virtual machine and compare with direct reads"
 	@echo "make test-traffic    delay, drop and take out real iSCSI and NVMe/TCP paths while I/O runs"
+	@echo "make test-transports break Fibre Channel, NVMe/FC, NVMe/RDMA and iSER in virtual machines"
+	@echo "make test-histories  run random faults and repairs on real Fibre Channel, iSCSI and NVMe/TCP"
+	@echo "make test-real       run all test-* targets, go on after a failure, and end with one table"
 	@echo "make fuzz            test the parsers and the API with many generated inputs"
 	@echo "make truth           run generated histories of SANs and compare every output with the real state"
 	@echo "make truth-pairs     do the same for pairs of faults, through the commands and the API of a running demo"
@@ -106,6 +111,19 @@ test-traffic: .venv/ready
 test-proofs: .venv/ready
 	tools/system_deps
 	PATHFLEET_VM_PROOFS=1 $(RUN)pytest -m proof tests/vm
+
+# The guests of these two targets mostly wait.
+test-transports: .venv/ready
+	tools/system_deps
+	PATHFLEET_VM_SAN=1 $(RUN)pytest -rA -n 2 --dist loadgroup tests/vm_san --ignore tests/vm_san/test_histories.py
+
+test-histories: .venv/ready
+	tools/system_deps
+	PATHFLEET_VM_SAN=1 PATHFLEET_VM_STEPS=$(STEPS) PATHFLEET_VM_SEED=$(SEED) $(RUN)pytest -rA -n 3 tests/vm_san/test_histories.py
+
+test-real: .venv/ready
+	tools/system_deps gpg lintian rpm
+	$(RUN)python -m tests.real_parts
 
 # Directories whose tests all start a virtual machine, a browser, other releases or a whole cluster.
 SLOW := $(wildcard tests/vm*) tests/ui tests/packaging tests/meaning tests/upgrade tests/fault tests/truth

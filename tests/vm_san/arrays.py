@@ -50,7 +50,7 @@ class Lio:
     def access(self, lun: Lun, port: Target, state: str) -> tuple[str, object]:
         """Return the file that has the access state at a port, and its content."""
         (controller,) = [each.name for each in self._array.controllers if port in each.ports]
-        return f"{self._store(lun)}/alua/{controller}/alua_access_state", ALUA_STATES[state]
+        return f"{self._store(lun)}/alua/{controller}/alua_access_state", (ALUA_STATES | {"transitioning": 15})[state]
 
     def resize(self, lun: Lun, size: int) -> str:
         return f"truncate -s {size} {_file(lun)}; {write(self._store(lun), control=f'fd_dev_size={size}')}"

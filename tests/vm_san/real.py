@@ -18,10 +18,12 @@ from tests.patience import block_until
 from tests.vm import image, installation
 from tests.vm.machine import Guest, Machine
 from tests.vm_san.transports import Transport
-from tests.vm_verdicts.node import SECONDS, Node
+from tests.vm_verdicts.node import SECONDS, Node, cells_of
 
 #: What the lab's multipathd assumes of its arrays.
 _KEYWORDS = ("path_grouping_policy", "failback", "find_multipaths", "prio", "user_friendly_names")
+#: Else udev reads a megabyte from each new path, which takes the switch seconds.
+_QUICK_UDEV = 'KERNEL=="sd*", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_BLKID_FLAG}="1"'
 _READ_SECONDS = 3
 _ASK = (
     'socket(S, 1, 1, 0); connect(S, pack("S Z*", 1, "/run/pathfleet/api.sock")); syswrite(S, join "", <>); print <S>'
@@ -54,6 +56,7 @@ class RealSan(Node):
         transport, luns = self.transport, self.topology.luns
         self.script(
             *(f"echo /{lun.wwid}/ >> /etc/multipath/wwids" for lun in luns if lun.listed),
+            f"echo '{_QUICK_UDEV}' > /etc/udev/rules.d/50-quick.rules; udevadm control --reload",
             "systemctl restart multipathd",
             "echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6",
             *transport.cable(),
@@ -74,21 +77,25 @@ class RealSan(Node):
         """Begin and end faults, so that the SAN has exactly these."""
         before, self.faults = self._commands(), tuple(faults)
         changed = {key: command for key, command in self._commands().items() if command != before[key]}
-        links = [changed.pop(("link", port), ":") for port in self.transport.ports]
-        self.script(*links)
+        # a reader cannot stop without a path, and a login needs the link
+        first = (*dict(self._of_users()), *(("link", port) for port in self.transport.ports))
+        self.script(*(changed.pop(key, ":") for key in first))
         for port in self.transport.host.ports:
             self.machine.order({"execute": "set_link", "arguments": {"name": port.name, "up": self._has_link(port)}})
         self.script(*changed.values())
 
     def connect(self) -> None:
-        """Do what the kernel leaves to the admin after a repair: connect, and scan for LUNs that a port lacks."""
-        transport = self.transport
-        scans = (
-            f"test -e {transport.device(nexus, lun)} || {transport.scan(nexus, lun)}"
-            for nexus in filter(self._is_reachable, transport.nexuses)
-            for lun in (() if transport.array.native else self.topology.luns)
-        )
-        self.machine.run("\n".join((*dict(self._of_sessions()).values(), *scans)), check=False)
+        """Do what the kernel leaves to the admin after a repair: connect, scan, and set disks online."""
+        transport, lines = self.transport, []
+        for nexus in filter(self._is_reachable, transport.nexuses):
+            lines.append(transport.reconnect(nexus))
+            for lun in () if transport.array.native else self.topology.luns:
+                lines.append(
+                    f"disk=$(echo {transport.device(nexus, lun)}); test -e $disk || {transport.scan(nexus, lun)}"
+                )
+                if not self._has("offline", self._path(nexus, lun)):
+                    lines.append("grep -qx offline $disk/state && echo running > $disk/state")
+        self.machine.run("\n".join(lines), check=False)
 
     def readable(self) -> set[tuple[str, str]]:
         """Return the connection and the LUN of each path on which a direct read succeeds.
@@ -116,8 +123,10 @@ class RealSan(Node):
         began = time.monotonic()
 
         def ask() -> set[tuple[str, str]]:
+            nonlocal began
             if paths - (found := self.readable()) and time.monotonic() > began + 20:
                 self.connect()
+                began = time.monotonic()
             return found
 
         block_until(ask, paths.__eq__, seconds=SECONDS, every=2, explain=lambda: self.run("dmesg | tail -n 30"))
@@ -127,6 +136,15 @@ class RealSan(Node):
         request = f"GET /api2/json/cluster/multipath/{path} HTTP/1.0\r\nHost: localhost\r\n\r\n"
         reply = self.machine.run(f"perl -e '{_ASK}'", stdin=request.encode(), check=False).stdout
         return json.loads(reply.partition(b"\r\n\r\n")[2])["data"] if reply else None
+
+    def until_status(self, cells: str, *causes: str) -> Any:
+        """Return the status once both LUNs are like `degraded 2/4`, and the settled causes have these kinds."""
+
+        def is_so(status: Any) -> bool:
+            found = [each["settled"] and each["kind"] for each in status["causes"]]
+            return {*cells_of(status)} == {cells} and found == [*causes]
+
+        return block_until(lambda: self.api("status"), is_so, seconds=SECONDS, every=2)
 
     def disk(self, lun: Lun) -> str:
         return f"/dev/disk/by-id/nvme-{lun.wwid}" if self.transport.array.native else f"/dev/mapper/{lun.wwid}"
@@ -149,6 +167,9 @@ class RealSan(Node):
     def _commands(self) -> dict[object, str]:
         """Return for each thing that a fault can change the command that sets it right, in the order to run them."""
         return dict((*self._of_users(), *self._of_array(), *self._of_cables(), *self._of_sessions(), *self._of_host()))
+
+    def _path(self, nexus: Nexus, lun: Lun) -> str:
+        return f"{nexus.host}:{nexus.name}:{lun.name}"
 
     def _has(self, fault: str, *components: str) -> bool:
         return bool(self._values(fault, *components))
@@ -216,7 +237,7 @@ class RealSan(Node):
             action = "suspend --noflush --nolockfs" if self._has("suspend", lun.name) else "resume"
             yield ("map", lun), f"dmsetup {action} {lun.wwid}"
             for nexus in self.transport.nexuses:
-                path, device = f"{host}:{nexus.name}:{lun.name}", self.transport.device(nexus, lun)
+                path, device = self._path(nexus, lun), self.transport.device(nexus, lun)
                 state = "offline" if self._has("offline", path) else "running"
                 yield path, f"echo {state} | tee {device}/state"
                 # With these faults, the lab's host reads the disk again. The comment makes the command a new one.

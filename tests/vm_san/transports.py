@@ -56,6 +56,10 @@ class Transport:
         """Open or close a session, unless it is so already."""
         raise NotImplementedError
 
+    def reconnect(self, nexus: Nexus) -> str:
+        """Bring back a connection if the kernel has given it up."""
+        return self.session(nexus, is_open=True)
+
     def remote(self, nexus: Nexus) -> str:
         """Return a shell word for the directory of a remote port, a session or an NVMe controller."""
         raise NotImplementedError
@@ -76,8 +80,8 @@ class Transport:
             for end in (port.name, f"sw-{port.name}"):
                 yield f"card={_with(identity.mac(end), '/sys/class/net/*/address')}"
                 yield f"ip link set ${{card##*/}} name {end}"
-        else:
-            yield f"ip link add {port.name} type veth peer sw-{port.name}"
+        else:  # udev would replace a random address some time later
+            yield f"ip link add {port.name} address {identity.mac(port.name)} type veth peer sw-{port.name}"
 
     def _networks(self) -> Iterator[str]:
         """Make a bridge for each switch, and a network namespace for each port of the array."""
@@ -141,6 +145,11 @@ class FibreChannel(Transport):
     def session(self, nexus: Nexus, *, is_open: bool) -> str:
         assert is_open, f"{nexus.name}: Fibre Channel has no command to log out"
         return ":"
+
+    def reconnect(self, nexus: Nexus) -> str:
+        """After a login without an answer, libfc tries a port again only if it leaves the fabric and returns."""
+        down, up = (self.link(nexus.target, is_up=each) for each in (False, True))
+        return f"grep -q Online {self.remote(nexus)}/fc_remote_ports/*/port_state || {{ {down}; sleep 2; {up}; }}"
 
     def remote(self, nexus: Nexus) -> str:
         return _with(nexus.target.address, "/sys/class/fc_remote_ports/*/port_name") + "/device"

@@ -84,7 +84,7 @@ class Node:
 
     def until_cells(self, *cells: str) -> None:
         """Wait until `status` shows the LUNs like `degraded 1/2`."""
-        self.until("status", lambda status: _cells(status) == [*cells])
+        self.until("status", lambda status: cells_of(status) == [*cells])
 
     def until_causes(self, count: int) -> list[Any]:
         """Return the causes once there are so many, and all have settled."""
@@ -103,6 +103,6 @@ class Node:
         self.until("causes", lambda told: all(each["state"] == "unsteady" for each in told["causes"]))
 
 
-def _cells(status: Any) -> list[str]:
+def cells_of(status: Any) -> list[str]:
     cells = [lun["nodes"].get("guest", {}) for lun in sorted(status["luns"], key=lambda lun: lun["wwid"])]
     return [f"{cell.get('state')} {cell.get('paths-active')}/{cell.get('paths-total')}" for cell in cells]

@@ -74,8 +74,7 @@ class Port:
     def follow_interface(self):
         directory = Path("/sys/class/net", self.interface)
         faults = {*(directory / "ifalias").read_text().split()}
-        # libfc has given up a port that did not answer, and tries it again only after a notification
-        is_news = self.faults - faults or "unzoned" in faults - self.faults
+        is_news = "unzoned" in faults ^ self.faults
         self.faults = faults
         if not int((directory / "flags").read_text(), 16) & 1:
             self.log_out()

@@ -1,0 +1,60 @@
+"""`make test-real`, with targets that take no time."""
+
+import re
+import subprocess
+
+from tests import real_parts
+
+MAKEFILE = """
+good:
+\techo >> runs; echo '=== 2 passed in 0.1s ==='
+flaky:
+\ttest -e repaired; code=$$?; echo '=== 1 passed in 0.1s ==='; exit $$code
+skipped:
+\techo '=== 3 skipped in 0.1s ==='
+writer:
+\techo '=== 1 passed in 0.1s ===' | timeout 30 tee pipe
+reader:
+\ttimeout 30 cat pipe
+"""
+
+
+def passed(directory, *targets, processors=1):
+    (directory / "Makefile").write_text(MAKEFILE)
+    results = real_parts.run(directory, dict.fromkeys(targets, 1), directory / "results", processors)
+    return [line.split()[0] for line in real_parts.table(results) if line.split()[1] == "passed"]
+
+
+def test_it_goes_on_after_a_failure_and_then_repeats_only_that(tmp_path):
+    assert passed(tmp_path, "flaky", "good") == ["good"]
+
+    (tmp_path / "repaired").touch()
+
+    assert passed(tmp_path, "flaky", "good") == ["flaky", "good"]
+    assert (tmp_path / "runs").read_text() == "\n"
+
+
+def test_a_target_that_skips_all_its_tests_has_not_passed(tmp_path):
+    assert passed(tmp_path, "skipped") == []
+
+
+def test_targets_overlap_if_the_processors_allow_it(tmp_path):
+    subprocess.run(["mkfifo", tmp_path / "pipe"], check=True)
+
+    assert passed(tmp_path, "writer", "reader", processors=2) == ["writer", "reader"]
+
+
+def test_an_edit_makes_another_source_and_an_ignored_file_does_not(tmp_path):
+    subprocess.run(["git", "init", "-q", tmp_path], check=True)
+    sources = []
+    for name, text in ((".gitignore", "built"), ("built", "a"), ("code", "a"), ("code", "b")):
+        (tmp_path / name).write_text(text)
+        sources.append(real_parts.source_of(tmp_path))
+
+    assert [*map(sources.index, sources)] == [0, 0, 2, 3]
+
+
+def test_it_has_every_test_target():
+    targets = re.findall(r"(?m)^(test-\w+):", (real_parts.REPOSITORY / "Makefile").read_text())
+
+    assert {*targets} == {*real_parts.TARGETS, "test-real"}
