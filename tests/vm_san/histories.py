@@ -92,6 +92,7 @@ class History:
         self._losses = 0
 
     def run(self, seed: int, count: int) -> None:
+        self._san.forget_outages()
         self.step("start", ())
         for number, faults in enumerate(steps(self._topology, seed, count), 1):
             self.step(f"seed {seed}, step {number}", faults)
@@ -158,12 +159,15 @@ class History:
     def _of_parts(self, status: dict) -> Iterator[str]:
         fabric = msgspec.convert(self._san.api("fabric?answers=1"), FabricDocument)
         parts = {each.name: {*each.parts} for each in self._san.transport.nexuses}
-        blamed = {each["id"] for each in status["causes"]}
+        blamed = {each["id"].removeprefix("stalled:"): each for each in status["causes"]}
+        linked = {port.name for port in self._san.transport.host.ports if self._san.has_link(port)}
         for part, names in hardware.components(self._wiring, fabric).items():
             left, answer = {path for path in self._paths if not parts[path[0]] & names}, fabric.answers[part]
             self.seen[f"impact {answer}"] += 1
             if part in blamed and left != self._paths:
                 yield f"working part named: {part}"
+            if names <= linked and blamed.get(part, {}).get("title", "").endswith("is down"):
+                yield f"wrong blame: {part} has its link"
             if answer in ("yes", "without-spare") and {lun for _, lun in left} != {lun for _, lun in self._paths}:
                 yield f"unsafe answer: {part} is '{answer}'"
             if not self._san.faults and not blamed and part.startswith("fabric:") and answer != "without-spare":

@@ -81,7 +81,7 @@ class RealSan(Node):
         first = (*dict(self._of_users()), *(("link", port) for port in self.transport.ports))
         self.script(*(changed.pop(key, ":") for key in first))
         for port in self.transport.host.ports:
-            self.machine.order({"execute": "set_link", "arguments": {"name": port.name, "up": self._has_link(port)}})
+            self.machine.order({"execute": "set_link", "arguments": {"name": port.name, "up": self.has_link(port)}})
         self.script(*changed.values())
 
     def connect(self) -> None:
@@ -213,14 +213,14 @@ class RealSan(Node):
     def _of_cables(self) -> Iterator[tuple[object, str]]:
         transport = self.transport
         for port in transport.ports:
-            yield ("link", port), transport.link(port, is_up=self._has_link(port))
+            yield ("link", port), transport.link(port, is_up=self.has_link(port))
         for nexus in transport.nexuses:
             is_unzoned, drops = self._has("break", nexus.name), self._has("drop", *nexus.parts)
             yield ("traffic", nexus), transport.traffic(nexus, is_unzoned=is_unzoned, drops=drops)
             queue = "netem delay 200ms" if self._has("lag", *nexus.parts) else "noqueue"
             yield ("delay", nexus), f"tc qdisc replace dev sw-{nexus.target.name} root {queue}"
 
-    def _has_link(self, port: Initiator | Target) -> bool:
+    def has_link(self, port: Initiator | Target) -> bool:
         array = self.transport.array
         above = [name for each in array.controllers if port in each.ports for name in (each.name, array.name)]
         return not self._has("break", port.name, f"cable:{port.name}", port.switch, *above)

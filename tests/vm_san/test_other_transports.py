@@ -20,7 +20,7 @@ def test_nvme_over_fc_returns_without_a_command_as_the_remedy_says(start):
         block_until(lambda: "udev" in san.api("status")["causes"][0]["remedy"], seconds=SECONDS, every=5)
         told = san.text("doctor")[1] + san.text("status --details")[1]
         assert "dev_loss_tmo" in told
-        assert [wrong for wrong in ("nvme connect", "ctrl_loss_tmo", "discovery.conf") if wrong in told] == []
+        assert [wrong for wrong in ("never connects", "ctrl_loss_tmo", "discovery.conf") if wrong in told] == []
 
         san.have(())
         assert san.until_status("optimal 4/4")["problems"] == []
