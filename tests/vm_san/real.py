@@ -227,9 +227,12 @@ class RealSan(Node):
 
     def _of_sessions(self) -> Iterator[tuple[object, str]]:
         for nexus in self.transport.nexuses:
-            is_open = self._is_reachable(nexus)
-            is_left_to_kernel = not is_open and not self._has("logout", *nexus.parts)
-            yield ("session", nexus), ":" if is_left_to_kernel else self.transport.session(nexus, is_open=is_open)
+            command = ":"  # the kernel decides what becomes of a broken one
+            if self._has("logout", *nexus.parts):
+                command = self.transport.session(nexus, is_open=False)
+            elif self._is_reachable(nexus):  # this can fail right after a repair; `until_readable` repeats it
+                command = f"{self.transport.session(nexus, is_open=True)} || :"
+            yield ("session", nexus), command
 
     def _of_host(self) -> Iterator[tuple[object, str]]:
         host = self.transport.host.name
