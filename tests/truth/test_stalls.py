@@ -94,6 +94,14 @@ async def test_a_port_without_io_does_not_answer_and_is_a_warning(site):
     assert problem.title.endswith("does not answer")
 
 
+@in_lab()
+async def test_maps_that_have_lost_all_paths_stay_one_problem(site):
+    watch = Watch(site)
+    inflict(watch.san, "break", "array1")
+    await watch.after(90)
+    assert watch.codes - {"io-failed"} == {"part-down"}
+
+
 @in_lab((ISCSI,), (NVME,))
 async def test_keep_alives_end_the_session_before_io_stands_still(site):
     watch = Watch(site)

@@ -20,6 +20,7 @@ from pathfleet.agent import history_copy
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history_tables import Seen
 from pathfleet.cluster.live import Live
+from pathfleet.core.fabric.causes import STALLED
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Copy, History, Query, of_cell, of_head
 from pathfleet.core.matrix.change import CellChange, NodeChange
@@ -225,7 +226,7 @@ class Recorder:
         left = {name for name in new if self._since(found[name]) < late} | self._left
         left = {name for name in left if name in found and not found[name].settled}
         # a cause that is now unknown or part of a larger one has not ended
-        self._causes = {name: each for name, each in before.items() if each.settled and fabric.successor(name)} | found
+        self._causes = {name: each for name, each in before.items() if each.settled and self._goes_on(name)} | found
         # one that gave way to another before it settled was an error, because not all nodes had reported
         errors = self._left if new <= left else before.keys()
         ended = (each for name, each in before.items() if name not in self._causes)
@@ -245,7 +246,12 @@ class Recorder:
 
     def _end_of(self, now: int, name: str) -> int | None:
         """Return when a cause ended that nothing was known of for a while, None if it may go on."""
-        return None if name in self._causes or self._live.fabric.successor(name) else now
+        return None if name in self._causes or self._goes_on(name) else now
+
+    def _goes_on(self, name: str) -> bool:
+        """Return whether a former cause has a successor. A stall ends when its part is down."""
+        heir = self._live.fabric.successor(name)
+        return heir is not None and (heir.startswith(STALLED) or not name.startswith(STALLED))
 
     def _record(self, seen: list[Seen], whole: bool, db: Connection, now: int) -> bool:
         if not self._is_recording:

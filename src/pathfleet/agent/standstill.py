@@ -7,14 +7,19 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
 
-from pathfleet.agent.path_samples import PathSamples, SampledLun
+from pathfleet.agent.path_samples import PathSamples, SampledLun, SampledPath
 from pathfleet.core.fabric.report import Pair
 from pathfleet.core.paths.health import usable
+from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.traffic import standstill
 from pathfleet.core.traffic.standstill import Commands, Wait
 
 #: The disks of each connection whose commands are counted.
 _WITNESSES: Final = 3
+
+
+def _moves(path: SampledPath) -> bool:
+    return bool(path.rates and path.rates.read_bytes + path.rates.write_bytes)
 
 
 class Standstill:
@@ -42,15 +47,26 @@ class Standstill:
         for wwid, lun in ((wwid, lun) for wwid, lun in paths.luns.items() if lun.at == now):
             waits = [(each.pair, wait(lun, each.path.dev, each.content)) for each in lun.paths if each.pair]
             over = [pair for pair, found in waits if found and found.is_stall(now, pauses.get(pair))]
-            # While a host port recovers from a timeout, the map holds the requests for all its paths.
-            ports = {each.pair[0] for each in lun.paths if each.pair and usable(each.path)} if self.silent else ()
-            if near := [pair for pair in self.silent if pair[0] in ports]:
-                held = wait(lun, lun.map.sysfs, self._file(lun.map.sysfs, "stat"))
-                if held and not any(found and (found.reads or found.writes) for _, found in waits):
-                    over = [pair for pair in near if held._replace(reads=True).is_stall(now, pauses.get(pair))]
+            is_sent = any(found and (found.reads or found.writes) for _, found in waits)
+            may_wait = any(found for _, found in waits) or not any(map(_moves, lun.paths))
+            may_wait &= not isinstance(lun.map, Namespace)
+            if may_wait and (held := wait(lun, lun.map.sysfs, self._file(lun.map.sysfs, "stat"))) and not is_sent:
+                holders, held = self._holders(lun, held, [pair for pair, found in waits if found])
+                over = [pair for pair in holders if held.is_stall(now, pauses.get(pair))]
             for pair in over:
                 stalled[pair].add(wwid)
         self.stalled = {pair: frozenset(luns) for pair, luns in stalled.items()}
+
+    def _holders(self, lun: SampledLun, held: Wait, waiting: list[Pair]) -> tuple[list[Pair], Wait]:
+        """Return the connections for which a map waits although no driver has its requests, and its wait.
+
+        The map keeps them while a host port recovers, and a path between retries while the array is transitioning.
+        """
+        paths = {each.pair: each.path.pri for each in lun.paths if each.pair and usable(each.path)}
+        if recovering := [pair for pair in self.silent if any(near == pair[0] for near, _ in paths)]:
+            return recovering, held._replace(reads=True)
+        best = [pair for pair, priority in paths.items() if priority == max(paths.values()) and not lun.is_unknown]
+        return waiting or best, held
 
     def _listen(self, paths: PathSamples) -> None:
         before, self._commands, silent = self._commands, {}, set()
@@ -58,7 +74,7 @@ class Standstill:
             disks = [each.path.dev for each in over[:_WITNESSES]]
             found = [standstill.commands(partial(self._file, disk)) for disk in disks]
             self._commands.update(zip(disks, found, strict=True))
-            moves = (each.rates and each.rates.read_bytes + each.rates.write_bytes for each in over)
+            moves = map(_moves, over)
             if standstill.is_silent([*map(before.get, disks)], found, was=pair in self._silent) and not any(moves):
                 silent.add(pair)
         # one sample longer, in which path checkers find the failed paths usable again

@@ -52,3 +52,11 @@ def test_the_lower_timer_of_fibre_channel_is_named(limit, seen):
     subsystem = SubsystemFacts("nqn.flash", "numa", (Controller("nvme1", PORT, limit, "off", "30"),), (WWID,), (WWID,))
     (finding,) = found(healthy(facts={"a": facts("a", subsystems=(subsystem,))}), "nvme-ctrl-loss-tmo")
     assert (finding.seen, "`dev_loss_tmo`" in finding.remedy) == (f"{seen} under {WWID}", True)
+
+
+def test_udev_connects_a_controller_on_fibre_channel_again():
+    columns = {"a": reporting("a", given_up=(Association("fc", "nqn.flash", "nn-0x1:pn-0x2"),))}
+    (finding,) = found(healthy(columns=columns), "nvme-controller-gone")
+    assert "`dev_loss_tmo`" in finding.meaning
+    assert "udev" in finding.remedy
+    assert "discovery.conf" not in finding.remedy
