@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+from pathlib import Path
 
 from pathfleet.capture import bundle
 from pathfleet.capture.audit import Audit, Audited
@@ -11,12 +12,18 @@ from pathfleet.capture.node import capture_of
 from pathfleet.lab import node as hosts
 from pathfleet.lab.connections import LabConnections
 from pathfleet.lab.san import San
+from pathfleet.lab.sysfs_tree import Tree
+from pathfleet.system.sysfs import Sysfs
 
 
-def captures_of(san: San) -> list[Capture]:
-    """Return the capture of each host that has power, after a bundle has kept it."""
+def captures_of(san: San, directory: Path | None = None) -> list[Capture]:
+    """Return the capture of each host that has power, after a bundle has kept it.
+
+    With a directory, each host writes its sysfs there, and is read through these files.
+    """
     san.clock.catch_up()
-    stream = io.BytesIO(b"".join(bundle.lines([_capture(node) for node in san.nodes.values() if node.powered])))
+    captures = [_capture(node, directory) for node in san.nodes.values() if node.powered]
+    stream = io.BytesIO(b"".join(bundle.lines(captures)))
     return [*bundle.read(stream.readline(), stream)]
 
 
@@ -25,7 +32,11 @@ def audit_of(san: San, earlier: list[Capture] | None = None) -> Audit:
     return Audited(captures_of(san), earlier or ()).document()
 
 
-def _capture(node: hosts.Node) -> Capture:
+def _capture(node: hosts.Node, directory: Path | None) -> Capture:
     outputs = hosts._of_daemon(node)
     facts = hosts.facts_of(node, 0, outputs)
-    return capture_of(facts, node.sysfs, outputs, node.kernel.kernel_paths(), LabConnections(node.kernel))
+    sysfs = node.sysfs
+    if directory:
+        sysfs = Sysfs(directory / node.name / "sys")
+        Tree(node.kernel, sysfs.root).write()
+    return capture_of(facts, sysfs, outputs, node.kernel.kernel_paths(), LabConnections(node.kernel))

@@ -147,6 +147,7 @@ class Daemon:
             self.assembly.assemble_one(wwid, self.kernel.by_wwid.get(wwid, []))
             if map_ is not None and map_.usable and not had_path:
                 self.queueing.regained_path(map_)
+                self._check_changed(map_.paths)
         self._check_changed(paths)
 
     def devices_went(self, paths: list[Path]) -> None:
@@ -187,7 +188,8 @@ class Daemon:
         found = self.checker.found(path)
         path.marginal = self.checker.is_marginal(path)
         map_.changed()
-        if found == "faulty":
+        # with implicit ALUA, a standby path returns only beside another one
+        if found == "faulty" or (found == "ghost" and not map_.usable):
             self._path_lost(map_, path)
         else:
             self._path_regained(map_, path, found)
@@ -207,6 +209,7 @@ class Daemon:
         self.kernel.reinstate(map_, path)
         if first:
             self.queueing.regained_path(map_)
+            self._check_changed(map_.paths)
         priority = self.checker.priority(path)
         changed, path.pri = priority != path.pri, priority
         grouped = self.configuration.of(map_.wwid, "path_grouping_policy") == "group_by_prio"

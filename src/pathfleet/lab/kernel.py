@@ -99,7 +99,7 @@ class Kernel:
                 self._find(nexus, self.fabric.luns_over(nexus))
 
     def carries(self, path: Path) -> bool:
-        """Whether I/O on a device succeeds."""
+        """Whether a device answers its path checker."""
         fabric, nexus = self.fabric, path.nexus
         return (
             not (path.offline or nexus.timed_out)
@@ -107,6 +107,10 @@ class Kernel:
             and fabric.visible(nexus, path.lun)
             and fabric.access(nexus, path.lun) is not Access.UNAVAILABLE
         )
+
+    def reads(self, path: Path) -> bool:
+        """Whether I/O on a device succeeds. A host cannot activate a standby port."""
+        return self.carries(path) and self.fabric.access(path.nexus, path.lun) is not Access.STANDBY
 
     def is_served(self, path: Path) -> bool | None:
         """Return True if a disk is ready, False if its target denies the LUN, and None otherwise."""
@@ -223,7 +227,7 @@ class Kernel:
             map_ = self.maps.get(wwid)
             if map_ is None or not map_.groups or not map_.open or map_.suspended:
                 continue
-            failed = [path for path in map_.groups[map_.current] if path.active and not self.carries(path)]
+            failed = [path for path in map_.groups[map_.current] if path.active and not self.reads(path)]
             for path in failed:
                 self.fail(map_, path)
             if failed:
