@@ -46,9 +46,10 @@ def recorded():
     return {int(now): {row["disk"]: row for row in of} for now, of in groupby(rows, lambda row: row["time"])}
 
 
-def disk(inflight="1 0", done=0, discarded=0):
-    files = {"stat": f"9 0 72 0 0 0 0 0 1 0 0 0 0 {discarded} 0", "inflight": inflight}
-    scsi = {"device/state": "running", "device/device_busy": 1, "device/iodone_cnt": hex(done or 0)}
+def disk(inflight="1 0", done=0, discarded=0, flushes=0, **device):
+    files = {"stat": f"9 0 72 0 0 0 0 0 1 0 0 0 0 {discarded} 0 {flushes} 0", "inflight": inflight}
+    device = {"state": "running", "device_busy": 1, "iodone_cnt": hex(done or 0)} | device
+    scsi = {f"device/{name}": value for name, value in device.items()}
     return files if done is None else files | scsi
 
 
@@ -68,10 +69,32 @@ def test_a_request_that_a_transitioning_array_turns_away_shows_only_in_its_map()
     assert judged(series) == ({30: {A1: {"one"}}}, {})
 
 
+def test_a_request_that_fails_on_one_path_after_another_stays_a_stall():
+    series = {now: {("sdc", "sdg")[now // 30 % 2]: disk(), "dm-1": disk(done=None)} for now in range(0, 120, 10)}
+    assert [*judged(series)[0]] == [*range(30, 120, 10)]
+
+
+@pytest.mark.parametrize("other", [disk("0 1"), disk("0 0", state="offline", device_busy=0, iotmo_cnt=1)])
+def test_a_long_discard_or_an_offline_disk_does_not_silence_a_port_between_two_checks(other):
+    series = {now: {"sdc": other, "sda": disk("0 0", now // 20, device_busy=0)} for now in range(0, 120, 10)}
+    assert judged(series) == ({}, {})
+
+
+def test_a_suspended_map_waits_for_no_port():
+    files = {"sdc": disk("0 0"), "dm-0": disk("0 0", None) | {"dm/suspended": 1}}
+    assert judged(dict.fromkeys(range(0, 120, 10), files))[0] == {}
+
+
 @pytest.mark.parametrize(("files", "pause", "after"), [
     pytest.param(lambda _: disk(), None, 30, id="a read"),
     pytest.param(lambda _: disk(), 130, 140, id="long timers"),
-    pytest.param(lambda _: disk("0 1"), 5, 30, id="a write"),
+    pytest.param(lambda _: disk("0 1", device_busy=2), 5, 30, id="a write, and the path checker's command"),
+    pytest.param(lambda now: disk("0 1", iotmo_cnt=now // 30), 5, 30, id="a write times out"),
+    pytest.param(lambda now: disk("0 1", done=now, ioerr_cnt=now), 5, 30, id="a write is refused again and again"),
+    pytest.param(lambda now: disk(iotmo_cnt=now // 30), 600, 30, id="long timers that do not run"),
+    pytest.param(lambda now: disk("0 1", done=now // 40), 5, 130, id="one long discard, and rare checks"),
+    pytest.param(lambda _: disk("0 1", None), 8, 130, id="one long discard on NVMe"),
+    pytest.param(lambda now: disk("0 1", None, flushes=now), 5, None, id="many flushes"),
     pytest.param(lambda _: disk(done=None), 8, 30, id="NVMe"),
     pytest.param(lambda now: disk(done=now), 5, 30, id="only the path checker gets answers"),
     pytest.param(lambda now: disk("0 1", done=now // 20), 5, 130, id="one long discard"),

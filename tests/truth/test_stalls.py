@@ -42,6 +42,8 @@ async def test_a_port_that_drops_frames_is_one_error_until_the_kernel_gives_it_u
     assert not watch.sent
     await watch.after(40)
     assert [*watch.sent] == [problem.title]
+    of_older_release = f"lun:{problem.luns[0]}@{port}"
+    assert site.live.fabric.successor(of_older_release) == of_older_release
     assert [(each.id, each.severity) for each in await watch.after(80)] == [(port, "warning")]
     assert site.live.fabric.successor(problem.id) == port
     relieve(watch.san, "drop", PORT)

@@ -39,23 +39,33 @@ class Standstill:
         before, self._waits = self._waits, {}
         stalled = defaultdict[Pair, set[str]](set)
 
-        def wait(lun: SampledLun, device: str, stat: bytes | None) -> Wait | None:
+        for wwid, lun in paths.luns.items():
+            for pair, found, is_sent in self._waits_of(lun, before, now) if lun.at == now else ():
+                if found.is_stall(now, pauses.get(pair), may_discard=is_sent and pair not in self.silent):
+                    stalled[pair].add(wwid)
+        self.stalled = {pair: frozenset(luns) for pair, luns in stalled.items()}
+
+    def _waits_of(self, lun: SampledLun, before: Mapping[str, Wait], now: float) -> list[tuple[Pair, Wait, bool]]:
+        """Return the connections for which a LUN waits, and whether their drivers have its requests."""
+
+        def wait(device: str, stat: bytes | None) -> Wait | None:
             if found := standstill.wait(before.get(device), stat, partial(self._file, device), now):
                 self._waits[device], lun.is_busy = found, True
             return found
 
-        for wwid, lun in ((wwid, lun) for wwid, lun in paths.luns.items() if lun.at == now):
-            waits = [(each.pair, wait(lun, each.path.dev, each.content)) for each in lun.paths if each.pair]
-            over = [pair for pair, found in waits if found and found.is_stall(now, pauses.get(pair))]
-            is_sent = any(found and (found.reads or found.writes) for _, found in waits)
-            may_wait = any(found for _, found in waits) or not any(map(_moves, lun.paths))
-            may_wait &= not isinstance(lun.map, Namespace)
-            if may_wait and (held := wait(lun, lun.map.sysfs, self._file(lun.map.sysfs, "stat"))) and not is_sent:
-                holders, held = self._holders(lun, held, [pair for pair, found in waits if found])
-                over = [pair for pair in holders if held.is_stall(now, pauses.get(pair))]
-            for pair in over:
-                stalled[pair].add(wwid)
-        self.stalled = {pair: frozenset(luns) for pair, luns in stalled.items()}
+        waits = [
+            (each.pair, found) for each in lun.paths if each.pair and (found := wait(each.path.dev, each.content))
+        ]
+        dm, held = lun.map.sysfs, None
+        if not isinstance(lun.map, Namespace) and (waits or dm in before or not any(map(_moves, lun.paths))):
+            held = wait(dm, self._file(dm, "stat"))
+        if not held or (self._file(dm, "dm/suspended") or b"").strip() == b"1":
+            return [(pair, found, True) for pair, found in waits]
+        if any(found.reads or found.writes for _, found in waits):
+            # a path also counts the sectors of a request that fails, and the map then tries it on the next
+            return [(pair, found._replace(since=min(found.since, held.since)), True) for pair, found in waits]
+        holders, held = self._holders(lun, held, [pair for pair, _ in waits])
+        return [(pair, held, False) for pair in holders]
 
     def _holders(self, lun: SampledLun, held: Wait, waiting: list[Pair]) -> tuple[list[Pair], Wait]:
         """Return the connections for which a map waits although no driver has its requests, and its wait.

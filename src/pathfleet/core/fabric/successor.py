@@ -38,7 +38,9 @@ def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
     fails = _of_lun(wwid, through, graph) if wwid else _of_part(through, graph)
     if not fails:
         return _of_slow(former, through, causes, graph) if former.startswith(SLOW) else None
-    return next((cause.id for cause in causes if cause.state != "unsteady" and not fails & ~cause.through), former)
+    # Release 0.4 calls the LUNs of a part that hangs not served. It would announce that again if another took it over.
+    heirs = (each for each in causes if each.state != "unsteady" and not each.hangs)
+    return next((cause.id for cause in heirs if not fails & ~cause.through), former)
 
 
 def unresolved(former: str, failed: Collection[str], graph: Graph) -> str | None:

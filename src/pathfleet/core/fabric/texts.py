@@ -250,7 +250,7 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
         hidden = (each for each in cause.also_possible if each.kind == "controller" and each.through != part.through)
         text += "".join(f" It can also be {part_name(each, graph, names)}." for each in hidden)
     if graph and medium != "ip" and _has_gone_controller(cause, graph):
-        text += f" {nvme.ENDED_ON_FC}"
+        text += f" {nvme.ENDED_ON_FC} If not, run `nvme connect`."
     elif graph and _has_gone_controller(cause, graph):
         text += " The kernel has given up, so run `nvme connect` after the repair."
         text += " A boot connects only to the ports in /etc/nvme/discovery.conf."

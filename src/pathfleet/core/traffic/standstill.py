@@ -17,13 +17,22 @@ Files = Callable[[str], bytes | None]
 
 
 class Commands(NamedTuple):
-    """The commands of a SCSI disk, with those of its path checker. `ended` leaves out timeouts.
+    """The commands of a SCSI disk, with those of its path checker. `ended` leaves out the `timeouts`.
 
-    `unanswered`: a command is open, or the kernel has set the disk offline after a timeout.
+    `is_asked`: a command is open that should be quick. A write may be a long discard.
     """
 
+    state: bytes
     ended: int
-    unanswered: bool
+    timeouts: int
+    errors: int
+    is_asked: bool
+
+
+def _sent(file: Files) -> tuple[int, int]:
+    """Return the reads and writes that the driver has. Raises ValueError."""
+    reads, writes = map(int, (file("inflight") or b"0 0").split())
+    return reads, writes
 
 
 def commands(file: Files) -> Commands | None:
@@ -33,60 +42,63 @@ def commands(file: Files) -> Commands | None:
         return None
     try:
         done, busy = int(file("device/iodone_cnt") or b"", 16), int(file("device/device_busy") or b"")
-        timeouts = int(file("device/iotmo_cnt") or b"0", 16)
+        timeouts, errors = (int(file(f"device/{name}") or b"0", 16) for name in ("iotmo_cnt", "ioerr_cnt"))
+        is_asked = busy > 0 and busy > _sent(file)[1]
     except ValueError:
         return None
     if not busy and state not in (b"running", b"offline"):
         return None
-    return Commands(done - timeouts, busy > 0 or (state == b"offline" and timeouts > 0))
-
-
-def _answered(before: Commands | None, after: Commands | None) -> bool:
-    return bool(before and after and after.ended > before.ended)
+    return Commands(state, done - timeouts, timeouts, errors, is_asked)
 
 
 def is_silent(before: Sequence[Commands | None], after: Sequence[Commands | None], *, was: bool) -> bool:
     """Return whether some disks of one connection were asked, and none has answered since. A refusal is an answer."""
     both = [(old, new) for old, new in zip(before, after, strict=False) if old and new]
-    is_asked = any(was or (old.unanswered and new.unanswered) for old, new in both)
-    return is_asked and not any(_answered(*each) for each in both)
+    is_given_up = all(new.state == b"offline" and new.timeouts for _, new in both)
+    is_asked = any(was or is_given_up or (old.is_asked and new.is_asked) for old, new in both)
+    return is_asked and not any(new.ended > old.ended for old, new in both)
 
 
 class Wait(NamedTuple):
-    """A device with open requests that has not got beyond `sectors` `since` a time.
+    """A device with open requests that has not got beyond `progress` `since` a time.
 
-    `reads` and `writes`: whether its driver has had any meanwhile. `answered`: when another command last ended.
+    `reads` and `writes`: whether its driver has had any meanwhile. `first` and `last`: its commands in this time.
     """
 
     since: float
-    sectors: int
+    progress: int
     reads: bool = False
     writes: bool = False
-    commands: Commands | None = None
-    answered: float | None = None
+    first: Commands | None = None
+    last: Commands | None = None
 
-    def is_stall(self, now: float, pause: int | None) -> bool:
-        """Return whether a path has waited too long. `pause`: what its timers predict."""
-        is_working = not self.reads and self.answered is not None and now - self.answered < STALL_SECONDS
-        limit = max(STALL_SECONDS, max(pause or 0, _LONG_WRITE * is_working) + _MARGIN)
-        return (self.reads or self.writes) and now - self.since >= limit
+    def is_stall(self, now: float, pause: int | None, *, may_discard: bool) -> bool:
+        """Return whether a path has waited too long. `pause`: what its timers predict for a lost connection."""
+        if (first := self.first) and (last := self.last):
+            has_timed_out = last.timeouts > first.timeouts and last.ended <= first.ended
+            may_discard &= not has_timed_out and last.errors == first.errors
+            if has_timed_out and last.state == b"running":  # the transport has noticed nothing, so no timer runs
+                pause = None
+        patience = max(pause or 0, _LONG_WRITE if may_discard and not self.reads else 0)
+        return (self.reads or self.writes) and now - self.since >= max(STALL_SECONDS, patience + _MARGIN)
 
 
 def wait(before: Wait | None, stat: bytes | None, file: Files, now: float) -> Wait | None:
     """Return the wait of a device with this file `stat`, None without open requests.
 
-    Only sectors are progress, because a request that a busy host turns away counts as completed.
+    Only sectors and flushes are progress, because a request that a busy host turns away counts as completed.
     """
     fields = (stat or b"").split()
     try:
         if not int(fields[8]):
             return None
-        sectors = sum(map(int, (fields[2], fields[6], *fields[13:14])))
-        if before is None or before.sectors != sectors:
-            return Wait(now, sectors)
-        reads, writes = map(int, (file("inflight") or b"0 0").split())
+        progress = sum(map(int, (fields[2], fields[6], *fields[13:14], *fields[15:16])))
+        if before is None or before.progress != progress:
+            return Wait(now, progress)
+        reads, writes = _sent(file)
     except (IndexError, ValueError):
         return None
-    found = commands(file)
-    answered = now if _answered(before.commands, found) else before.answered
-    return Wait(before.since, sectors, before.reads or reads > 0, before.writes or writes > 0, found, answered)
+    last = commands(file)
+    return Wait(
+        before.since, progress, before.reads or reads > 0, before.writes or writes > 0, before.first or last, last
+    )

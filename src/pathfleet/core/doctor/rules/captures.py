@@ -128,7 +128,7 @@ def _lost(examined: Examined, *, unlinked: bool) -> Iterator[tuple[str, LostPort
 @rule(
     "host-port-down",
     "warning",
-    "A Fibre Channel port that reached an array since the boot has no link, and the kernel has removed its paths. "
+    "A Fibre Channel port that reached storage since the boot has no link, and the kernel has removed its paths. "
     "A fabric that no capture reaches has no letter in an audit, so the letters of the others can change.",
     "Check the cable, the transceiver and the switch port. For several ports, check their switch first. A port that "
     "you retired is listed until the next boot.",
