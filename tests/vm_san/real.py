@@ -93,6 +93,7 @@ class RealSan(Node):
                 lines.append(
                     f"disk=$(echo {transport.device(nexus, lun)}); test -e $disk || {transport.scan(nexus, lun)}"
                 )
+                lines.append("grep -qx 0 $disk/block/*/size && echo 1 > $disk/rescan")
                 if not self._has("offline", self._path(nexus, lun)):
                     lines.append("grep -qx offline $disk/state && echo running > $disk/state")
         self.machine.run("\n".join(lines), check=False)
@@ -253,7 +254,8 @@ class RealSan(Node):
 
 
 def _read(disk: str) -> str:
-    return f"dd if={disk} of=/dev/null iflag=direct bs=4096 count=1"
+    """Return a command that fails unless it gets data. The disk of an unmapped LUN can have the size 0."""
+    return f"[[ $(dd if={disk} of=/dev/null iflag=direct bs=4096 count=1 2>&1) = 1+0* ]]"
 
 
 def _served(ana_log: str) -> set[int]:

@@ -27,7 +27,6 @@ def record(san: real.RealSan, transport: str, cases: tuple[str, ...]) -> None:
             san.have(faults)
             if not faults:
                 san.until_readable(healthy)
-            if not faults or faults[0].fault == "clone":
                 san.run("udevadm settle")  # an emulator takes long to add disks
             time.sleep(seconds)
             captures[f"{case}/{moment}"] = san.machine.run("sh", stdin=_SCRIPT).stdout

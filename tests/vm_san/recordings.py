@@ -48,7 +48,7 @@ def moments(transport: str, case: str) -> Iterator[tuple[str, list[Applied], int
     kinds = {each.fault for each in faults}
     cuts = kinds & {"break", "drop"}
     yield "before", [], 0
-    yield "during", faults, 18 if cuts else 8
+    yield "during", faults, 18 if cuts else 40 if "clone" in kinds else 8
     if cuts:
         # NVMe counts attempts instead of time, and SCSI tries several resets before it gives up a silent FC port
         longer = 150 if (transport, kinds) == ("fc", {"drop"}) else 20 * (transport == "nvme-tcp")
