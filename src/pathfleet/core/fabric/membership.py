@@ -148,7 +148,8 @@ def arrays(
     joined = _Joined()
     for name, node in (*nodes, *((name, port.node) for name, port in targets.items() if port.node)):
         joined.join([f"port {name}", f"node {node}"])
-    for ports in (*together, *{_ports(report, profile) for report in reports for profile in report.profiles}):
+    of_luns = {_ports(report, profile) for report in reports for profile in (*report.profiles, *dict(report.last))}
+    for ports in (*together, *of_luns):
         joined.join(f"port {port}" for port in ports)
     return {name: joined.find(f"port {name}").partition(" ")[2] for name in targets}  # "node" sorts before "port"
 
