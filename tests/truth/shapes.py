@@ -90,6 +90,8 @@ def with_quirks(content: dict, random: Random) -> dict:
         possible = mistakes[: 1 + min(array["ports"] for array in arrays)] if is_alike else mistakes[:1]
         zones = [[host, *names] for host in hosts if host != wrong] + random.choice(possible)
         content = content | {"zones": [{"name": f"zone{n}", "members": each} for n, each in enumerate(zones)]}
+        if first.get("standby"):  # the mistake can leave only standby paths, on which nothing could run
+            luns = [lun if lun.get("mount") or wrong not in lun["hosts"] else lun | {"in-use": False} for lun in luns]
     return content | {"luns": luns}
 
 

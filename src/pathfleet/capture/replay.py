@@ -203,7 +203,7 @@ class _Reader:
         connections.look(verdicts)
         self.now += wire.STALE
         connections.look(verdicts)
-        return connections.content(verdicts, luns.facts, luns.gone, complete=not of.failing)
+        return connections.content(verdicts, luns.facts, luns.gone, complete=not (of.failing or capture.unread))
 
     def read(self) -> tuple[Session, ...]:
         return self._capture.sessions
