@@ -70,8 +70,15 @@ ACTION=="add", SUBSYSTEM=="net", KERNEL=="eth0", \
 RULES
 for unit in apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer \
     e2scrub_reap.service fstrim.timer getty@tty1.service serial-getty@ttyS0.service \
+    modprobe@drm.service modprobe@efi_pstore.service modprobe@fuse.service ldconfig.service \
+    systemd-journal-catalog-update.service systemd-binfmt.service systemd-random-seed.service \
     systemd-logind.service systemd-networkd-wait-online.service open-iscsi.service; do
     ln -sf /dev/null "etc/systemd/system/$unit"
+done
+# Each reload of systemd would run these.
+mkdir -p etc/systemd/system-generators
+for name in ssh gpt-auto getty hibernate-resume tpm2 debug run system-update; do
+    ln -s /dev/null "etc/systemd/system-generators/systemd-$name-generator"
 done
 # Debian starts etcd at boot, but only a cluster needs it.
 rm -f etc/systemd/system/multi-user.target.wants/etcd.service
@@ -83,6 +90,14 @@ rm -f boot/vmlinuz-* boot/initrd* boot/System.map-*
 # Only the kernel for real hardware has the ALUA handler. It needs an initrd.
 FULL_PACKAGES = ("linux-image-amd64", "e2fsprogs", "xfsprogs", "btrfs-progs", "zstd", *PACKAGES[1:])
 KEEP_INITRD = 'mv "$1"/boot/initrd.img-* "$1"/initrd'
+# A small initramfs is quick to build and to unpack.
+SMALL_INITRD = r"""
+set -eu
+cd "$1"
+mkdir -p etc/initramfs-tools/conf.d usr/share/initramfs-tools/modules.d
+printf 'MODULES=list\nCOMPRESSLEVEL=1\nRESUME=none\n' > etc/initramfs-tools/conf.d/small
+printf '%s\n' nvme ext4 crc32c_generic > usr/share/initramfs-tools/modules.d/small
+"""
 AUDITED_PACKAGES = ("openssh-server", "sudo", "sos", "nvme-cli", "sysfsutils", "xz-utils")
 
 # A guest that reboots starts its storage as Debian does. It keeps /boot, so that it can rebuild its initramfs.
@@ -90,9 +105,7 @@ REBOOTING_PACKAGES = ("ifupdown", "initramfs-tools", "multipath-tools-boot")
 BEFORE_REBOOTING = r"""
 set -eu
 cd "$1"
-# A small initramfs is quick to build and to unpack.
-printf 'MODULES=list\nCOMPRESSLEVEL=1\nRESUME=none\n' > etc/initramfs-tools/conf.d/small
-printf '%s\n' nvme ext4 crc32c_generic virtio_pci virtio_scsi sd_mod >> etc/initramfs-tools/modules
+printf '%s\n' virtio_pci virtio_scsi sd_mod >> etc/initramfs-tools/modules
 echo '/dev/nvme0n1 / ext4 defaults 0 0' > etc/fstab
 chroot . update-initramfs -u
 cp -al boot boot.kept
@@ -262,6 +275,7 @@ def _bootstrap(unfinished: Image, packages: tuple[str, ...]) -> None:
         f"--include={','.join(packages)}",
         *(f"--aptopt={option}" for option in APT_OPTIONS),
         *(f"--dpkgopt={option}" for option in DPKG_OPTIONS),
+        f"--essential-hook={SMALL_INITRD}",
         *(f"--customize-hook={hook}" for hook in hooks),
     ]
     _mmdebstrap(unfinished, options, inputs={}, outputs={"KERNEL": unfinished.kernel, "TREE": unfinished.tree})
@@ -372,7 +386,8 @@ def _index_targets(filters: list[str]) -> list[list[str]]:
 
 
 def _digest(*further: object) -> str:
-    inputs = (DISK_MIB, PACKAGES, APT_OPTIONS, DPKG_OPTIONS, SET_UP, MAKE_DISK, CONFIGURATION.read_text(), *further)
+    scripts = SMALL_INITRD, SET_UP, MAKE_DISK
+    inputs = (DISK_MIB, PACKAGES, APT_OPTIONS, DPKG_OPTIONS, *scripts, CONFIGURATION.read_text(), *further)
     return hashlib.sha256(repr(inputs).encode()).hexdigest()[:12]
 
 

@@ -89,7 +89,7 @@ class History:
         self._wiring = SimpleNamespace(topology=san.topology, fabric=Fabric(san.topology))
         self._true = self._before = truth(san.topology, ())
         self._paths = serving(san.topology, (), HOST)
-        self._losses = 0
+        self._losses, self._gains = 0, False
 
     def run(self, seed: int, count: int) -> None:
         self._san.forget_outages()
@@ -104,6 +104,7 @@ class History:
         self._before, self._true = self._true, truth(self._topology, faults)
         had, self._paths = self._paths, serving(self._topology, faults, HOST)
         self._losses += bool(had - self._paths)
+        self._gains = bool(self._paths - had) and all(each.works for each in self._true.values())
         san.have(faults)
         wrong, status = self._watch(earliest)
         self.violations += [f"{name}: {each}" for each in wrong]
@@ -120,6 +121,8 @@ class History:
         san, passing = self._san, {}
         while True:
             san.until_readable(self._paths)
+            if self._gains:  # multipathd gets a new disk only from udev, which is slow in an emulator
+                san.run("udevadm settle --timeout=180 || :")
             deadline = max(earliest, time.monotonic() + SEEN_SECONDS)
             while True:
                 status = san.api("status")

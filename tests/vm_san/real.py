@@ -24,6 +24,8 @@ from tests.vm_verdicts.node import SECONDS, Node, cells_of
 _KEYWORDS = ("path_grouping_policy", "failback", "find_multipaths", "prio", "user_friendly_names")
 #: Else udev reads a megabyte from each new path, which takes the switch seconds.
 _QUICK_UDEV = 'KERNEL=="sd*", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_BLKID_FLAG}="1"'
+#: These start several programs at each event of a path. The LUNs have no partitions, and udev reads WWIDs itself.
+_SLOW_RULES = ("55-scsi-sg3_id", "60-kpartx", "68-del-part-nodes", "60-persistent-storage-dm")
 _READ_SECONDS = 3
 _ASK = (
     'socket(S, 1, 1, 0); connect(S, pack("S Z*", 1, "/run/pathfleet/api.sock")); syswrite(S, join "", <>); print <S>'
@@ -56,6 +58,7 @@ class RealSan(Node):
         transport, luns = self.transport, self.topology.luns
         self.script(
             *(f"echo /{lun.wwid}/ >> /etc/multipath/wwids" for lun in luns if lun.listed),
+            *(f": > /etc/udev/rules.d/{name}.rules" for name in _SLOW_RULES),
             f"echo '{_QUICK_UDEV}' > /etc/udev/rules.d/50-quick.rules; udevadm control --reload",
             "systemctl restart multipathd",
             "echo 1 > /proc/sys/net/ipv6/conf/all/disable_ipv6",

@@ -88,6 +88,17 @@ def test_a_takeover_of_45_seconds_sends_nothing(san, route):
 
 
 @pytest.mark.proof
+def test_a_transition_that_does_not_end_is_blamed_on_no_port(san):
+    san.have([fault("alua one array=transitioning")])
+    block_until(lambda: "io-stalled" in watched(san, 1), seconds=SECONDS)
+    (cause,) = san.api("status")["causes"]
+
+    assert (cause["kind"] in ("array", "access"), cause["luns"]) == (True, [san.topology.luns[0].wwid])
+    assert "Take no path out" in cause["remedy"]
+    assert san.api("fabric?answers=1")["answers"]["fabric:A"] == "no"
+
+
+@pytest.mark.proof
 def test_a_long_discard_is_no_problem(san, route):
     san.have([fault("unused one"), fault("lag array")])
     san.run(f"systemd-run -u discard blkdiscard --force --step 4096 {san.disk(san.topology.luns[0])}")
