@@ -143,7 +143,7 @@ def test_a_lun_without_a_map_keeps_its_connections_while_multipathd_is_stopped(r
     connections = Connections(reader)
     published(connections, seen("sda", "sdb"), BOTH)
     reader.states.clear()
-    assert published(connections, None, Facts()) == ([], [])
+    assert published(connections, None, Facts()) == (["gone", "gone"], [])
     assert published(connections, (), Facts(), **GONE) == (["gone", "gone"], ["gg"])
 
 

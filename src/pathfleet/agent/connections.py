@@ -18,7 +18,7 @@ from pathfleet.core.fabric import observation
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Portals, Session, Unmapped
 from pathfleet.core.fabric.outage_log import Log
-from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, USABLE, Initiator, Pair, Target
+from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
 from pathfleet.core.paths.health import Facts, Verdict, usable
 from pathfleet.core.paths.maps import device_names
 from pathfleet.core.paths.ports import Port
@@ -254,9 +254,9 @@ class Connections:
         expected |= bare
         expected |= {wwid: expected.get(wwid, 0) - surplus for wwid, surplus in paths.surplus.items()}
         last = {} if complete else {wwid: paths for wwid, paths in self._letters.items() if wwid not in letters}
-        failed = {pair for paths in last.values() for pair, letter in paths.items() if letter not in USABLE}
+        unread = {pair for paths in last.values() for pair in paths}
         found = observation.observe(
-            self._all_sessions(devices), letters, expected, before, read.idle, unmapped=mapless, failed=failed
+            self._all_sessions(devices), letters, expected, before, read.idle, unmapped=mapless, unread=unread
         )
         self._letters = {**last, **found.luns} if last else found.luns
         self._known = now = found.known

@@ -241,14 +241,14 @@ def observe(
     ports: Iterable[Initiator] = (),
     *,
     unmapped: Iterable[str] = (),
-    failed: Iterable[Pair] = (),
+    unread: Iterable[Pair] = (),
 ) -> Observation:
     """Return the current and the lost connections of a node.
 
     `letters`: by WWID, those of each path, empty for a LUN whose map is gone. A LUN with fewer paths than `expected`
     keeps the connections that it had: over these it is gone. `ports`: the present state of ports without a session.
     `unmapped`: LUNs with disks but no map. They have no paths, but keep the connections whose failure shows without.
-    `failed`: those that had failed for LUNs that cannot be read now. They are kept in the same way.
+    `unread`: the connections of LUNs that cannot be read now. They are kept in the same way.
     """
     sessions, ports = [*sessions], [*ports]
     luns = dict(letters)
@@ -262,7 +262,7 @@ def observe(
             if pair not in states:
                 states[pair] = GONE if letter == "g" else UNTOLD
     unlinked = {port.name for port in ports if port.link == DOWN}
-    for pair in {pair for wwid in unmapped for pair in before.luns.get(wwid, ())}.union(failed).difference(states):
+    for pair in {pair for wwid in unmapped for pair in before.luns.get(wwid, ())}.union(unread).difference(states):
         # over IP, the boot may not have tried the login, and SAS lists no sessions
         if pair[0] in unlinked or ((port := before.initiators.get(pair[0])) and port.transport == "fc"):
             states[pair] = GONE

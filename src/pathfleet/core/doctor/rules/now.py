@@ -34,7 +34,7 @@ from pathfleet.core.doctor.leaving import RETIRE, may_be_deleted, with_command
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.fabric import untried
 from pathfleet.core.fabric.document import STORE_TITLE
-from pathfleet.core.fabric.report import DOWN, GONE, RETURNING, UP, profiles_of
+from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, RETURNING, UP, profiles_of
 from pathfleet.core.fabric.untried import changes, with_luns
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
@@ -42,6 +42,7 @@ from pathfleet.core.matrix.matrix import State
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
@@ -256,7 +257,7 @@ io_stalled = _of_causes(
     "io-stalled",
     "error",
     "Requests through this part of the SAN do not complete. Guests hang, even if all paths count as usable.",
-    "Check the array and the switch. If other paths work, disable the port at the switch: I/O then fails over.",
+    "Check the array and the switch. If a port does not answer and other paths work, disable it at the switch.",
     delay=60,
 )
 
@@ -351,7 +352,10 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         if not column.doubt:
             continue
-        luns = sorted(_unusable(column).intersection(column.unknown_luns) | _never_had(column, examined))
+        luns = sorted(
+            (_unusable(column) | _disconnected(column)).intersection(column.unknown_luns)
+            | _never_had(column, examined)
+        )
         explained = {disk.device for cause in examined.causes for disk in cause.disks if disk.node == node}
         if names := [
             *(examined.notes.lun_name(wwid) or column.name_of(wwid) or wwid for wwid in luns),
@@ -366,6 +370,20 @@ def _cut_off(column: Column) -> set[str]:
     if last is None:
         return set()
     return {disk.device for disk in last.bare if disk.users and last.nexuses[disk.over][2] in (DOWN, GONE)}
+
+
+def _disconnected(column: Column) -> set[str]:
+    """Return the LUNs that cannot be read now, and whose last known connections are all down."""
+    report, lost = column.published.fabric, set[str]()
+    if report is None:
+        return lost
+    for profile, marks in report.last:
+        sessions = {
+            session for letter, (_, _, session) in zip(profile, report.nexuses, strict=True) if letter != NO_PATH
+        }
+        if sessions and sessions <= {DOWN, GONE}:
+            lost.update(split(marks))
+    return {wwid for wwid in column.had if mark(wwid) in lost} if lost else lost
 
 
 def _never_had(column: Column, examined: Examined) -> set[str]:
@@ -594,7 +612,8 @@ def node_not_reporting(examined: Examined) -> Iterator[Match]:
 def report_stale(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         now = examined.captured.get(node, examined.now)
-        is_judged = column.online and not (column.is_unheard or column.is_misjudged)
+        # while multipathd hangs, the last maps grow old although the agent reports
+        is_judged = column.online and not (column.is_unheard or column.is_misjudged or column.broken_daemon)
         if is_judged and column.spoke_at is not None and now - column.spoke_at > STALE:
             yield on_node(node, f"the last report is {now - column.spoke_at} s old")
         elif is_judged and column.has_stopped and not column.by_proxmox:
