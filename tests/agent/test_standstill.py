@@ -69,6 +69,12 @@ def test_a_request_that_a_transitioning_array_turns_away_shows_only_in_its_map()
     assert judged(series) == ({30: {A1: {"one"}}}, {})
 
 
+def test_a_lun_in_transition_waits_on_all_paths_in_that_state():
+    idle = disk("0 0", device_busy=0, access_state="transitioning") | {"stat": "0 " * 17}
+    series = {now: {"sdc": idle | disk(done=now), "sdg": idle, "dm-1": disk(done=None)} for now in range(0, 40, 10)}
+    assert judged(series) == ({30: {A1: {"one"}, A2: {"one"}}}, {})
+
+
 def test_a_request_that_fails_on_one_path_after_another_stays_a_stall():
     series = {now: {("sdc", "sdg")[now // 30 % 2]: disk(), "dm-1": disk(done=None)} for now in range(0, 120, 10)}
     assert [*judged(series)[0]] == [*range(30, 120, 10)]

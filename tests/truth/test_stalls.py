@@ -79,10 +79,28 @@ async def test_a_stall_is_found_while_multipathd_hangs(site):
     watch = Watch(site)
     await watch.after(10)
     inflict(watch.san, "hung", "pve1")
+    site.cluster.users = None  # an agent keeps those of its last maps
     await watch.after(10)
     inflict(watch.san, "drop", "pve1-hba0")
     stall, daemon = await watch.after(40)
     assert (stall.code, stall.nodes, len(stall.luns), daemon.id) == ("io-stalled", ("pve1",), 2, "daemon:pve1")
+    assert "VM " in site.live.document().harm[0].text
+
+    inflict(watch.san, "drop", "pve1-hba1")
+    worst, *others = await watch.after(400)
+    assert (worst.code, worst.plugin) == ("last-report-failed", "CRITICAL")
+    assert [each.code for each in others] == ["part-down", "daemon-cannot-tell"]
+
+
+@in_lab()
+async def test_the_paths_that_share_a_host_port_with_a_silent_one_are_no_spare(site):
+    watch = Watch(site)
+    inflict(watch.san, "drop", PORT)
+    (problem,) = await watch.after(40)
+    port = problem.id.removeprefix("stalled:")
+    assert site.live.fabric.impact(["fabric:B"]).answer == "no"
+    assert site.live.fabric.impact([port]).is_safe
+    assert site.live.fabric.impact([port, "fabric:B"]).is_safe
 
 
 @in_lab()

@@ -1,4 +1,4 @@
-"""A slow port of a running demo in the commands, the metrics and the web UI."""
+"""A slow or stalled port of a running demo in the commands, the metrics and the web UI."""
 
 import re
 
@@ -59,3 +59,16 @@ async def test_a_slow_port_shows_everywhere(page, tmp_path, monkeypatch):
             return "unknown: pve2" in (await command("top")).out
 
         await until(is_unknown)
+
+
+async def test_a_stall_marks_its_port_and_nodes_in_the_picture(page, tmp_path, monkeypatch):
+    monkeypatch.setattr("pathfleet.agent.loop.FIRST_SAMPLES_SECONDS", ())
+    monkeypatch.setattr("pathfleet.agent.loop.INTERVAL", 0.4)
+    monkeypatch.setattr("pathfleet.core.traffic.standstill.STALL_SECONDS", 0)
+    monkeypatch.setattr("pathfleet.core.traffic.standstill._MARGIN", 0)
+    async with running(tmp_path) as demo:
+        inflict(demo.san, "drop", "array1-ct0-p0")
+        await page.goto(f"{demo.address('pve1')}/#/?once={demo.link.secret}")
+        await page.get_by_role("link", name="Fabric", exact=True).click()
+        await expect(page.get_by_text("I/O stands still", exact=True)).to_have_count(2)
+        await expect(page.locator("svg path.cause")).to_have_count(1)

@@ -61,11 +61,19 @@ class Standstill:
             held = wait(dm, self._file(dm, "stat"))
         if not held or (self._file(dm, "dm/suspended") or b"").strip() == b"1":
             return [(pair, found, True) for pair, found in waits]
+        if changing := [each.pair for each in lun.paths if each.pair and held.since < now and self._changes(each)]:
+            return [(pair, held, False) for pair in changing]
         if any(found.reads or found.writes for _, found in waits):
             # a path also counts the sectors of a request that fails, and the map then tries it on the next
             return [(pair, found._replace(since=min(found.since, held.since)), True) for pair, found in waits]
         holders, held = self._holders(lun, held, [pair for pair, _ in waits])
         return [(pair, held, False) for pair in holders]
+
+    def _changes(self, path: SampledPath) -> bool:
+        """Return whether the array is changing the ALUA state of a path, and so holds its I/O."""
+        return (
+            usable(path.path) and (self._file(path.path.dev, "device/access_state") or b"").strip() == b"transitioning"
+        )
 
     def _holders(self, lun: SampledLun, held: Wait, waiting: list[Pair]) -> tuple[list[Pair], Wait]:
         """Return the connections for which a map waits although no driver has its requests, and its wait.

@@ -199,7 +199,7 @@ def _paths(old: _Lun | None, new: _Lun | None) -> str:
 def _flags(old: _Lun | None, new: _Lun | None) -> Iterator[str]:
     had, has = (lun.flags if lun else () for lun in (old, new))
     yield from (f"now {flag}" for flag in has if flag not in had)
-    if new:
+    if new and new.state != "unknown":
         yield from (f"no longer {flag}" for flag in had if flag not in has)
 
 

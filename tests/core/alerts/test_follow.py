@@ -286,6 +286,14 @@ def test_an_error_ends_with_its_harm_although_other_luns_of_the_node_have_no_pat
     assert later == [[], ["No longer an error: Switch 1 is down"]]
 
 
+def test_an_error_that_eases_and_is_then_repaired_ends_at_its_repair() -> None:
+    story = Story()
+    story.at(0, replace(SWITCH, severity="error", delay=0, nodes=("a",), cause=SWITCH.id))
+    story.at(1, heir=lambda former: former)
+    later = [story.at(seconds) for seconds in (OVER_SECONDS - 1, 1, OVER_SECONDS)]
+    assert later == [[], [], ["Resolved: Switch 1 is down"]]
+
+
 def test_the_alert_that_a_port_comes_and_goes_ends_with_its_outage_and_not_with_another() -> None:
     shaky, port, switch = (
         replace(PORT, id=f"unsteady:{PORT.id}", delay=0),

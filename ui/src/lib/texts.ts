@@ -149,6 +149,7 @@ export const texts = {
     behind: "no connection",
     settling: "Not settled yet.",
     noReport: "no report",
+    stalled: "I/O stands still",
     noDaemon: "multipathd fails",
     noLuns: "no LUNs",
     failed: (count: number) => `${counted(count, "LUN")} failed`,

@@ -19,7 +19,7 @@ from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
 from pathfleet.core.doctor.harm import Harm
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.fabric.causes import UNSTEADY
+from pathfleet.core.fabric.causes import STALLED, UNSTEADY
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.quantities import duration_text
 from pathfleet.core.typed import natural
@@ -137,6 +137,7 @@ def _absent(known: Mapping[str, Alert], now: Now) -> dict[str, Alert]:
             goes_on = is_unknown or (heir is not None and not is_given_up)
             is_eased = goes_on and not is_unknown and _has_lost_its_harm(name, alert, now)
             over = alert.over or (now.time if is_eased or not goes_on else None)
+            over = now.time if alert.eased and not goes_on else over  # until now, it was only no error
             found[name] = replace(alert, over=over, eased=over if is_eased else None)
     return found
 
@@ -519,6 +520,8 @@ def _ending(alert: Alert, now: Now) -> str:
 def _end(alert: Alert, now: Now) -> str:
     if alert.kind == IO_FAILED:
         return f"{alert.title}.\n{failed_io.ENDING}"
+    if alert.eased and any(each.id.startswith(STALLED) for each in alert.items[:1]):
+        return f"{alert.title}.\nI/O has moved again since {_moment(alert.eased, now.zone)}, but the part still fails."
     if alert.eased:
         return f"{alert.title}.\nThis goes on, but has not been an error since {_moment(alert.eased, now.zone)}."
     end, ending = alert.over or alert.since, _ending(alert, now)

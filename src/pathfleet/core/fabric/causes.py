@@ -11,7 +11,7 @@ from msgspec import Struct
 from pathfleet.core.fabric.cover import Suspect, explained, smallest, suspect
 from pathfleet.core.fabric.flapping import Flapping, flapping
 from pathfleet.core.fabric.graph import Graph, Part, members, union
-from pathfleet.core.fabric.parts import DIRECT_CABLES
+from pathfleet.core.fabric.parts import AT_ARRAY, DIRECT_CABLES
 from pathfleet.core.fabric.slow import SLOW, Slowness, slow_parts
 from pathfleet.core.fabric.suspects import Evidence, suspects
 
@@ -89,7 +89,9 @@ def _of_hanging(graph: Graph) -> Iterator[Cause]:
     for part in (part for part in graph.parts.values() if part.through & hanging and part.id != DIRECT_CABLES):
         nodes = {graph.connections[number].node for number in members(part.through & hanging)}
         witnesses = union(map(graph.of_node, nodes)) if len(nodes) > 1 else graph.current
-        if not part.through & witnesses & ~hanging & ~graph.down:
+        # if all connections answer, it is the array that holds the requests
+        is_possible = part.through & graph.silent or part.kind in (*AT_ARRAY, "connection", "access")
+        if is_possible and not part.through & witnesses & ~hanging & ~graph.down:
             possible.append(suspect(part, part.through & hanging))
     for each, others in explained(hanging, possible):
         if each.covers & graph.stalled or graph.held_up_by(each.covers) & failed:

@@ -265,6 +265,8 @@ class _Removal:
         self._with_held = [*parts, *held]
         self.own = paths.through(parts)
         self.removed = paths.through(self._with_held) if held else self.own
+        # the kernel will stop the whole host port of a connection that does not answer
+        self._hanging = graph.hanging | graph.held_up_by(graph.hanging & graph.silent & ~self.removed)
         self._at_worst = (
             self.removed | union(part.maybe for part in self._with_held) | paths.unseen.beside(self._with_held)
         )
@@ -294,7 +296,7 @@ class _Removal:
         self._judge_others()
 
     def _judge(self, group: LunGroup) -> None:
-        works, sound = group.usable & ~self._paths.graph.down, self._paths.sound(group)
+        works, sound = group.usable & ~self._paths.graph.down, self._paths.sound(group) & ~self._hanging
         left, sure = works & ~self.removed, sound & ~self._at_worst
         if group.node in self._leaving:
             self.of["leaving"].append((group, ""))
@@ -335,12 +337,12 @@ class _Removal:
             group.refused or group.paths & self.removed & (down | group.returning) for group, _ in of["pathless"]
         )
         is_slow = any(group.usable & ~self.removed & self._paths.slow for group, _ in of["unsteady"])
-        hangs = any(group.usable & ~self.removed & self._paths.graph.hanging for group, _ in of["unsteady"])
+        hangs = any(group.usable & ~self.removed & self._hanging for group, _ in of["unsteady"])
         rules: tuple[tuple[object, Answer, str], ...] = (
             (of["lost"], "no", "LUNs would lose their last path"),
             (self.disks, "no", listed(map(disk_use, self.disks))),
             (of["standby"], "no", "LUNs would keep only standby paths, so the array must fail over first"),
-            (hangs, "no", "LUNs would keep only paths that do not answer or are otherwise unreliable"),
+            (hangs, "no", "LUNs would keep only paths that do not answer, or that wait for such paths"),
             (is_slow, "no", "LUNs would keep only paths that are slow, lossy or otherwise unreliable"),
             (of["unsteady"], "no", "LUNs would keep only paths that are marginal or come and go"),
             (waiting and is_down, "no", "it is already down, and LUNs that need it have no path"),

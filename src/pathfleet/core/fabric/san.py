@@ -313,11 +313,7 @@ class Fabric:
 
     def _worded(self, seen: Seen, now: float) -> CausesDocument:
         others = [_entry(trouble, seen.since.get(trouble.id)) for trouble in self._troubles]
-        names = self.names
-        # an agent follows the users of its last maps while multipathd hangs
-        blind = (self._columns[node] for node in self._graph.waiting if self._broken_daemon(node))
-        names = replace(names, users={**names.users, **reported_users(replace(each, doubt=None) for each in blind)})
-        found = document.entries(seen, self._graph, names, now)
+        found = document.entries(seen, self._graph, self.names, now)
         by_id = {cause.id: cause for cause in seen.causes}
         cut_off = self._silent().cut_off()
         marked = (self._maintenance.marked(each, by_id.get(each.id), cut_off) for each in (*found, *others))

@@ -77,6 +77,10 @@ _HANGING = (
     "Check the log and the load of the array, then errors and congestion at the switch. If other paths work, disable "
     "the port at the switch: I/O then fails over."
 )
+_HOLDING = (
+    "The array answers, but does not complete requests. Check its log and its load: is a takeover or a change of the "
+    "ALUA state in progress? Take no path out."
+)
 _DISKS_NAMED = 3
 
 
@@ -235,7 +239,7 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     if cause.kind in ("lun", "path"):
         return _for_luns(cause, has_agents=has_agents)
     if cause.hangs:
-        return _HANGING
+        return _HOLDING if graph and not cause.through & graph.silent else _HANGING
     if cause.slowness and part and graph and names:
         return slow.remedy(cause.slowness, part, cause.also_possible, graph, names)
     text = _BY_MEDIUM.get(medium, {}).get(cause.kind) or _REMEDIES.get(cause.kind, "")

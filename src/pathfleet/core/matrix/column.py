@@ -305,7 +305,10 @@ def _wwids(*sources: Source) -> tuple[str, ...]:
 
 def reported_users(columns: Iterable[Column]) -> dict[str, Users]:
     """Return the users of LUNs by node, where an agent reports them now."""
-    current = (column for column in columns if not (column.doubt or column.by_proxmox))
+    # multipathd tends to hang when I/O does, and the agent then follows the users of its last maps
+    current = (
+        each for each in columns if not (each.doubt or each.by_proxmox) or (each.stalled and each.broken_daemon)
+    )
     return {column.node: users for column in current if (users := _users(column.published))}
 
 

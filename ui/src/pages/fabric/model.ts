@@ -45,7 +45,7 @@ export interface NodeBox {
 export type Look = PartState | "behind" | "cause";
 
 /** Return the part that a cause names. A part that comes and goes can be down at the same time, which is another cause. */
-export const partOf = (cause: Pick<Cause, "id">): string => cause.id.replace(/^(unsteady|slow):/, "").replace(/^login:/, "node:");
+export const partOf = (cause: Pick<Cause, "id">): string => cause.id.replace(/^(unsteady|slow|stalled):/, "").replace(/^login:/, "node:");
 
 export interface Health {
   state: PartState;
@@ -199,10 +199,12 @@ function adapter(id: string, ports: Fabric["host-ports"]): Part {
 function health(rows: Iterable<Row>, columns: ReadonlyMap<string, Column>): ReadonlyMap<string, Health> {
   const failed = new Map<string, number>();
   const withFailed = new Set<string>();
+  const stalled = new Set<string>();
   const fewest = new Map<string, [number, number]>();
   for (const row of rows)
     for (const node in row.cells) {
-      const { state, "paths-active": active, "paths-total": total } = row.cells[node]!;
+      const { state, flags, "paths-active": active, "paths-total": total } = row.cells[node]!;
+      if (flags?.includes("stalled")) stalled.add(node);
       if (state === "failed") withFailed.add(node);
       if (state === "failed" || state === "missing") failed.set(node, (failed.get(node) ?? 0) + 1);
       else if (active !== null && total !== null) {
@@ -216,6 +218,7 @@ function health(rows: Iterable<Row>, columns: ReadonlyMap<string, Column>): Read
       const [active, total] = fewest.get(node) ?? [0, 0];
       if (column.head.state !== "optimal") return [node, { state: "unknown", text: column.lacksDaemon ? t.noDaemon : t.noReport }];
       if (failed.has(node)) return [node, { state: "down", text: (withFailed.has(node) ? t.failed : t.missing)(failed.get(node)!) }];
+      if (stalled.has(node)) return [node, { state: "down", text: t.stalled }];
       if (!total) return [node, { state: "up", text: t.noLuns }];
       return [node, { state: active < total ? "partly" : "up", text: t.paths(active, total) }];
     }),
