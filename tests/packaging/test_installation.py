@@ -25,7 +25,7 @@ from tests.packaging.nodes import (
     services,
     wait_for_status,
 )
-from tests.vm import image
+from tests.vm import image, installation
 from tests.vm.conftest import SIZE_MIB
 from tests.vm.machine import Guest, Machine
 from tests.vm_cluster import power
@@ -45,12 +45,18 @@ pytestmark = [
 ]
 
 
+@pytest.fixture
+def has_package() -> bool:
+    return False
+
+
 @pytest.fixture(params=SUITES)
-def node(request: pytest.FixtureRequest) -> Iterator[Guest]:
-    """A guest with healthy LUNs and without pathfleet."""
+def node(request: pytest.FixtureRequest, package: Path, has_package: bool) -> Iterator[Guest]:
+    """A guest with healthy LUNs. Only with `has_package`, its image has pathfleet."""
     require_machines()
     print(f"\n{request.param}:")
-    with Machine(image.image(request.param)) as started:
+    plain = image.image(request.param)
+    with Machine(image.with_package(plain, package) if has_package else plain) as started:
         started.run("rm -f /usr/sbin/policy-rc.d")  # forbids the start of services while the image is built
         started.run("rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*")  # the guest has no network
         connect_luns(started)
@@ -75,13 +81,13 @@ def publish(node: Guest, keys: tuple[str, str], tmp_path: Path) -> Callable[[Pat
     return add
 
 
-def older(package: Path, directory: Path) -> Path:
-    """Return a copy of the package with a lower version."""
+def with_version(package: Path, version: str, directory: Path) -> Path:
+    """Return a copy of the package with another version."""
     subprocess.run(["dpkg-deb", "--raw-extract", package, directory], check=True)
     control = directory / "DEBIAN/control"
-    control.write_text(re.sub(r"(?m)^Version: .*", f"Version: {OLDER}", control.read_text()))
+    control.write_text(re.sub(r"(?m)^Version: .*", f"Version: {version}", control.read_text()))
     name, _, architecture = package.name.split("_")
-    copy = directory.with_name(f"{name}_{OLDER}_{architecture}")
+    copy = directory.with_name(f"{name}_{version}_{architecture}")
     subprocess.run(["dpkg-deb", "--root-owner-group", "-Znone", "--build", directory, copy], check=True)
     return copy
 
@@ -106,7 +112,7 @@ def test_a_package_is_installed_upgraded_and_removed(
 ) -> None:
     files = "find /etc/multipath* -type f | sort | xargs sha256sum"
     before = node.run(files).stdout
-    publish(older(package, tmp_path / "older"))
+    publish(with_version(package, OLDER, tmp_path / "older"))
     install(node)
     assert node.run(files).stdout == before
 
@@ -128,13 +134,14 @@ def test_a_package_is_installed_upgraded_and_removed(
     check_removal(node)
 
 
+@pytest.mark.parametrize("has_package", [True])
 def test_an_upgrade_lets_systemd_start_etcd_again_and_a_purge_leaves_its_files(
     node: Guest, package: Path, tmp_path: Path, publish: Callable[[Path], None]
 ) -> None:
-    publish(older(package, tmp_path / "older"))
-    install(node)
+    installation.start_package(node)
+    wait_for_status(node)
     process = become_an_old_member(node)
-    publish(package)
+    publish(with_version(package, "99.0.0", tmp_path / "newer"))
     apt(node, "upgrade")
     check_etcd_is_kept_up(node, process)
     wait_for_status(node)
