@@ -18,6 +18,7 @@ pytestmark = pytest.mark.xdist_group("upgrade")
 async def test_both_releases_side_by_side(tmp_path, previous):  # noqa: F811
     san = San(san_file.find("nvme"), sockets=lambda host: str(tmp_path / f"{host}.socket"), files=tmp_path / "files")
     namespace = san.fabric.lun("ns1").wwid
+    faults.inflict(san, "unused", "vm3")  # I/O would fail its standby paths
     faults.inflict(san, "alua", "vm3", "array1=standby")
     san.clock.advance(60)
     async with san.running():
