@@ -104,6 +104,9 @@ def _without_standby(fault: Applied) -> Applied:
 def _of(lun: Lun, host: str, ways: tuple[Connection, ...], faults: tuple[Applied, ...]) -> Truth:
     down = any((each.fault, each.component) == ("break", host) for each in faults)
     usable = [] if down else [way for way in ways if not any(_stops(each, lun, host, way) for each in faults)]
+    is_in_use = lun.in_use and Applied("unused", lun.name) not in faults
+    if is_in_use and all(any(_stops(_without_standby(each), lun, host, way) for each in faults) for way in usable):
+        usable = []  # I/O fails the standby paths if it has no others
     blind = down or any(each.fault in BLINDING and each.component == host for each in faults)
     unheard = any(each.fault == "store" for each in faults)
     blocked = any((each.fault, each.component, each.value) == ("suspend", lun.name, host) for each in faults)

@@ -72,6 +72,8 @@ def _fits(topology: Topology, faults: Faults, new: Applied) -> bool:
         return False
     if new.fault in ("suspend", "unused"):  # both wait for the open requests
         return not faults
+    if new.value.endswith("standby") and Applied("unused", new.component) in faults:
+        return topology.arrays[0].native  # whether the last paths of a map fail would depend on a read by udev
     if new.fault == "logout":  # it needs an answer
         return any(way.endswith(new.component) for way, _ in serving(topology, faults, HOST))
     # a disk that the kernel finds again is no longer offline
