@@ -6,6 +6,7 @@ import time
 import pytest
 
 from tests.cli.commands import run
+from tests.packaging.nodes import repeat
 from tests.patience import block_until
 from tests.vm.installation import GUEST_HOME
 from tests.vm_san.sans import fault
@@ -38,7 +39,8 @@ def san(guest):
 def route(san):
     san.run(f"rm -f {MESSAGES}; systemd-run --unit=webhook python3 {GUEST_HOME}/guest/webhook.py {PORT} {MESSAGES}")
     san.until("alerts list", lambda listed: not listed["alerts"])
-    san.run(f"until test -e {MESSAGES}; do sleep 0.2; done; pathfleet alerts routes add hook json://127.0.0.1:{PORT}/")
+    san.run(f"until test -e {MESSAGES}; do sleep 0.2; done")
+    repeat(san.machine, f"alerts routes add hook json://127.0.0.1:{PORT}/")
     yield Route(san)
     san.run("pathfleet alerts routes remove --yes hook; systemctl stop webhook")
 
@@ -91,7 +93,9 @@ def test_a_takeover_of_45_seconds_sends_nothing(san, route):
 def test_a_transition_that_does_not_end_is_blamed_on_no_port(san):
     san.have([fault("alua one array=transitioning")])
     block_until(lambda: "io-stalled" in watched(san, 1), seconds=SECONDS)
-    (cause,) = san.api("status")["causes"]
+    causes = san.api("status")["causes"]
+    print([each["title"] for each in causes])
+    (cause,) = [each for each in causes if each["kind"] != "daemon"]  # multipathd can wait for the map too
 
     assert (cause["kind"] in ("array", "access"), cause["luns"]) == (True, [san.topology.luns[0].wwid])
     assert "Take no path out" in cause["remedy"]

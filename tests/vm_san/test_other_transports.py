@@ -23,7 +23,10 @@ def test_nvme_over_fc_returns_without_a_command_as_the_remedy_says(start):
         assert [wrong for wrong in ("never connects", "ctrl_loss_tmo", "discovery.conf") if wrong in told] == []
 
         san.have(())
-        assert san.until_status("optimal 4/4")["problems"] == []
+        san.until_status("optimal 4/4")
+        block_until(
+            lambda: san.api("status")["problems"], [].__eq__, every=1
+        )  # the agent writes its values one by one
         assert san.readable() == healthy
 
 
