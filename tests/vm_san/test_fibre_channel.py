@@ -125,7 +125,7 @@ def test_a_port_that_loses_all_frames_is_a_stall_with_one_alert(san, route):
 
     assert (code, shown > 29, sent > 59) == (2, True, True)
     assert A1 in line
-    assert [(each["kind"], each["severity"]) for each in message["alerts"]] == [("io-stalled", "error")]
+    assert [(each["kind"], each["severity"]) for each in message["alerts"]] == [("array-port", "error")]
 
     # the kernel resets the host port, and gives up the array's
     block_until(lambda: "io-stalled" not in watched(san, 1), seconds=SECONDS)
