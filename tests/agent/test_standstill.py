@@ -21,7 +21,7 @@ MAPS = [
 ]
 
 
-def judged(series, pause=5):
+def judged(series, pause=5, maps=MAPS):
     """Return the stalls and the silent connections by time. `series` has the files of each disk by time."""
     disks, stalled, silent = {}, {}, {}
 
@@ -29,7 +29,7 @@ def judged(series, pause=5):
         return str(disks.get(disk, {}).get(name, "")).encode() or None
 
     paths, still = PathSamples(lambda disk: file(disk, "stat")), Standstill(file)
-    paths.arrange(MAPS, PORTS)
+    paths.arrange(maps, PORTS)
     for now in series:
         disks = series[now]
         paths.read(now)
@@ -69,10 +69,17 @@ def test_a_request_that_a_transitioning_array_turns_away_shows_only_in_its_map()
     assert judged(series) == ({30: {A1: {"one"}}}, {})
 
 
-def test_a_lun_in_transition_waits_on_all_paths_in_that_state():
+@pytest.mark.parametrize(
+    ("states", "waiting"), [("active active", (A1, A2)), ("active failed", (A1, A2)), ("failed failed", (A1,))]
+)
+def test_a_lun_in_transition_waits_on_all_paths_in_that_state(states, waiting):
+    paths = tuple(
+        Path(name, state, "running", "ready") for name, state in zip(("sdc", "sdg"), states.split(), strict=True)
+    )
+    maps = [judge(Map(uuid="one", sysfs="dm-1", path_groups=(PathGroup(paths=paths),)), Facts())]
     idle = disk("0 0", device_busy=0, access_state="transitioning") | {"stat": "0 " * 17}
     series = {now: {"sdc": idle | disk(done=now), "sdg": idle, "dm-1": disk(done=None)} for now in range(0, 40, 10)}
-    assert judged(series) == ({30: {A1: {"one"}, A2: {"one"}}}, {})
+    assert judged(series, maps=maps) == ({30: {pair: {"one"} for pair in waiting}}, {})
 
 
 def test_a_request_that_fails_on_one_path_after_another_stays_a_stall():

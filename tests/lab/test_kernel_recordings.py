@@ -75,7 +75,7 @@ def _in_lab(san, component):
 
 
 def _verdicts(captures):
-    """Return what an audit says at each moment, alone and with the memory of the healthy SAN."""
+    """Return the verdicts of an audit at each moment, with and without `--compare`."""
     return {
         f"{moment}, {how}: {_without_slots(line)}"
         for moment, now in captures.items()

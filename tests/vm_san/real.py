@@ -123,7 +123,7 @@ class RealSan(Node):
         }
 
     def until_readable(self, paths: set[tuple[str, str]]) -> None:
-        """Wait until exactly these paths can be read. Help the kernel if it does not find them by itself."""
+        """Wait until exactly these paths can be read. Call `connect` every 20 s while some are missing."""
         began = time.monotonic()
 
         def ask() -> set[tuple[str, str]]:

@@ -95,7 +95,7 @@ def test_a_transition_that_does_not_end_is_blamed_on_no_port(san):
     block_until(lambda: "io-stalled" in watched(san, 1), seconds=SECONDS)
     causes = san.api("status")["causes"]
     print([each["title"] for each in causes])
-    (cause,) = [each for each in causes if each["kind"] != "daemon"]  # multipathd can wait for the map too
+    (cause,) = causes
 
     assert (cause["kind"] in ("array", "access"), cause["luns"]) == (True, [san.topology.luns[0].wwid])
     assert "Take no path out" in cause["remedy"]

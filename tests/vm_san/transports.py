@@ -46,7 +46,7 @@ class Transport:
         return f"ip link set sw-{port.name} {'up' if is_up else 'down'}"
 
     def traffic(self, nexus: Nexus, *, is_unzoned: bool, drops: bool) -> str:
-        """Let the traffic between two ports pass, or not, while both have their link."""
+        """Block or allow the traffic between two ports. Both keep their link."""
         route = f"ip -n {nexus.target.name} route"
         if is_unzoned or drops:
             return f"{route} replace blackhole {nexus.initiator.address}"
@@ -72,7 +72,7 @@ class Transport:
         return f"echo - - {lun.number} | tee {self.remote(nexus)}/../scsi_host/host*/scan"
 
     def _at(self, port: Target) -> str:
-        """Return what runs a command in the network of an array's port."""
+        """Return the prefix that runs a command in the network of an array's port."""
         return f"nsenter --net=/run/netns/{port.name}"
 
     def _pair(self, port: Initiator | Target) -> Iterator[str]:

@@ -61,7 +61,7 @@ class Standstill:
             held = wait(dm, self._file(dm, "stat"))
         if not held or (self._file(dm, "dm/suspended") or b"").strip() == b"1":
             return [(pair, found, True) for pair, found in waits]
-        if changing := [each.pair for each in lun.paths if each.pair and held.since < now and self._changes(each)]:
+        if held.since < now and (changing := self._transitioning(lun)):
             return [(pair, held, False) for pair in changing]
         if any(found.reads or found.writes for _, found in waits):
             # a path also counts the sectors of a request that fails, and the map then tries it on the next
@@ -69,11 +69,16 @@ class Standstill:
         holders, held = self._holders(lun, held, [pair for pair, _ in waits])
         return [(pair, held, False) for pair in holders]
 
-    def _changes(self, path: SampledPath) -> bool:
-        """Return whether the array is changing the ALUA state of a path, and so holds its I/O."""
-        return (
-            usable(path.path) and (self._file(path.path.dev, "device/access_state") or b"").strip() == b"transitioning"
-        )
+    def _transitioning(self, lun: SampledLun) -> list[Pair]:
+        """Return the connections whose ALUA state the array is changing, none if the LUN has no usable path.
+
+        Failed paths count too. Otherwise one transition would look like faults of several ports.
+        """
+        if not any(usable(each.path) for each in lun.paths):
+            return []
+        running = (each for each in lun.paths if each.path.dev_st == "running")
+        states = ((each.pair, self._file(each.path.dev, "device/access_state") or b"") for each in running)
+        return [pair for pair, state in states if pair and state.strip() == b"transitioning"]
 
     def _holders(self, lun: SampledLun, held: Wait, waiting: list[Pair]) -> tuple[list[Pair], Wait]:
         """Return the connections for which a map waits although no driver has its requests, and its wait.

@@ -28,7 +28,7 @@ class LostPorts:
                     self._luns[target].add(map_.uuid)
 
     def known(self, capture: Capture) -> Known:
-        """Return what an agent would remember: a lost port had the LUNs that others have there."""
+        """Return the lost connections of a node. Assume that each had the LUNs that captures show at its target."""
         luns = defaultdict[str, frozenset[Pair]](frozenset)
         for lost in capture.lost:
             if not any(_are_apart(lost.initiator, each.initiator) for _, each in self._sessions[lost.target.name]):

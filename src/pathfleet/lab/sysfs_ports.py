@@ -104,7 +104,7 @@ def write_session(tree: Entries, nexus: Nexus, session: Session) -> None:
 
 
 def write_remote_ports(tree: Entries, kernel: Kernel) -> None:
-    """Write what each Fibre Channel target port keeps until the next boot, also after the kernel gave it up."""
+    """Write the attributes that a Fibre Channel target port keeps until the next boot, even if it is lost."""
     listed = {*kernel.listed()}
     for nexus in kernel.fabric.nexuses[kernel.host]:
         if nexus.transport == "fc" and nexus in kernel.found:

@@ -1,4 +1,4 @@
-"""Keep a disk open and read it four times a second, also after errors: `python3 -m guest.reader DISK`.
+"""Keep a disk open and read it four times a second, even after errors: `python3 -m guest.reader DISK`.
 
 Prints a line of JSON for each read that fails or takes more than a second.
 """

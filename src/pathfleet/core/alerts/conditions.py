@@ -228,7 +228,7 @@ def _evidence(problem: Problem, detail: str) -> str:
 
 
 def _delay(problem: Problem) -> int:
-    if problem.id.startswith(STALLED) and problem.severity == "error":  # also if a takeover has failed all paths
+    if problem.id.startswith(STALLED) and problem.severity == "error":  # even if a takeover has failed all paths
         return BY_CODE["io-stalled"].delay or 0
     if (delay := BY_CODE[problem.code].delay) is not None:
         return delay

@@ -521,7 +521,7 @@ def _end(alert: Alert, now: Now) -> str:
     if alert.kind == IO_FAILED:
         return f"{alert.title}.\n{failed_io.ENDING}"
     if alert.eased and any(each.id.startswith(STALLED) for each in alert.items[:1]):
-        return f"{alert.title}.\nI/O has moved again since {_moment(alert.eased, now.zone)}, but the part still fails."
+        return f"{alert.title}.\nThe part still fails. No stall has been seen since {_moment(alert.eased, now.zone)}."
     if alert.eased:
         return f"{alert.title}.\nThis goes on, but has not been an error since {_moment(alert.eased, now.zone)}."
     end, ending = alert.over or alert.since, _ending(alert, now)

@@ -78,8 +78,8 @@ _HANGING = (
     "the port at the switch: I/O then fails over."
 )
 _HOLDING = (
-    "The array answers, but does not complete requests. Check its log and its load: is a takeover or a change of the "
-    "ALUA state in progress? Take no path out."
+    "The array may be holding the requests. Check its log and its load: is a takeover or a change of the ALUA state "
+    "in progress? Take no path out."
 )
 _DISKS_NAMED = 3
 
