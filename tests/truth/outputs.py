@@ -1,0 +1,136 @@
+"""Record what pathfleet prints and sends during generated histories, so that two runs can be compared.
+
+`python -m tests.truth.outputs DIRECTORY SEED…` writes one file for each history. It needs `PYTHONHASHSEED=0`.
+"""
+
+import asyncio
+import gc
+import gzip
+import json
+import logging
+import sys
+import tempfile
+import time
+from itertools import cycle, islice
+from pathlib import Path
+from random import Random
+
+import msgspec
+import pytest
+
+from pathfleet.api.metrics import Cluster, Scrape
+from pathfleet.capture import bundle
+from pathfleet.cli.client import Client
+from pathfleet.cli.peers import Peers
+from pathfleet.core.alerts.conditions import of_problems
+from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.errors import Unreachable
+from pathfleet.lab import san_file
+from tests.truth import timelapse
+from tests.truth.admin import without_threads
+from tests.truth.captured import captures_of
+from tests.truth.histories import WatchedHistory
+from tests.truth.shapes import SHAPES, drawn, with_quirks
+from tests.truth.shell import Shell
+from tests.truth.stepped import stepped
+
+_BEGIN = 1_800_000_000
+#: Each step runs the next few of these.
+_COMMANDS = (
+    "status",
+    "doctor",
+    "audit {now} -o json",
+    "status --problems",
+    "doctor -o json",
+    "audit {now} --compare {first}",
+    "status --one-line",
+    "status {lun}",
+    "audit {now} --compare {first} -o json",
+    "alerts list",
+    "causes",
+)
+_COMMANDS_PER_STEP = 3
+
+
+class Recorded(WatchedHistory):
+    """A history whose `outputs` are the step, the name and the value of each output."""
+
+    def __init__(self, cluster, random, directory):
+        super().__init__(cluster, random, directory)
+        self.outputs, self._directory, self._commands = [], directory, cycle(_COMMANDS)
+
+    async def run(self):
+        await super().run()
+        for service in self._reader._services:
+            self._keep(f"alerts to {service.name}", service.told)
+        self._keep("steps and remedies", "\n".join(self.watcher.outcome.log))
+
+    def _keep(self, name, value):
+        text = msgspec.json.encode(value).decode().replace(str(self._directory), "")
+        self.outputs.append((self.watcher.step, name, json.loads(text)))
+
+    async def _settled(self, step, *, is_repair=False):
+        await super()._settled(step, is_repair=is_repair)
+        live = self._cluster.live
+        status = live.document()
+        conditions = of_problems(status.problems, live.view.examined(time.time()))
+        cluster = Cluster(status, live.fabric.document(with_answers=True), conditions)
+        families = Scrape(Snapshot(Daemon.RUNNING).answer(), cluster, store_up=True).collect()
+        self._keep("status -o json", status)
+        self._keep("conditions", conditions)
+        self._keep("metrics", [sample[:3] for family in families for sample in family.samples])
+        if self._cluster.agents:
+            await self._run_commands()
+
+    async def _post(self, path, *_, **__):
+        if path[-1] != "alerts":
+            raise Unreachable("no agent runs here")
+        return await self._reader.overview()
+
+    async def _facts(self, node):
+        if node not in self._cluster.agents:
+            raise Unreachable("its agent does not respond")
+        return await self._desk._facts(node)
+
+    async def _run_commands(self):
+        now, first = self._directory / "now.bundle", self._directory / "first.bundle"
+        now.write_bytes(b"".join(bundle.lines(captures_of(self._san))))
+        if not first.exists():
+            first.write_bytes(now.read_bytes())
+        with pytest.MonkeyPatch.context() as patch, without_threads():
+            patch.setattr(Peers, "facts", staticmethod(self._facts))
+            patch.setattr(Client, "post", staticmethod(self._post))
+            async with Shell(self._cluster, self._directory).running() as shell:
+                for command in islice(self._commands, _COMMANDS_PER_STEP):
+                    line = command.format(now=now, first=first, lun=self._san.topology.luns[0].wwid)
+                    code, text = await shell.types(*line.split())
+                    self._keep(command, {"exit": code, "output": json.loads(text) if text[:1] == "{" else text})
+
+
+def outputs_of(seed):
+    """Return the outputs of the history with this number."""
+    random = Random(seed)
+    content = with_quirks(drawn([*SHAPES][seed % len(SHAPES)], random), Random(f"quirks {seed}"))
+    topology = san_file.expand(msgspec.convert(content, san_file.TopologyFile))
+
+    async def run(directory):
+        loop = asyncio.get_running_loop()
+        loop.now, loop.ahead = 1000.0, _BEGIN
+        async with stepped(topology, directory, has_files=True) as cluster:
+            history = Recorded(cluster, random, directory)
+            await history.run()
+            return history.outputs
+
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as directory:
+        return timelapse.run(run(Path(directory)))
+
+
+if __name__ == "__main__":
+    logging.disable(logging.CRITICAL)
+    gc.freeze()
+    gc.set_threshold(50_000)
+    for number in sys.argv[2:]:
+        partial = Path(sys.argv[1], f"{number}.partial")
+        partial.write_bytes(gzip.compress(msgspec.json.encode(outputs_of(int(number))), 1))
+        partial.rename(partial.with_suffix(".gz"))
