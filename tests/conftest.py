@@ -46,40 +46,6 @@ if MEMORY.is_dir() and shutil.disk_usage(MEMORY).free > 4 << 30:
 gc.disable()
 
 
-#: Parts of the ids of tests that start etcd or a demo, or that take many cases. `make check` leaves them out.
-_SLOW = (
-    "test_a_marker_after_any_word_of_a_source",
-    "test_an_archive_has_the_result_of_its_directory",
-    "etcd",
-    "test_demo.py",
-    "manual/test_procedures.py",
-    "truth/test_accept.py",
-    "truth/test_known_loss.py",
-    "truth/test_remedies.py",
-    "truth/test_removals.py",
-    "truth/test_unseen.py",
-    "truth/test_forget.py",
-    "truth/test_one_lun.py",
-    "cli/test_cluster.py",
-    "cli/test_interruption.py",
-    "cli/test_quick.py",
-    "cli/test_terminal.py",
-    "store/test_commands.py",
-    "cli/test_config_effect.py",
-    "cluster/test_holders.py",
-    "lab/test_storage.py",
-    "capture/test_damage.py",
-    "fabric/test_evaluation.py",
-    "api/test_schemathesis.py",
-    "test_a_broken_switch_is_one_message_and_its_repair_another",
-)
-
-
-def pytest_itemcollected(item: pytest.Item) -> None:
-    if any(part in item.nodeid for part in _SLOW):
-        item.add_marker(pytest.mark.slow)
-
-
 def pytest_collection_finish() -> None:
     gc.freeze()
     gc.set_threshold(20_000)

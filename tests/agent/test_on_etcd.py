@@ -25,7 +25,10 @@ from tests.patience import until
 from tests.store import etcd_servers
 from tests.store.etcd_servers import EtcdServers
 
-pytestmark = pytest.mark.skipif(etcd_servers.PROGRAM is None, reason="package etcd-server is not installed")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(etcd_servers.PROGRAM is None, reason="package etcd-server is not installed"),
+]
 
 NAMES = ("n1", "n2")
 #: Seconds in which a cluster finds a leader and an agent comes round to its next cycle.

@@ -22,6 +22,8 @@ from pathfleet.core.storage import storagecfg
 from tests.api.site import LUN1, LUN2, Site, Speech, site
 from tests.fakes import Memory, MemoryStore
 
+pytestmark = pytest.mark.slow
+
 STORAGE = f"""\
 multipath: san
 \tshared 1

@@ -148,6 +148,7 @@ def read(tmp_path, content):
 
 
 @pytest.mark.parametrize("seed", range(40))
+@pytest.mark.slow
 def test_an_archive_has_the_result_of_its_directory(tmp_path, seed):
     chance, nodes = random.Random(seed), {}
     files = generated(chance, nodes)

@@ -7,6 +7,8 @@ from pathfleet.capture.model import Output
 from tests.capture.damage import check, outputs
 from tests.capture.hosts import DOWN, UP, listing
 
+pytestmark = pytest.mark.slow
+
 
 def test_damage_gives_the_clean_result_or_names_the_doubt():
     clean = [*map(check, range(250))]

@@ -19,6 +19,8 @@ from pathfleet.store.etcd_messages import Nothing
 from tests.cli.commands import Ran, run_beside
 from tests.cluster.etcd_nodes import Node
 
+pytestmark = pytest.mark.slow
+
 needs_etcd = pytest.mark.skipif(
     not (shutil.which("etcd") and shutil.which("openssl")), reason="needs etcd: apt install etcd-server openssl"
 )

@@ -5,10 +5,14 @@ import re
 import shlex
 from contextlib import asynccontextmanager
 
+import pytest
+
 from pathfleet.lab import san_file
 from pathfleet.lab.demo import Demo
 from tests.cli.commands import run_beside
 from tests.patience import until
+
+pytestmark = pytest.mark.slow
 
 NODES = """
 name = "two"

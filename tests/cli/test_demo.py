@@ -16,6 +16,8 @@ from tests.cli.commands import run, spawn
 from tests.lab.bench import SMALL
 from tests.lab.shapes import SHAPES
 
+pytestmark = pytest.mark.slow
+
 
 @asynccontextmanager
 async def started(

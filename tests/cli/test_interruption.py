@@ -19,6 +19,8 @@ from tests.cli.commands import run_beside
 from tests.patience import until
 from tests.truth.admin import site
 
+pytestmark = pytest.mark.slow
+
 
 async def unfinished(store, *, after=0):
     seen = await live.look(store, wall_clock=lambda: time.time() + after)

@@ -35,6 +35,8 @@ from tests.fakes import Memory, MemoryStore
 from tests.lab.test_demo import running
 from tests.patience import until
 
+pytestmark = pytest.mark.slow
+
 WELL = Speech({"x": ("optimal", 2, 2), "y": ("optimal", 2, 2)})
 BROKEN = Speech({"x": ("degraded", 1, 2), "y": ("failed", 0, 2)})
 SUMMARY = ("cluster", "multipath", "summary")

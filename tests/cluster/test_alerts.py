@@ -26,6 +26,7 @@ RUNS = int(os.environ.get("PATHFLEET_ALERT_RUNS", "2"))
 
 
 @pytest.mark.parametrize("seed", range(RUNS), ids="seed-{}".format)
+@pytest.mark.slow
 def test_a_broken_switch_is_one_message_and_its_repair_another(seed: int, tmp_path: Path) -> None:
     """The sending node dies, the store loses its quorum, and the mail server is down for an hour."""
 

@@ -17,6 +17,8 @@ from tests.cli.commands import run_beside
 from tests.cluster.test_holders import MULTIPATH, cluster  # noqa: F401 - a fixture
 from tests.patience import until
 
+pytestmark = pytest.mark.slow
+
 
 def alarm(site, action, kind="NOSPACE"):
     member = site.etcd.ask(0, "maintenance/status", {}, seconds=30)["header"]["member_id"]

@@ -21,9 +21,12 @@ from pathfleet.store import open_store
 from pathfleet.store.etcd_messages import Nothing
 from tests.cluster.etcd_nodes import Node
 
-pytestmark = pytest.mark.skipif(
-    not (shutil.which("etcd") and shutil.which("openssl")), reason="needs etcd: apt install etcd-server openssl"
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        not (shutil.which("etcd") and shutil.which("openssl")), reason="needs etcd: apt install etcd-server openssl"
+    ),
+]
 
 
 def say(_: str) -> None:

@@ -28,7 +28,10 @@ from tests.ports import free_ports
 from tests.store import etcd_servers
 from tests.store.own_etcd import own_etcd
 
-pytestmark = pytest.mark.skipif(etcd_servers.PROGRAM is None, reason="package etcd-server is not installed")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(etcd_servers.PROGRAM is None, reason="package etcd-server is not installed"),
+]
 
 QUOTA = 4 << 20
 SMALL = f"--quota-backend-bytes={QUOTA}"

@@ -40,6 +40,8 @@ from tests.store.etcd_peers import GeneratedPeers, topology
 from tests.store.etcd_servers import EtcdServers
 from tests.upgrade import previous
 
+pytestmark = pytest.mark.slow
+
 MULTIPATH = "/cluster/multipath"
 
 

@@ -34,6 +34,8 @@ from tests.fakes import open_descriptors
 from tests.lab.bench import SMALL
 from tests.patience import until
 
+pytestmark = pytest.mark.slow
+
 ALIASED = SMALL.replace("count = 3", 'count = 3, aliases = ["data"]')
 MARKER = "this-is-a-pathfleet-lab"
 #: The deadline for all waits.

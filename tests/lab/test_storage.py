@@ -26,6 +26,8 @@ from tests.lab.test_demo import running
 from tests.lab.test_nvme import NATIVE
 from tests.patience import until
 
+pytestmark = pytest.mark.slow
+
 STORED = SMALL.replace("count = 3", "count = 2").replace(
     'size = "10G" }]', 'size = "10G" }, { name = "spare", size = "10G", in-use = false }]'
 )

@@ -34,6 +34,8 @@ from tests.proxmox import demo as proxmox_demo
 from tests.truth import timelapse
 from tests.truth.admin import Admin, without_threads
 
+pytestmark = pytest.mark.slow
+
 
 class Lab(Admin):
     """The admin of a demo with a mail server."""

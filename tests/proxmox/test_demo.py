@@ -14,6 +14,8 @@ from pathfleet.store import sqlite
 from tests.patience import BUSY_SECONDS
 from tests.proxmox import demo
 
+pytestmark = pytest.mark.slow
+
 
 async def test_a_mixed_cluster_shows_no_false_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(demo, "DIRECTORY", tmp_path)

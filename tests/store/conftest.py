@@ -16,7 +16,7 @@ from tests.store.engines import Cluster, EtcdCluster, PmxcfsCluster, SQLiteClust
 from tests.store.etcd_servers import EtcdServers
 
 #: One worker runs all tests of a real etcd, so that the others need none.
-ETCD = pytest.mark.xdist_group("etcd")
+ETCD = [pytest.mark.slow, pytest.mark.xdist_group("etcd")]
 
 Opener = Callable[[str | None], Awaitable[Store]]
 

@@ -31,6 +31,8 @@ from pathfleet.store.sqlite import SQLiteStore
 from tests.cli.commands import run
 from tests.cli.test_causes import Cluster
 
+pytestmark = pytest.mark.slow
+
 WORK = "--for 2h --reason firmware"
 #: LUN and ARRAY are ids. The file `saved` is a backup with other names, configuration, tokens and routes.
 READING = (

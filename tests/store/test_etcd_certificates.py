@@ -13,6 +13,8 @@ from tests.patience import until
 from tests.store.conftest import require_etcd
 from tests.store.etcd_servers import EtcdServers
 
+pytestmark = pytest.mark.slow
+
 DAY = 86_400
 CURVE = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
 SETTINGS = """[ca]

@@ -16,6 +16,8 @@ from pathfleet.store.etcd_url import parse
 from tests.store.conftest import require_etcd
 from tests.store.etcd_servers import EtcdServers
 
+pytestmark = pytest.mark.slow
+
 
 @asynccontextmanager
 async def refusing(status, code, message):
