@@ -10,7 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.cli import pathfleet
-from pathfleet.cli.doctor import _lines, exit_code
+from pathfleet.cli.diagnosis import _lines
+from pathfleet.cli.doctor import exit_code
 from pathfleet.cluster.doctor import Diagnosis, _diagnosis
 from pathfleet.core import wire
 from pathfleet.core.alerts import record

@@ -7,7 +7,8 @@ from collections.abc import AsyncIterator
 import pytest
 
 from pathfleet.agent.examination import PERIOD_SECONDS
-from pathfleet.cli.doctor import _lines, exit_code
+from pathfleet.cli.diagnosis import _lines
+from pathfleet.cli.doctor import exit_code
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.core.doctor.asking import CURRENT_SECONDS, FACTS, MOST_ASKED, SINCE
 from pathfleet.core.facts import Unexamined

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Iterable
 import pytest
 
 from pathfleet.cli import causes, one_line
-from pathfleet.cli.doctor import _lines
+from pathfleet.cli.diagnosis import _lines
 from pathfleet.cli.overview import Choice, overview
 from pathfleet.cli.render import Line
 from pathfleet.cluster import doctor

@@ -9,12 +9,10 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, Rule, subject_of
+from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule, subject_of
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
 from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run, stands_for
 from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
-from pathfleet.core.doctor.rules.work import work_unfinished
 from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
@@ -27,18 +25,9 @@ from pathfleet.core.typed import in_order
 
 How = Literal["baseline", "replaced", "mute", "dropped"]
 
-_OF_BASELINE: Final = ("luns-below-expected", "luns-missing", "luns-without-map", "nvme-controller-gone")
-#: The problems that follow from fewer expected paths. Mutes of the first also cover `single-path` and `single-domain`.
-_FOLLOWING: Final = ("single-point-of-failure", "luns-below-peers", "no-optimized-path")
+#: The problems that follow from fewer expected paths.
+_FOLLOWING: Final = tuple(rule.code for rule in RULES if rule.accepted == "follows")
 FOLLOWS: Final = "fewer paths than on other nodes, no optimized path, or a single point of failure"
-#: The problems that any further loss of a path can hide. All others are hidden only if the LUN has no path left.
-_OF_PATHS: Final = (
-    *_FOLLOWING,
-    *("single-path", "single-domain", "luns-degraded", "luns-below-expected", "luns-marginal"),
-    *("luns-standby-only", "luns-non-optimal", "luns-mixed-priorities"),
-)
-#: Only the doctor sees a clock that is a little behind, so agents cannot tell that it is right again.
-_UNWATCHED: Final = ("clock-skew",)
 #: Stands for the node or the LUN of a problem that has none.
 _NONE: Final = ""
 
@@ -61,8 +50,8 @@ class Plan(Struct, frozen=True):
 def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, reason: str, *, date: str) -> Plan:
     """Return how to accept a problem. With `until`, which `date` has in words, a repair is expected, so it mutes."""
     cause = next((each for each in examined.causes if problem.kind == "cause" and each.id == problem.cause), None)
-    obstacle = None
-    if until is None and problem.code == work_unfinished.code:
+    rule, obstacle = BY_CODE[problem.code], None
+    if until is None and rule.accepted == "dropped":
         return Plan(
             problem,
             "dropped",
@@ -76,11 +65,11 @@ def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, r
         if obstacle is None:
             return _lowering(problem, luns, examined)
     steps = [f"The baseline stays, because {obstacle}."] if obstacle else []
-    needs_date = problem.severity == "error" and problem.code != IO_FAILED  # which ends by itself
+    needs_date = problem.severity == "error" and rule.events is None
     end = f"until {date} at the latest" if until else "until a date, which an error needs" if needs_date else None
     steps.append(f"Mute this {'advice' if problem.advice else problem.severity} {end or 'while it lasts'}.")
     quiet = "does not count in `doctor`" if problem.advice else "sends no alert and is OK in `status --one-line`"
-    ends = "" if problem.code in _UNWATCHED else " The mute ends with the problem."
+    ends = "" if rule.accepted == "unwatched" else " The mute ends with the problem."
     steps.append(f"It {quiet}, unless it gets worse.{ends}")
     mute = acceptance(problem, examined, until or FOREVER, reason)
     return Plan(problem, "mute", tuple(steps), mute=mute, needs_date=needs_date)
@@ -115,7 +104,8 @@ def _lacks_paths(column: Column, wwid: str) -> bool:
 
 def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: Fabric) -> Places:
     """Return the LUNs of a problem by node, if it is about paths or maps that the kernel no longer lists."""
-    if problem.code == "nvme-controller-gone":
+    accepted = BY_CODE[problem.code].accepted
+    if accepted == "controller":
         columns = (examined.columns[node] for node in problem.nodes)
         return {
             each.node: lacking
@@ -123,7 +113,7 @@ def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: F
             if (lacking := frozenset(wwid for wwid in (*each.nvme.maps, *each.nvme.had) if _lacks_paths(each, wwid)))
         }
     if cause is None:
-        return _places(problem.cells) if problem.code in _OF_BASELINE else {}
+        return _places(problem.cells) if accepted == "baseline" else {}
     luns = _places(cause.cells)
     return luns if not cause.disks and _removed(cause, examined, san) == luns else {}
 
@@ -165,7 +155,7 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
         for wwid in sorted(wwids):
             if why := _kept(column, wwid, examined):
                 yield why.format(lun=f"LUN {names.get(wwid, wwid)}", node=node)
-    for other in examined.causes if problem.code != "nvme-controller-gone" else ():
+    for other in examined.causes if BY_CODE[problem.code].accepted != "controller" else ():
         if other.id != problem.cause and _overlap(luns, _removed(other, examined, san)):
             yield f"these LUNs also lack paths for another cause: {other.title}"
 
@@ -265,7 +255,8 @@ def accepted_as(name: str, mute: Mute) -> dict[str, Places]:
 def remaining(done: Plan, problems: Iterable[Problem], examined: Examined) -> list[str]:
     """Return what is neither over nor accepted after a plan was carried out, as sentences."""
     before, places = done.problem, done.luns or _places(done.problem.cells)
-    codes = (before.code, *_OF_BASELINE, *_FOLLOWING) if done.luns else (before.code,)
+    of_baseline = (rule.code for rule in RULES if rule.accepted in ("baseline", "controller", "follows"))
+    codes = (before.code, *of_baseline) if done.luns else (before.code,)
     same = [
         each
         for each in problems
@@ -286,7 +277,8 @@ def absent(mute: Mute, examined: Examined, san: Fabric) -> Places:
     """Return the places of an acceptance that are known not to have its problem now."""
     rules = [rule for rule in RULES if mute.code in (rule.code, *rule.muted_with)]
     matches, failed = run(replace(examined, mutes=()), rules)
-    if failed or mute.code not in BY_CODE.keys() - _UNWATCHED or examined.store_trouble or not examined.quorate:
+    is_watched = mute.code in BY_CODE and BY_CODE[mute.code].accepted != "unwatched"
+    if failed or not is_watched or examined.store_trouble or not examined.quorate:
         return {}
     present = _places(cell for _, match in matches for cell in _meant(mute, match, examined))
     places = {node: left for node, luns in _whole(mute).items() if (left := luns.difference(present.get(node, ())))}
@@ -333,9 +325,10 @@ def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:
 
 def _hidden(code: str, examined: Examined) -> Places:
     """Return the LUNs by node on which a wider problem or a window can hide the problems with this code."""
-    effects, codes = ["no-path", "unknown"], ["luns-failed", "luns-missing", "luns-without-map", "luns-unknown"]
-    if code in _OF_PATHS:
-        effects, codes = [*effects, "fewer-paths", "marginal"], [*codes, "luns-degraded", "luns-below-expected"]
+    effects, harms = ["no-path", "unknown"], ["no-path", "no-map", "unknown"]
+    if REDUNDANCY in BY_CODE[code].groups:
+        effects, harms = [*effects, "fewer-paths", "marginal"], [*harms, "fewer"]
+    codes = {rule.code for rule in RULES if rule.harm in harms}
     explained = (*examined.planned.cells, *(each for cause in examined.causes for each in cause.cells))
     cells = (each for each in explained if each.effect in effects)
     broken = (Concerned((each.node,), (each.wwid,), "") for each in examined.broken if each.code in codes)

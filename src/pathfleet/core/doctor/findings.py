@@ -50,9 +50,21 @@ SEVERITIES: tuple[Severity, ...] = ("error", "warning", "info")
 SUBJECT_LIMIT = 256
 _SEEN_LIMIT = 600
 _NAMES_SHOWN = 6
-#: Groups of rules. REBOOT: planned if the node is in maintenance. PATHS: one loss of paths can turn from one into
-#: another. PROXMOX: Proxmox VE 9.3 reports it itself. TOGETHER: it often begins on many nodes, which share a message.
-REBOOT, PATHS, PROXMOX, TOGETHER = "reboot", "paths", "proxmox", "together"
+#: How `accept` ends a problem without a date. `baseline`: the node expects fewer paths or maps. `controller`: the same
+#: for all namespaces that lack paths. `follows`: a mute, which a lower baseline also sets. `unwatched`: a mute that
+#: stays after the problem, because agents cannot see its end. `dropped`: its record is deleted.
+Accepted = Literal["mute", "baseline", "controller", "follows", "unwatched", "dropped"]
+
+# The groups of rules.
+REBOOT = "reboot"  # it is planned if its node is in maintenance
+PATHS = "paths"  # one loss of paths can turn from one of these into another
+PROXMOX = "proxmox"  # Proxmox VE 9.3 reports it itself
+TOGETHER = "together"  # it often begins on many nodes, which share a message
+SILENCE = "silence"  # it ends when the agent reports again, even if that cannot tell the state of LUNs
+REDUNDANCY = "redundancy"  # the loss of any further path can hide it; others hide only if no path is left
+USERS = "users"  # its detail names the users of its LUNs
+ON_DEMAND = "on-demand"  # a plug-in that detaches LUNs can be the reason
+AGENT = "agent"  # it is about the agent, so an audit leaves it out for a host whose capture has a trouble
 #: The doctor prints these remedies for each finding, because they have the exact commands.
 _OWN_REMEDIES: Final = (
     "nvme-controller-gone",
@@ -484,6 +496,13 @@ class Rule(Struct, frozen=True):
     muted_with: tuple[str, ...] = ()
     #: The reason for its `ceiling`.
     milder: str = ""
+    #: What it does to its LUNs: one of the kinds in `core.doctor.harm`.
+    harm: str | None = None
+    accepted: Accepted = "mute"
+    #: It can end without a repair: by `accept`, `storage retire`, `cluster leave`, or a LUN on demand.
+    may_leave: bool = False
+    #: For a problem about past events, which ends by itself. Returns marks that change with each further event.
+    events: Callable[[Examined], tuple[str, ...]] | None = None
 
     def findings(self, examined: Examined, aliases: Mapping[str, str]) -> Iterator[tuple[Finding, Mute | None]]:
         """Yield each finding with its mute. `aliases` are those of `examined`."""
@@ -593,6 +612,10 @@ class RuleOptions(TypedDict, total=False):
     cause: Literal["node", "store"]
     groups: tuple[str, ...]
     muted_with: tuple[str, ...]
+    harm: str
+    accepted: Accepted
+    may_leave: bool
+    events: Callable[[Examined], tuple[str, ...]]
 
 
 def rule(

@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
 from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric.graph import UsedDisk
 from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE
@@ -32,37 +33,22 @@ _KINDS: Final[Mapping[str, tuple[Severity, str, str]]] = {
     "one-path": ("error", "uses {} through a single path", "use {} through a single path"),
     "suspended": ("warning", "holds all I/O to {}", "hold all I/O to {}"),
     "standby": ("warning", "has only standby paths to {}", "have only standby paths to {}"),
-    "last": ("warning", "runs on its last path to {}", "run on their last path to {}"),
-    "fewer": ("warning", "runs on fewer paths to {}", "run on fewer paths to {}"),
-    "half": ("warning", "runs on half its paths to {}", "run on half their paths to {}"),
+    "last": ("warning", "runs on its last path{}", "run on their last path{}"),
+    "fewer": ("warning", "runs on fewer paths{}", "run on fewer paths{}"),
+    "half": ("warning", "runs on half its paths{}", "run on half their paths{}"),
     "one-part": ("warning", "has a single point of failure for {}", "have a single point of failure for {}"),
     "unreliable": ("warning", "has unreliable paths to {}", "have unreliable paths to {}"),
     "unknown": ("warning", "has {} in an unknown state", "have {} in an unknown state"),
 }
 _RANKS: Final = {kind: rank for rank, kind in enumerate(_KINDS)}
-#: The harm of each code, and of each effect of a cause. The cells tell what `fewer` leaves.
+#: The harm of each effect of a cause, and of each code. The cells tell what `fewer` leaves.
 _OF: Final = {
     "no-path": "no-path",
     "stalled": "stalled",
-    "luns-failed": "no-path",
-    "luns-missing": "no-map",
-    "luns-without-map": "no-map",
-    "lun-retired": "no-map",
-    "path-of-another-lun": "other-lun",
-    "duplicate-wwid": "other-lun",
-    "disk-in-two-maps": "other-lun",
-    "component-device-in-use": "one-path",
-    "lvm-on-component-device": "one-path",
-    "luns-suspended": "suspended",
-    "luns-standby-only": "standby",
     "fewer-paths": "fewer",
-    "luns-degraded": "fewer",
-    "luns-below-expected": "fewer",
-    "single-point-of-failure": "one-part",
     "marginal": "unreliable",
-    "luns-marginal": "unreliable",
     "unknown": "unknown",
-    "luns-unknown": "unknown",
+    **{rule.code: rule.harm for rule in RULES if rule.harm},
 }
 #: Why a harm is only an info. Of two problems with the same harm, the first of these counts.
 _EXCUSES: Final = ("", "muted", "accepted", "planned")
@@ -213,8 +199,6 @@ def _sentence(kind: str, luns: Mapping[str, _Luns], examined: Examined) -> str:
     _, one, several = _KINDS[kind]
     words, sets, columns = several if len(luns) > 1 else one, {*luns.values()}, examined.columns
     is_all = all(node in columns and len(of) == len(columns[node].maps) > 1 for node, of in luns.items())
-    if kind in ("last", "fewer", "half") and is_all:
-        return f"{_nodes(luns)} {words.removesuffix(' to {}')}"
     sizes, first = {*map(len, sets)}, min(next(iter(sets)))
     if len(sets) > 1:
         which = f"{'up to ' * (len(sizes) > 1)}{count(max(sizes), 'LUN')} each"
@@ -222,6 +206,8 @@ def _sentence(kind: str, luns: Mapping[str, _Luns], examined: Examined) -> str:
         which = (
             f"LUN {shortened(examined.labels.get(first, first), 100)}" if sizes == {1} else count(max(sizes), "LUN")
         )
+    if kind in ("last", "fewer", "half"):
+        which = "" if is_all else f" to {which}"
     return f"{_nodes(luns)} {words.format(which)}"
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Captured, Examined, LostPort, Match, Rule, listed, rule
+from pathfleet.core.doctor.findings import USERS, Captured, Examined, LostPort, Match, Rule, listed, rule
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.report import connections_of
 from pathfleet.core.typed import in_order
@@ -93,6 +93,7 @@ listing_config_fault = Rule(
     "A capture does not show whether the other nodes need these LUNs.",
     "If the other nodes need them, check the mapping on the array.",
     action="check the mapping on the array",
+    groups=(USERS,),
 )
 def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
     if examined.captures is None:

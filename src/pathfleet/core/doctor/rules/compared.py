@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.doctor.findings import REDUNDANCY, USERS, Examined, Match, listed, rule
 from pathfleet.core.fabric.document import OF_UNKNOWN
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.redundancy import Weakness
@@ -33,6 +33,9 @@ _NO_PARTS = (*OF_UNKNOWN, "lun", "path", "scattered")
     muted_with=("single-path", "single-domain"),
     needs=("cluster",),
     without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
+    groups=(REDUNDANCY, USERS),
+    harm="one-part",
+    accepted="follows",
 )
 def single_point_of_failure(examined: Examined) -> Iterator[Match]:
     for node, luns, found in _by_node((each for each in examined.weaknesses if each.part), examined):
@@ -53,6 +56,8 @@ def single_point_of_failure(examined: Examined) -> Iterator[Match]:
     delay=_SET_UP_SECONDS,
     needs=("cluster",),
     without_agent="Compare the cables, zones and portals of NODE with those of the other nodes.",
+    groups=(REDUNDANCY, USERS),
+    accepted="follows",
 )
 def luns_below_peers(examined: Examined) -> Iterator[Match]:
     fewer = (each for each in examined.weaknesses if not each.part)
@@ -117,6 +122,8 @@ def _counts(found: Weakness) -> str:
     action="check the array's controllers",
     delay=_SET_UP_SECONDS,
     needs=("maps",),
+    groups=(REDUNDANCY,),
+    accepted="follows",
 )
 def no_optimized_path(examined: Examined) -> Iterator[Match]:
     by_peers = "luns-below-expected" if examined.captures is not None else None  # no path has failed then

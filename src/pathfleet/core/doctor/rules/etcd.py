@@ -39,6 +39,7 @@ def _told(examined: Examined) -> Iterator[tuple[str, etcd.Troubles]]:
     "`pathfleet cluster settings` on all nodes.",
     action="start etcd on MEMBER",
     groups=(REBOOT,),
+    may_leave=True,
 )
 def etcd_member_down(examined: Examined) -> Iterator[Match]:
     told = [found for _, found in _told(examined)]

@@ -50,6 +50,7 @@ def _moment(time: int) -> str:
     title="I/O to {luns} in use failed on {nodes}",
     action="check their users",
     delay=30,
+    events=lambda examined: marks_of(failures(examined)),
 )
 def io_failed(examined: Examined) -> Iterator[Match]:
     if not (found := failures(examined)):

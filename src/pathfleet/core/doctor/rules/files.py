@@ -166,6 +166,7 @@ def _in_use(facts: NodeFacts, hidden: list[MapFacts]) -> set[str]:
     is_local=True,
     is_of_allowlist=True,
     needs=("files", "disks"),
+    harm="no-map",
 )
 def lun_retired(examined: Examined) -> Iterator[Match]:
     configured = examined.configuration

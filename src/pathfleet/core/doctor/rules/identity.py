@@ -30,6 +30,7 @@ _PREVENTS = "makes multipathd remove such a path when it returns."
     is_local=True,
     needs=("disks", "answers"),
     delay=0,
+    harm="other-lun",
 )
 def path_of_another_lun(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -55,6 +56,7 @@ def path_of_another_lun(examined: Examined) -> Iterator[Match]:
     is_local=True,
     needs=("maps",),
     delay=0,
+    harm="other-lun",
 )
 def disk_in_two_maps(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():

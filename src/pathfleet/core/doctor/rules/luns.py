@@ -12,7 +12,7 @@ from pathfleet._released import names_of
 from pathfleet.core import typed
 from pathfleet.core.boot.forecast import Maps
 from pathfleet.core.config.proxmox import is_strict, on_node
-from pathfleet.core.doctor.findings import Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
+from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
 from pathfleet.core.doctor.rules import files
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts import Disk
@@ -44,6 +44,7 @@ _RESIZE = "If the LUN grew on the array, rescan its paths, and run `multipathd r
     muted_with=("single-point-of-failure",),
     is_advice=True,
     without_agent="Log in to the other portals, or zone the other ports.",
+    groups=(REDUNDANCY,),
 )
 def single_path(examined: Examined) -> Iterator[Match]:
     noticed = examined.noticed.cells.values() if examined.noticed else None
@@ -100,6 +101,7 @@ def longhorn_volume(examined: Examined) -> Iterator[Match]:
     milder="it warns only if other nodes have more redundancy",
     in_audit="warning",
     without_agent="On NODE, compare the ports of the paths with your cables, zones and portals.",
+    groups=(REDUNDANCY,),
 )
 def single_domain(examined: Examined) -> Iterator[Match]:
     flagged = (map_ for map_ in examined.flagged(Flag.SINGLE_DOMAIN, examined.explained) if map_.total > 1)
@@ -166,6 +168,7 @@ def map_size_differs(examined: Examined) -> Iterator[Match]:
     delay=0,
     is_local=True,
     needs=("disks",),
+    harm="other-lun",
 )
 def duplicate_wwid(examined: Examined) -> Iterator[Match]:
     with_serial = {node: not has_serial_by_controller(facts) for node, facts in examined.facts.items()}

@@ -45,6 +45,7 @@ def _components(examined: Examined, facts: NodeFacts) -> dict[str, tuple[str, Di
     action="move the volume group to the map",
     is_local=True,
     needs=("disks", "lvm"),
+    harm="one-path",
 )
 def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -82,6 +83,7 @@ def lvm_on_component_device(examined: Examined) -> Iterator[Match]:
     action="use the map instead of the path",
     is_local=True,
     needs=("disks",),
+    harm="one-path",
 )
 def component_device_in_use(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():

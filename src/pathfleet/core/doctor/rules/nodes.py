@@ -11,7 +11,7 @@ from pathfleet.core.cluster_size import MOST_VOTERS
 from pathfleet.core.config import drift, render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.config.rollout import proves
-from pathfleet.core.doctor.findings import REBOOT, TOGETHER, Examined, Match, filled, listed, on_node, rule
+from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, filled, listed, on_node, rule
 from pathfleet.core.expiry import RENEW, expiry
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.matrix import node_head
@@ -89,6 +89,7 @@ def version_defects(examined: Examined) -> Iterator[Match]:
     action="install the same release there",
     plugin="UNKNOWN",
     without_agent="Capture the node again.",
+    groups=(AGENT,),
 )
 def report_unreadable(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
@@ -179,6 +180,7 @@ def node_forgotten(examined: Examined) -> Iterator[Match]:
     title="The clock of {nodes} differs",
     action="repair the time synchronization",
     is_advice=True,
+    accepted="unwatched",
 )
 def clock_skew(examined: Examined) -> Iterator[Match]:
     for node in (node for node in examined.nodes if node not in examined.captured):

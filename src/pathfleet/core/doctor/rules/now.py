@@ -15,10 +15,15 @@ from msgspec.structs import replace
 from pathfleet.core.boot.outlook import UNIT_OFF
 from pathfleet.core.doctor.broken import Broken
 from pathfleet.core.doctor.findings import (
+    AGENT,
+    ON_DEMAND,
     PATHS,
     PROXMOX,
     REBOOT,
+    REDUNDANCY,
+    SILENCE,
     TOGETHER,
+    USERS,
     Examined,
     Match,
     Rule,
@@ -106,6 +111,7 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpa
             yield from together(muted, examined, mute)
         yield from together(found, examined, None)
 
+    more["groups"] = (*more.get("groups", ()), USERS)
     return Rule(code, severity, meaning, remedy, find, **more)
 
 
@@ -266,6 +272,7 @@ part_down = _of_causes(
     "warning",
     "A part of the SAN is down or cannot be reached. Every path through it fails.",
     "Repair the part that the problem names. `pathfleet impact` shows what depends on a part.",
+    groups=(ON_DEMAND,),
 )
 
 lun_not_served = _of_causes(
@@ -273,6 +280,8 @@ lun_not_served = _of_causes(
     "warning",
     "Paths to the LUN fail, although their connections work. The LUN, its mapping or a disk on the node is the cause.",
     f"On the array, check whether the LUN is online and mapped to the nodes. {RETIRE}",
+    groups=(ON_DEMAND,),
+    may_leave=True,
 )
 
 not_logged_in = _of_causes(
@@ -280,6 +289,8 @@ not_logged_in = _of_causes(
     "warning",
     "The node lacks paths that it had before its restart, because nothing there logs in to their targets at boot.",
     "On the node, change the record, file or unit that the problem names, and log in.",
+    groups=(ON_DEMAND,),
+    may_leave=True,
 )
 
 part_unsteady = _of_causes(
@@ -310,6 +321,8 @@ luns_failed = _luns(
     for_nvme="Run `pathfleet node NODE --paths` to see the controllers and ANA states. Check network and array.",
     without_agent="On NODE, check the ports, cables and switches that the failed paths share, and the array. If the "
     "LUN is gone for good, flush its map with `multipath -f WWID`.",
+    harm="no-path",
+    may_leave=True,
 )
 
 luns_missing = _luns(
@@ -320,10 +333,13 @@ luns_missing = _luns(
     f"If you removed the LUN on purpose, run `pathfleet accept luns-missing`. {RETIRE}",
     title="{luns} {are} missing on {nodes}",
     action="check the mapping on the array",
-    groups=(PATHS, TOGETHER),
+    groups=(PATHS, TOGETHER, ON_DEMAND),
     for_nvme="Check that the array maps the namespace to the host NQN of NODE, and that `nvme list-subsys` there has "
     "its subsystem. If you removed the namespace on purpose, run `pathfleet accept luns-missing`.",
     without_agent="Check that the array maps the LUN to NODE. Then run `rescan-scsi-bus.sh`.",
+    harm="no-map",
+    accepted="baseline",
+    may_leave=True,
 )
 
 luns_without_map = _luns(
@@ -335,6 +351,9 @@ luns_without_map = _luns(
     title="{luns} {have} disks but no map on {nodes}",
     action="check multipathd and its wwids file",
     groups=(PATHS, TOGETHER),
+    harm="no-map",
+    accepted="baseline",
+    may_leave=True,
 )
 
 
@@ -429,7 +448,7 @@ def _unusable(column: Column) -> set[str]:
     milder=_IO_CONTINUES,
     plugin="WARNING",
     cause="node",
-    groups=(REBOOT,),
+    groups=(REBOOT, AGENT),
     muted_with=("daemon-cannot-tell",),
 )
 def daemon_not_running(examined: Examined) -> Iterator[Match]:
@@ -499,6 +518,7 @@ luns_suspended = _luns(
     "Find out what suspended the map. Unless it is a running reload, run `dmsetup resume NAME` on NODE.",
     title="{luns} {are} suspended on {nodes}",
     action="find out what suspended the map",
+    harm="suspended",
 )
 
 luns_standby_only = _luns(
@@ -508,6 +528,8 @@ luns_standby_only = _luns(
     "Repair a path to the active controller, or make a controller active for this LUN on the array.",
     title="{luns} {have} only standby paths on {nodes}",
     action="repair a path to the active controller",
+    groups=(REDUNDANCY,),
+    harm="standby",
 )
 
 luns_degraded = _luns(
@@ -517,8 +539,9 @@ luns_degraded = _luns(
     "Run `pathfleet node NODE --paths` to see the failed paths. Check the ports, cables and switches that they share.",
     title="{luns} {have} lost paths on {nodes}",
     action="check ports, cables and switches",
-    groups=(PATHS, PROXMOX, TOGETHER),
+    groups=(PATHS, PROXMOX, TOGETHER, REDUNDANCY),
     without_agent="On NODE, check the ports, cables and switches that the failed paths share.",
+    harm="fewer",
 )
 
 luns_below_expected = _luns(
@@ -528,9 +551,12 @@ luns_below_expected = _luns(
     "Repair sessions, cables or zones. To accept fewer paths, run `pathfleet accept luns-below-expected`.",
     title="{luns} {have} fewer paths than expected on {nodes}",
     action="check sessions, cables and zones",
-    groups=(PATHS,),
+    groups=(PATHS, REDUNDANCY),
     without_agent="Another node, the earlier capture or another LUN of the array has more paths. Check "
     "sessions, cables and zones.",
+    harm="fewer",
+    accepted="baseline",
+    may_leave=True,
 )
 
 luns_marginal = _luns(
@@ -542,6 +568,8 @@ luns_marginal = _luns(
     action="check cables and transceivers",
     delay=600,
     without_agent="On NODE, check the cables, transceivers and port counters of the marginal paths.",
+    groups=(REDUNDANCY,),
+    harm="unreliable",
 )
 
 luns_non_optimal = _luns(
@@ -552,6 +580,7 @@ luns_non_optimal = _luns(
     title="{luns} {are} not on the best paths on {nodes}",
     action="switch to the best path group",
     delay=3600,
+    groups=(REDUNDANCY,),
 )
 
 luns_mixed_priorities = _luns(
@@ -562,6 +591,7 @@ luns_mixed_priorities = _luns(
     title="{luns} {have} mixed priorities in a path group on {nodes}",
     action="group the paths by priority",
     delay=3600,
+    groups=(REDUNDANCY,),
 )
 
 luns_read_only = _luns(
@@ -586,7 +616,7 @@ luns_read_only = _luns(
     action="check the node and its agent",
     plugin="UNKNOWN",
     cause="node",
-    groups=(REBOOT,),
+    groups=(REBOOT, SILENCE, AGENT),
     muted_with=_SILENT,
 )
 def node_not_reporting(examined: Examined) -> Iterator[Match]:
@@ -606,7 +636,7 @@ def node_not_reporting(examined: Examined) -> Iterator[Match]:
     action="check its agent",
     plugin="UNKNOWN",
     cause="node",
-    groups=(REBOOT,),
+    groups=(REBOOT, SILENCE),
     muted_with=_SILENT,
 )
 def report_stale(examined: Examined) -> Iterator[Match]:
@@ -629,7 +659,7 @@ def report_stale(examined: Examined) -> Iterator[Match]:
     action="run `pathfleet node NODE`",
     plugin="UNKNOWN",
     cause="node",
-    groups=(REBOOT,),
+    groups=(REBOOT, SILENCE, AGENT),
     muted_with=_SILENT,
     without_agent=_CAPTURE_AGAIN,
 )
@@ -670,6 +700,7 @@ luns_unknown = _luns(
     action="run `pathfleet node NODE`",
     plugin="UNKNOWN",
     without_agent=_CAPTURE_AGAIN,
+    harm="unknown",
 )
 
 

@@ -72,6 +72,8 @@ def nvme_dead_disk(examined: Examined) -> Iterator[Match]:
     action="repair the connection, then connect",
     groups=(TOGETHER,),
     without_agent=f"Repair the connection, then run `nvme connect` on NODE. {_LASTING}",
+    accepted="controller",
+    may_leave=True,
 )
 def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
     tried = ((node, _tried(examined, node, told)) for node, told in _reported(examined))

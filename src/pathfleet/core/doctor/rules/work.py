@@ -18,6 +18,7 @@ _UNKNOWN = "Compare `pathfleet config history` with what was intended, and run t
     "A command of several steps was interrupted, was killed, or failed halfway. Its completed steps stay.",
     "Run the command again. If nothing is left to do, or you no longer want it, run `pathfleet accept ID`.",
     action="finish or accept it",
+    accepted="dropped",
 )
 def work_unfinished(examined: Examined) -> Iterator[Match]:
     for run in abandoned(examined.runs, examined.now, can_renew=examined.quorate and not examined.store_trouble):
