@@ -15,7 +15,7 @@ from pathfleet.core.doctor.findings import PATHS, Examined, Match, Rule, Severit
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Concerned, Problem, in_use, title
 from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of, to_check
 from pathfleet.core.fabric.causes import STALLED, UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.naming import listed
@@ -51,6 +51,9 @@ class Condition(Struct, frozen=True):
     `short_id`, `action` and `note` are those of its problem. `marks`: one for each failure of I/O, or guest
     without a path. `guests`: a sentence with all these guests, because other texts only count them.
     `first_loss`: the earliest loss that counts against a part that comes and goes.
+
+    `down`: the part that the title calls down. `lost`: the clause about LUNs that a cause leaves without a path. Both
+    are None from programs for earlier releases. `is_slow`: it is about latency. `check`: the users of failed I/O.
     """
 
     id: str
@@ -74,6 +77,10 @@ class Condition(Struct, frozen=True):
     marks: tuple[str, ...] = ()
     guests: str = ""
     first_loss: int = 0
+    down: str | None = None
+    lost: str | None = None
+    is_slow: bool = False
+    check: str = ""
 
 
 def for_rules(conditions: Iterable[Condition], now: float) -> tuple[Condition, ...]:
@@ -175,6 +182,9 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             cause.note if cause else problem.note,
             without_users(problem.detail, cause.users) if cause else _evidence(problem, without_users(problem.detail)),
             first_loss=min(cause.losses, default=0) if cause else 0,
+            down=None if cause else "",
+            lost=None if cause else "",
+            is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
         )
         whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
@@ -199,7 +209,8 @@ def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> 
 def _of_failed_io(whole: Condition, examined: Examined) -> Condition:
     """Return the condition with all users, for which the problem has no room."""
     text = " ".join(f"{each.seen}. {BY_CODE[IO_FAILED].meaning}" for each in BY_CODE[IO_FAILED].find(examined))
-    return replace(whole, effect=text, evidence=text, marks=marks_of(failures(examined)))
+    check = f"{to_check(failures(examined))} {BY_CODE[IO_FAILED].meaning}"
+    return replace(whole, effect=text, evidence=text, marks=marks_of(failures(examined)), check=check)
 
 
 def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:
