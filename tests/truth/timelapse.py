@@ -126,7 +126,9 @@ def _simulated(loop: Loop) -> Iterator[None]:
         for real, simulated in clocks.items():
             patch.setattr(time, real.__name__, simulated)
         patch.setattr(ThreadPoolExecutor, "submit", _submit)
-        patch.setattr(waiting, "Thread", _Immediate)
+        of_releases = (module for name, module in sys.modules.items() if name.endswith(".system.waiting"))
+        for module in {waiting, *of_releases}:
+            patch.setattr(module, "Thread", _Immediate)
         # loading the system's certificates takes longer than all requests
         patch.setattr(ssl, "create_default_context", functools.cache(ssl.create_default_context))
         yield
