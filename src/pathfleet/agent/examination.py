@@ -20,6 +20,7 @@ from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.facts import NodeFacts, Unexamined
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.report import examination
 from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.snapshot import Snapshot
@@ -113,7 +114,8 @@ class Examiner:
             async with waiting.deadline(_DEADLINE_SECONDS, CannotTell("the examination did not finish")):
                 facts = facts or await self._unasked()
         except PathfleetError as error:
-            facts = NodeFacts("", 0, unexamined=tuple(Unexamined(what, str(error)) for what in ("disks", "LVM")))
+            gaps = Unexamined("disks", str(error), kind=Unread.DISKS), Unexamined("LVM", str(error), kind=Unread.LVM)
+            facts = NodeFacts("", 0, unexamined=gaps)
         node, stored = self._store.node or "", await self._stored()
         cluster = self._cluster()
         if self._store.has_proxmox_multipath:

@@ -16,6 +16,7 @@ from pathfleet.capture.tree import Unwatched
 from pathfleet.core.config import effective
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.errors import CannotTell
 from pathfleet.settings import Settings
 from pathfleet.system import addresses, devicemapper
@@ -57,13 +58,13 @@ def capture_of(
     `status` has the kernel's paths of the maps. `reader` gives the connections, if sysfs does not have them.
     """
     is_silent, maps = outputs.daemon == Daemon.NOT_RESPONDING, outputs.maps or ()
-    unread = [each.what for each in facts.unexamined]
+    unread = {gap.kind for gap in facts.unexamined}
     lacks = {
         "settings": outputs.maps is not None and not outputs.effective,
         **dict.fromkeys(("sizes", "links", "disks", "nvme"), sysfs.names("block") is None),
-        "uses": "disks" in unread,
-        "lvm": "LVM" in unread,
-        "files": any("multipath" in each and "/" in each for each in unread),
+        "uses": Unread.DISKS in unread,
+        "lvm": Unread.LVM in unread,
+        "files": Unread.CONFIGURATION in unread or Unread.STATE_FILE in unread,
         "answers": maps and not any(disk.answered for disk in facts.disks or ()),
     }
     capture = Capture(

@@ -9,12 +9,14 @@ import re
 from typing import Any
 
 from msgspec import Raw, Struct
-from msgspec.structs import astuple, replace
+from msgspec.structs import astuple, force_setattr, replace
 
 from pathfleet.core.boot.facts import INITRAMFS, BootFacts, Initramfs
 from pathfleet.core.failover import Failover
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.paths.nvme import SubsystemFacts
+from pathfleet.core.problems import older
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.wire import Bytes, Count, Time
 from pathfleet.decoding import decoded
 
@@ -109,13 +111,18 @@ class ConfFile(Struct, frozen=True, rename="kebab"):
 class Unexamined(Struct, frozen=True, rename="kebab"):
     """Something that could not be examined on a node, or in the cluster if `node` is null, and the reason.
 
-    `counts`: it makes the doctor exit with 3 if nothing else is found.
+    `counts`: it makes the doctor exit with 3 if nothing else is found. `kind`: a word for programs, such as `lvm`.
     """
 
     what: str
     why: str
     node: str | None = None
     counts: bool = True
+    kind: str = ""
+
+    def __post_init__(self) -> None:
+        if not self.kind:
+            force_setattr(self, "kind", older.unread_kind(self.what, self.why))
 
 
 class NodeFacts(Struct, frozen=True, rename="kebab"):
@@ -161,7 +168,11 @@ def with_image(facts: NodeFacts, image: Initramfs, doubt: str = "") -> NodeFacts
     """Return the facts with this initramfs. An unreadable one matters only if LVM activates a group at boot."""
     if facts.boot is None:
         return facts
-    gaps = [Unexamined(INITRAMFS, image.trouble, facts.node)] if image.trouble and image.activated else []
+    gaps = (
+        [Unexamined(INITRAMFS, image.trouble, facts.node, kind=Unread.OTHER)]
+        if image.trouble and image.activated
+        else []
+    )
     why = image.trouble if gaps else doubt
     boot = replace(facts.boot, initramfs=image, unread=facts.boot.unread | ({INITRAMFS: why} if why else {}))
     return replace(facts, boot=boot, unexamined=(*facts.unexamined, *gaps))

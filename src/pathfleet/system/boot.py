@@ -26,6 +26,7 @@ from pathfleet.core.boot.facts import (
 )
 from pathfleet.core.facts import NodeFacts, Unexamined
 from pathfleet.core.paths.nvme import Association, Namespace
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.system import boot_logins
 from pathfleet.system.boot_files import COMMAND_LINES, DATABASES, EARLY_ISCSI, POOLS, BootFiles
 from pathfleet.system.boot_mounts import Stacked
@@ -76,7 +77,7 @@ def with_boot(
     transports = {each.transport for each in sessions}
     needs = {RECORDS: ISCSI in transports, ENTRIES: not transports.isdisjoint(_NVME), UNITS: luns, FSTAB: luns}
     unexamined = (
-        Unexamined(part, why, facts.node, counts=part not in files.lacks)
+        Unexamined(part, why, facts.node, counts=part not in files.lacks, kind=Unread.OTHER)
         for part, why in unread.items()
         if needs.get(part, needs[RECORDS])
     )

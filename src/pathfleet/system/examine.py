@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from pathfleet.core.config import reservations
 from pathfleet.core.facts import ConfFile, NodeFacts, Unexamined
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.errors import CannotTell, NotInstalled, NotRunning
 from pathfleet.system import boot_files, examine_lvm, failover_files, inquiry, program, wwids
 from pathfleet.system.boot_initramfs import with_initramfs
@@ -96,7 +97,7 @@ async def examine(
 
     facts = await asyncio.to_thread(look)
     if sysfs == SYSFS and facts.boot is None and (facts.maps or facts.subsystems):
-        why = Unexamined("the next boot", "the node has no /etc/systemd/system", node, counts=False)
+        why = Unexamined("the next boot", "the node has no /etc/systemd/system", node, counts=False, kind=Unread.OTHER)
         facts = replace(facts, unexamined=(*facts.unexamined, why))
     if sysfs == SYSFS:
         facts = await _with_identities(facts, is_allowed=run is not None)
@@ -121,7 +122,8 @@ async def _with_identities(facts: NodeFacts, *, is_allowed: bool) -> NodeFacts:
     if is_allowed and os.geteuid() == 0:
         return await _INQUIRER.asked(facts)
     why = _NEEDS_ROOT if is_allowed else _TURNED_OFF
-    return replace(facts, unexamined=(*facts.unexamined, Unexamined(inquiry.WHAT, why, facts.node, counts=False)))
+    gap = Unexamined(inquiry.WHAT, why, facts.node, counts=False, kind=Unread.OTHER)
+    return replace(facts, unexamined=(*facts.unexamined, gap))
 
 
 def signs(sysfs: Path, executor_socket: Path | None = None) -> object:
@@ -176,11 +178,12 @@ async def of_daemon(multipathd: Multipathd, seconds: float = _ASK_SECONDS) -> Ou
     except NotRunning as error:
         return Outputs(Daemon.NOT_RUNNING.value, str(error))
     except CannotTell as error:
-        return Outputs(Daemon.NOT_RESPONDING.value, str(error), unexamined=(Unexamined("multipathd", str(error)),))
+        why = Unexamined("multipathd", str(error), kind=Unread.OTHER)
+        return Outputs(Daemon.NOT_RESPONDING.value, str(error), unexamined=(why,))
     try:
         effective = await multipathd.effective(deadline_seconds=left())
     except (CannotTell, NotRunning) as error:
-        why = Unexamined("the effective configuration", str(error))
+        why = Unexamined("the effective configuration", str(error), kind=Unread.OTHER)
         return Outputs(Daemon.RUNNING.value, None, maps, version, unexamined=(why,))
     return Outputs(Daemon.RUNNING.value, None, maps, version, effective)
 
@@ -202,7 +205,7 @@ async def with_lvm(
         why_not = await _why_a_map_may_queue(facts, completes_io)
     if run and not why_not:
         found, why_not = await examine_lvm.view(run, lvm)
-    more = [Unexamined("LVM", why_not, facts.node)] if why_not else []
+    more = [Unexamined("LVM", why_not, facts.node, kind=Unread.LVM)] if why_not else []
     return replace(facts, lvm=found, unexamined=(*facts.unexamined, *more))
 
 
@@ -246,30 +249,32 @@ def with_files(outputs: Outputs, main: Path, directory: Path) -> Outputs:
         drop_ins = []
     except OSError as error:
         drop_ins = []
-        unexamined.append(Unexamined(str(directory / "conf.d"), error.strerror or str(error)))
+        unexamined.append(
+            Unexamined(str(directory / "conf.d"), error.strerror or str(error), kind=Unread.CONFIGURATION)
+        )
     paths = {"/etc/multipath.conf": main}
     for name in sorted(drop_ins, key=os.fsencode)[: _FILES_LIMIT - 1]:
         paths[f"/etc/multipath/conf.d/{name}"] = directory / "conf.d" / name
     files = tuple(
         ConfFile(name, text) for name, path in paths.items() if (text := _text(path, unexamined)) is not None
     )
-    listed = _text(directory / "wwids", unexamined)
+    listed = _text(directory / "wwids", unexamined, Unread.STATE_FILE)
     allowed = None if listed is None else tuple(sorted(wwids.entries(listed.encode(errors="replace"))))
     is_stored = reservations.FROM_FILE in reservation_keys(outputs).values()
-    prkeys = _text(directory / "prkeys", unexamined) if is_stored else None
+    prkeys = _text(directory / "prkeys", unexamined, Unread.STATE_FILE) if is_stored else None
     return replace(outputs, files=files, wwids=allowed, prkeys=prkeys or "", unexamined=tuple(unexamined))
 
 
-def _text(path: Path, unexamined: list[Unexamined]) -> str | None:
+def _text(path: Path, unexamined: list[Unexamined], kind: Unread = Unread.CONFIGURATION) -> str | None:
     try:
         with path.open("rb") as file:
             content = file.read(_FILE_LIMIT + 1)
     except FileNotFoundError:
         return None
     except OSError as error:
-        unexamined.append(Unexamined(str(path), error.strerror or str(error)))
+        unexamined.append(Unexamined(str(path), error.strerror or str(error), kind=kind))
         return None
     if len(content) > _FILE_LIMIT:
-        unexamined.append(Unexamined(str(path), f"larger than {_FILE_LIMIT // 1024} KiB"))
+        unexamined.append(Unexamined(str(path), f"larger than {_FILE_LIMIT // 1024} KiB", kind=kind))
         return None
     return content.decode(errors="replace")

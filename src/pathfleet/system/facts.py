@@ -14,6 +14,7 @@ from pathfleet.core.config import effective, reservations
 from pathfleet.core.facts import ConfFile, Lvm, MapFacts, NodeFacts, Unexamined, without_keys
 from pathfleet.core.paths.health import Facts, KernelMap, flags, judge, usable
 from pathfleet.core.paths.maps import Daemon, Map, Path
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.system import examine_disks, failover, nvme
 from pathfleet.system.boot import with_boot
 from pathfleet.system.boot_files import BootFiles
@@ -64,8 +65,8 @@ def facts_of(
     latent = failover.read(sysfs, (*listed, *namespaces), outputs.failover, outputs.boot.units if outputs.boot else {})
     unexamined = (
         *outputs.unexamined,
-        *(Unexamined("disks", why) for why in troubles),
-        *(Unexamined(what, why, counts=False) for what, why in latent.unread),
+        *(Unexamined("disks", why, kind=Unread.DISKS) for why in troubles),
+        *(Unexamined(what, why, counts=False, kind=Unread.OTHER) for what, why in latent.unread),
     )
     facts = NodeFacts(
         node,

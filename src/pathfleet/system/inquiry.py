@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from pathfleet._released import names_of
 from pathfleet.core.facts import NodeFacts, Unexamined
 from pathfleet.core.paths.dmstatus import wwid_of
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.storage import identity
 from pathfleet.errors import CannotTell
 from pathfleet.system.scsi import identification, is_denied
@@ -86,7 +87,7 @@ class Inquirer:
             self._wrong = {(device, paths[device]): of for device, of in answers.items() if of != paths[device]}
         silent = sorted(device for devices in targets.values() for device in devices if device not in found)
         why = f"no usable reply to INQUIRY from {', '.join(silent[:3])}{' and others' if silent[3:] else ''}"
-        more = [Unexamined(WHAT, why, facts.node, counts=False)] if silent else []
+        more = [Unexamined(WHAT, why, facts.node, counts=False, kind=Unread.OTHER)] if silent else []
         return replace(with_answers(facts, answers), unexamined=(*facts.unexamined, *more))
 
     def _running(self, paths: Mapping[str, str]) -> dict[str, list[str]]:

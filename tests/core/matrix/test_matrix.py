@@ -339,6 +339,7 @@ def test_the_document_has_the_documented_names() -> None:
         "state", "paths-active", "paths-total", "age", "reason", "flags", "since"
     }  # fmt: skip
     assert {*found["nodes"][0]} == {
+        "unread",
         "node", "online", "daemon", "reason", "age", "apply", "versions", "warnings", "maps-known",
         "by-proxmox", "state",
     }  # fmt: skip

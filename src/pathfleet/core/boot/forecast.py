@@ -45,6 +45,7 @@ from pathfleet.core.config import blacklist, effective
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.report.examination import TEXT_LIMIT, marks
 from pathfleet.core.storage.storagecfg import Storages
 
@@ -177,7 +178,7 @@ def with_earlier(now: NextBoot | None, facts: NodeFacts, earlier: NextBoot | Non
     """Return a prediction with the earlier faults whose files cannot be read now, such as without the executor."""
     if now is None or facts.boot is None:
         return earlier and replace(earlier, doubt="the last examination did not see the boot's files")
-    unread = {*facts.boot.unread, *(INITRAMFS for each in facts.unexamined if each.what == "LVM" and each.counts)}
+    unread = {*facts.boot.unread, *(INITRAMFS for gap in facts.unexamined if gap.kind == Unread.LVM and gap.counts)}
     kept = (each for each in (earlier.faults if earlier else ()) if _PARTS.get(each.code) in unread)
     return replace(now, faults=tuple(dict.fromkeys((*now.faults, *kept))))
 

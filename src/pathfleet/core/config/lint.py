@@ -174,7 +174,7 @@ def _assignment(entry: Assignment, place: Place, lines: dict[str, int]) -> Itera
     if why is not None:
         shown = entry.value if len(entry.value) <= 80 else entry.value[:80] + "…"
         message = f"{entry.keyword} cannot be {shown!r} ({why}): {keyword.kind.harm}; allowed: {keyword.kind.allowed}"
-        yield error(entry, "bad-value", message)
+        yield replace(error(entry, "bad-value", message), keyword=entry.keyword)
 
 
 def _unknown_keyword(entry: Assignment, place: Place) -> Diagnostic:

@@ -25,6 +25,7 @@ class Diagnostic(Struct, frozen=True, rename="kebab"):
     """An error or warning in a text. An error rejects the text, a warning does not.
 
     `code` never changes. Lines and columns count characters from 1. The message has the effect and the correction.
+    `keyword`: the one that has a `bad-value`.
     """
 
     code: str
@@ -32,6 +33,7 @@ class Diagnostic(Struct, frozen=True, rename="kebab"):
     line: int
     column: int
     message: str
+    keyword: str | None = None
 
 
 class Assignment(Struct, frozen=True):

@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from pathfleet.core.facts import Unexamined
 from pathfleet.core.matrix.column import Column
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import REFRESH, STALE
 
@@ -55,14 +56,16 @@ def relied(columns: Mapping[str, Column], asked: Collection[str], now: int) -> R
     for node in in_order(node for node, column in columns.items() if column.online is not False and node not in asked):
         column, found = columns[node], columns[node].published.examination
         if why := _lack(column, now):
-            gaps.append(Unexamined(FACTS, f"{why}; {_ASK_ALL}", node))
+            gaps.append(Unexamined(FACTS, f"{why}; {_ASK_ALL}", node, kind=Unread.OTHER))
         elif found:
             ages[node] = _age(column, now) or 0
-            gaps += [Unexamined(what, why, node, what not in found.uncounted) for what, why in found.unexamined]
+            gaps += found.gaps(node)
     age = max((0, *ages.values()))
     if ages:
         nodes = f"{len(ages)} nodes examined themselves" if len(ages) > 1 else "1 node examined itself"
-        gaps.append(Unexamined(SINCE, f"{nodes} up to {age // 60 + 1} min ago; {_ASK_ALL}", counts=False))
+        gaps.append(
+            Unexamined(SINCE, f"{nodes} up to {age // 60 + 1} min ago; {_ASK_ALL}", counts=False, kind=Unread.RECENT)
+        )
     return Relied(tuple(ages), age, tuple(gaps))
 
 

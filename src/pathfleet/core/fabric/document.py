@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Literal
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from pathfleet._released import names_of
 from pathfleet.core.fabric import texts, untried, users
@@ -18,6 +18,8 @@ from pathfleet.core.fabric.slow import Slowness, evidence
 from pathfleet.core.fabric.users import AffectedUser
 from pathfleet.core.fabric.watch import Seen, is_settled
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems import older
+from pathfleet.core.problems.reasons import DoubtKind
 
 Severity = Literal["error", "warning", "info"]
 
@@ -46,6 +48,9 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `users`: up to 200 guests, mounts and volume groups on its LUNs. `users_unknown`: nodes that cannot report all.
     `note`: the reason and author of the window in which its part is. A user typed it.
     `stopped`: up to 200 stopped guests of Proxmox VE that cannot start. `stopped_unknown`: why others may be missing.
+    `evidence`: the `effect` before it names a user. `lost`: its clause about LUNs without a path, or empty. `down`:
+    the part, if the title only says that it is down, or empty.
+    `silence`: why one node does not report, such as `offline`.
     """
 
     id: str
@@ -72,6 +77,14 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     note: str = ""
     stopped: tuple[AffectedUser, ...] = ()
     stopped_unknown: tuple[str, ...] = ()
+    evidence: str = ""
+    lost: str | None = None
+    down: str | None = None
+    silence: str | None = None
+
+    def __post_init__(self) -> None:
+        if not self.evidence:
+            force_setattr(self, "evidence", older.without_users(self.effect, self.users))
 
 
 class CausesDocument(Struct, frozen=True):
@@ -92,6 +105,7 @@ class NodeTrouble(Struct, frozen=True):
     luns: tuple[str, ...] = ()
     daemon: Daemon | None = None
     is_ahead: bool = False
+    doubt_kind: DoubtKind | None = None
 
     @property
     def kind(self) -> str:
@@ -125,6 +139,7 @@ class StoreTrouble(Struct, frozen=True):
 def of_store(trouble: StoreTrouble, since: float | None) -> CauseEntry:
     """Return the cause that is the store."""
     luns, nodes = count(len(trouble.luns), "LUN"), count(len(trouble.nodes), "node")
+    effect = f"The state of {luns} on {nodes} is unknown."
     return CauseEntry(
         id=trouble.id,
         kind="store",
@@ -132,7 +147,10 @@ def of_store(trouble: StoreTrouble, since: float | None) -> CauseEntry:
         settled=True,
         severity="warning",
         title=STORE_TITLE,
-        effect=f"The state of {luns} on {nodes} is unknown.",
+        effect=effect,
+        evidence=effect,
+        lost="",
+        down="",
         remedy="Run `pathfleet store check`.",
         since=None if since is None else int(since),
         nodes=trouble.nodes,
@@ -144,6 +162,7 @@ def of_store(trouble: StoreTrouble, since: float | None) -> CauseEntry:
 def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
     """Return the cause that is a node itself."""
     title, remedy = _CLOCK_TEXTS if trouble.is_ahead else (SILENCE[trouble.daemon], _NODE_REMEDIES[trouble.daemon])
+    effect = f"The state of {'its LUNs' if trouble.luns else 'other nodes'} is unknown ({trouble.reason})."
     return CauseEntry(
         id=trouble.id,
         kind=trouble.kind,
@@ -151,7 +170,11 @@ def of_node(trouble: NodeTrouble, since: float | None) -> CauseEntry:
         settled=True,
         severity="warning",
         title=title.format(trouble.node),
-        effect=f"The state of {'its LUNs' if trouble.luns else 'other nodes'} is unknown ({trouble.reason}).",
+        effect=effect,
+        evidence=effect,
+        lost="",
+        down="",
+        silence=None if trouble.is_ahead or trouble.daemon else trouble.doubt_kind or "error",
         remedy=remedy,
         since=None if since is None else int(since),
         nodes=(trouble.node,),
@@ -175,10 +198,14 @@ def _with_evidence(entry: CauseEntry, cause: Cause, graph: Graph, now: float) ->
     if cause.kind == LOGIN:
         left = graph.left_out[graph.first_of(cause.through).node]
         at_boot = "Reason at boot" if left.changed else "Reason"
-        return replace(entry, effect=f"{entry.effect} {at_boot}: {untried.reasons(left.faults, left.more)}.")
+        effect = f"{entry.effect} {at_boot}: {untried.reasons(left.faults, left.more)}."
+        return replace(entry, effect=effect, evidence=entry.evidence if entry.users or entry.stopped else effect)
     if cause.slowness is None:
         return entry
-    return replace(entry, effect=f"{evidence(cause.slowness, now)} {entry.effect}", slowness=cause.slowness)
+    measured = evidence(cause.slowness, now)
+    return replace(
+        entry, effect=f"{measured} {entry.effect}", evidence=f"{measured} {entry.evidence}", slowness=cause.slowness
+    )
 
 
 def _severity(found: Affected) -> Severity:
@@ -201,7 +228,9 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
     hit = users.affected_users(users.hits_of(found, graph, is_unsteady=cause.state == "unsteady"), names.users)
     unknown = users.incomplete(found.nodes, names.users)
     blocked = names.blocking(found.left.get("none", {}).items()) if names.blocking else users.Blocked()
-    whom = *users.sentences(hit), *users.caveats(unknown, names.users), *blocked.sentences("cannot")
+    of_luns = texts.effect(cause, found, names)
+    of_running = " ".join((of_luns, *users.sentences(hit), *users.caveats(unknown, names.users)))
+    effect = " ".join((of_running, *blocked.sentences("cannot")))
     return CauseEntry(
         cause.id,
         cause.kind,
@@ -209,7 +238,7 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         settled,
         _severity(found),
         texts.title(cause, graph, names),
-        " ".join((texts.effect(cause, found, names), *whom)),
+        effect,
         texts.remedy(cause, seen.causes, graph, names) + (_whereabouts(cause.part, graph) if cause.part else ""),
         int(since) if since is not None else None,
         texts.ports(cause.part, graph),
@@ -224,6 +253,9 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         users_unknown=unknown,
         stopped=blocked.guests[: users.LISTED],
         stopped_unknown=blocked.doubts,
+        evidence=of_luns if hit else of_running if blocked.guests else effect,
+        lost=texts.lost(found, names),
+        down=texts.down(cause, graph, names),
     )
 
 

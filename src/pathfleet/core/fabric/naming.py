@@ -93,8 +93,8 @@ class Names(Struct, frozen=True):
 
 
 _PARTS = {
-    "host-port": "host port {name} on {of}",
-    "interface": "interface {name} on {of}",
+    "host-port": "host port {name}{on}",
+    "interface": "interface {name}{on}",
     "adapter": "adapter {name} in {of}",
     "array-port": "port {name} of array {array}",
     "controller": "controller {name} of array {array}",
@@ -111,14 +111,16 @@ _PARTS = {
 _BETWEEN = {"connection": " to ", "switch-link": " and "}
 
 
-def part_name(part: Part, graph: Graph, names: Names) -> str:
-    """Return a part for use within a sentence."""
+def part_name(part: Part, graph: Graph, names: Names, *, with_node: bool = True) -> str:
+    """Return a part for use within a sentence. `with_node`: say on which node a port or an interface is."""
     if part.id == DIRECT_CABLES:
         return "the direct cables"
     array = {"array-port": graph.array_of.get(part.name), "controller": part.of}.get(part.kind, part.name)
     name = _BETWEEN[part.kind].join(names.ends(part)) if part.kind in _BETWEEN else names.own.get(part.id, part.name)
     of = names.fabric(part.of) if part.kind in ("switch", "switch-link") else part.of
-    return _PARTS[part.kind].format(name=name, of=of, array=names.array(array or ""))
+    return _PARTS[part.kind].format(
+        name=name, of=of, on=f" on {of}" if with_node else "", array=names.array(array or "")
+    )
 
 
 def place_of(part: Part, graph: Graph) -> str:

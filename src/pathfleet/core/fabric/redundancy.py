@@ -22,6 +22,7 @@ class Weakness(Struct, frozen=True):
     """LUNs to which a node has only this number of `paths`, or all of them through one `part`, unlike its peers.
 
     `best`: the paths of the best peer. `is_usual`: most nodes with these LUNs have no more paths.
+    `own_part`: the `part` for a sentence that has named the node.
     """
 
     node: str
@@ -30,6 +31,7 @@ class Weakness(Struct, frozen=True):
     best: int
     part: str | None = None
     is_usual: bool = False
+    own_part: str | None = None
 
 
 #: The number of paths, and the kinds of parts that have all of them.
@@ -61,7 +63,15 @@ def weaknesses(graph: Graph, names: Names) -> tuple[Weakness, ...]:
             nodes[wwid][shape] += 1
     peers = {wwid: frozenset(of.items()) for wwid, of in nodes.items()}
     return tuple(
-        Weakness(group.node, luns, shape[0], best, part_name(single[kind], graph, names) if kind else None, is_usual)
+        Weakness(
+            group.node,
+            luns,
+            shape[0],
+            best,
+            part_name(single[kind], graph, names) if kind else None,
+            is_usual,
+            part_name(single[kind], graph, names, with_node=False) if kind else None,
+        )
         for group, shape, single in shaped
         for luns, best, kind, is_usual in _compared(group, shape, peers)
     )

@@ -574,7 +574,9 @@ def _troubles(columns: Iterable[Column], *, is_store_lost: bool) -> Iterator[Sto
         if not (column.is_unheard or column.is_misjudged):
             stopped = column.online and column.daemon in _STOPPED
             daemon = Daemon(column.daemon) if stopped else None
-            yield NodeTrouble(column.node, column.doubt or "", column.unknown_luns, daemon, is_ahead=column.is_ahead)
+            yield NodeTrouble(
+                column.node, column.doubt or "", column.unknown_luns, daemon, column.is_ahead, column.doubt_kind
+            )
 
 
 def _luns(columns: Iterable[Column]) -> tuple[str, ...]:

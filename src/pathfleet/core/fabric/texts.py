@@ -17,7 +17,7 @@ from pathfleet.core.pasting import argument
 from pathfleet.core.paths import nvme
 from pathfleet.core.typed import in_order
 
-__all__ = ["REMOVE_DELETED", "Affected", "affected", "effect", "ports", "remedy", "title"]
+__all__ = ["REMOVE_DELETED", "Affected", "affected", "down", "effect", "lost", "ports", "remedy", "title"]
 
 #: For a node without pathfleet.
 REMOVE_DELETED = (
@@ -88,10 +88,28 @@ def title(cause: Cause, graph: Graph, names: Names) -> str:
     """Return the title of a cause."""
     if cause.kind == LOGIN:
         return _of_login(cause, graph, names)
-    text = _of_luns(cause, graph, names) if cause.kind in ("lun", "path") else _of_part(cause, graph, names)
-    text += f" ({_access(cause)})" if cause.access else ""
-    node = cause.part and (cause.part.name if cause.part.kind == "node" else cause.part.of)
-    return text if node and text.startswith(node) else text[:1].upper() + text[1:]
+    text = _event(cause, graph, names) or f"{_subject(cause, graph, names)} is down"
+    return _opening(f"{text} ({_access(cause)})" if cause.access else text, cause)
+
+
+def down(cause: Cause, graph: Graph, names: Names) -> str:
+    """Return the part as the title begins with it, if the cause is only that it is down. Else it is empty."""
+    if cause.kind == LOGIN or cause.access or _event(cause, graph, names):
+        return ""
+    return _opening(_subject(cause, graph, names), cause)
+
+
+def _subject(cause: Cause, graph: Graph, names: Names) -> str:
+    return part_name(cause.part, graph, names) if cause.part else cause.id
+
+
+def _opening(text: str, cause: Cause) -> str:
+    """Return a title with a capital letter, unless it begins with a node."""
+    if cause.hangs or cause.state != "down":
+        names_node = cause.kind == "node" and bool(cause.hangs or cause.slowness or cause.state == "isolated")
+    else:
+        names_node = cause.kind in ("node", "access", "connection")
+    return text if names_node else text[:1].upper() + text[1:]
 
 
 def _of_login(cause: Cause, graph: Graph, names: Names) -> str:
@@ -120,10 +138,14 @@ def _of_luns(cause: Cause, graph: Graph, names: Names) -> str:
     return f"{luns} {verb} not served at {part_name(part, graph, names)}"
 
 
-def _of_part(cause: Cause, graph: Graph, names: Names) -> str:
-    part = cause.part
-    if part is None:
-        return cause.id
+def _event(cause: Cause, graph: Graph, names: Names) -> str | None:
+    """Return what has happened, None if a part is just down."""
+    if cause.kind in ("lun", "path"):
+        return _of_luns(cause, graph, names)
+    return _of_part(cause, cause.part, graph, names) if cause.part else cause.id
+
+
+def _of_part(cause: Cause, part: Part, graph: Graph, names: Names) -> str | None:
     name = part_name(part, graph, names)
     if cause.kind == "scattered":
         return f"{count(cause.through.bit_count(), 'connection')} in {name} fail with nothing in common"
@@ -145,7 +167,7 @@ def _of_part(cause: Cause, graph: Graph, names: Names) -> str:
         case "connection":
             initiator, target = names.ends(part)
             return f"{part.of} does not reach {target} from {initiator}; both work otherwise"
-    return f"{name} is down"
+    return None
 
 
 def _hanging(cause: Cause, name: str, graph: Graph) -> str:
@@ -188,7 +210,7 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
         yield from (f"Without a map, {disk_use(disk)}." for disk in found.disks[:_DISKS_NAMED])
         yield from _of_gaps(found, names)
         return
-    yield from _of_lost(found, names)
+    yield from (f"{clause}{end}." for clause, end in _of_lost(found, names))
     if "stalled" in found.left:
         yield f"I/O to {_sentence(found.left['stalled'], ('stands still', 'stands still'))}"
     if found.disks:
@@ -202,15 +224,20 @@ def _effects(cause: Cause, found: Affected, names: Names) -> Iterator[str]:
     yield from _of_gaps(found, names)
 
 
-def _of_lost(found: Affected, names: Names) -> Iterator[str]:
+def lost(found: Affected, names: Names) -> str:
+    """Return the clause with which the effect begins if LUNs have no path. Else it is empty."""
+    return next((clause for clause, _ in _of_lost(found, names)), "")
+
+
+def _of_lost(found: Affected, names: Names) -> Iterator[tuple[str, str]]:
     """Yield which LUNs have no path. Without a map there is no I/O, but a namespace that is gone can have users."""
-    lost = found.left.get("none", {})
-    mapped = {node for node, of in lost.items() if any(names.has_map(node, w) or nvme.is_namespace(w) for w in of)}
+    by_node = found.left.get("none", {})
+    mapped = {node for node, of in by_node.items() if any(names.has_map(node, w) or nvme.is_namespace(w) for w in of)}
     for has_map, end in (True, ": I/O fails or is queued"), (False, " and no map"):
         if nodes := [node for node in found.lost_on if (node in mapped) is has_map]:
-            wwids = set[str]().union(*(lost[node] for node in nodes))
+            wwids = set[str]().union(*(by_node[node] for node in nodes))
             luns, verb = (count(len(wwids), "LUN"), "have") if len(wwids) > 1 else (f"LUN {names.lun(*wwids)}", "has")
-            yield f"{luns} on {listed(nodes)} {verb} no path{end}."
+            yield f"{luns} on {listed(nodes)} {verb} no path", end
 
 
 def _of_gaps(found: Affected, names: Names) -> Iterator[str]:
@@ -242,12 +269,14 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
         return _HOLDING if graph and not cause.through & graph.silent else _HANGING
     if cause.slowness and part and graph and names:
         return slow.remedy(cause.slowness, part, cause.also_possible, graph, names)
-    text = _BY_MEDIUM.get(medium, {}).get(cause.kind) or _REMEDIES.get(cause.kind, "")
+    special = _BY_MEDIUM.get(medium, {}).get(cause.kind)
     if cause.state == "isolated" or (cause.flapping and cause.flapping.blame.isolated):
-        text = "Was a zone set changed?" if medium == "fc" and cause.kind not in AT_NODE else _ISOLATED[medium]
+        special = "Was a zone set changed?" if medium == "fc" and cause.kind not in AT_NODE else _ISOLATED[medium]
+    text = special or _REMEDIES.get(cause.kind, "")
     if cause.state == "unsteady" and part:
         wider = next((each for each in cause.also_possible if each.through != part.through), None)
-        text = _for_unsteady(text, part_name(wider, graph, names) if wider and graph and names else "")
+        is_cable = not special and cause.kind in ("host-port", "interface", "array-port")
+        text = _for_unsteady(text, part_name(wider, graph, names) if wider and graph and names else "", is_cable)
         return f"{text} {_follow_up(cause, part)}" if has_agents else text
     if part and part.kind == "array-port" and graph and names:
         # another failure hides its other ports
@@ -290,11 +319,10 @@ def _for_luns(cause: Cause, *, has_agents: bool) -> str:
     return f"{text} {REMOVE_DELETED}" if is_everywhere and access == "ALUA" and not has_agents else text
 
 
-def _for_unsteady(check: str, wider: str) -> str:
+def _for_unsteady(check: str, wider: str, is_cable: bool) -> str:
     if wider:
         return f"{check} It can also be {wider}."
-    is_port = check in (_REMEDIES["host-port"], _REMEDIES["array-port"])
-    return "Replace the cable or the transceiver before it fails." if is_port else check
+    return "Replace the cable or the transceiver before it fails." if is_cable else check
 
 
 def _follow_up(cause: Cause, part: Part) -> str:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 from msgspec import Struct
 
+from pathfleet._released import names_of
 from pathfleet.core.fabric.effects import Affected
 from pathfleet.core.fabric.graph import Graph
 from pathfleet.core.fabric.naming import count, listed
@@ -72,7 +73,7 @@ class Blocked(Struct, frozen=True):
     doubts: tuple[str, ...] = ()
 
     def sentences(self, verb: str) -> tuple[str, ...]:
-        """Return it in words, such as `Stopped VM 104 (erp) on pve3 cannot start.`. `without_users` removes these."""
+        """Return it in words, such as `Stopped VM 104 (erp) on pve3 cannot start.`."""
         names = listed(_names(self.guests), _NAMED)
         return (f"Stopped {names} {verb} start.", *self.doubts) if names else self.doubts
 
@@ -158,20 +159,13 @@ def summary(users: Collection[tuple[str, str, str]]) -> str:
     return ", ".join(parts)
 
 
-def without_users(text: str, users: Sequence[AffectedUser] = ()) -> str:
-    """Return the evidence of a problem without the clause of `used_by`, or without the `sentences` of `users`."""
-    before, found, _ = text.partition(". Stopped ")
-    text = f"{before}." if found else text
-    if not users:
-        return text.partition("; in use by ")[0]
-    first = _PREFIXES.get(users[0].kind, "") + users[0].name
-    before, found, _ = text.partition(f". {first[:1].upper()}{first[1:]} on ")
-    return f"{before}." if found else text
-
-
 def _names(users: Sequence[AffectedUser]) -> list[str]:
     """Return each user once, with its nodes."""
     nodes: dict[str, list[str]] = defaultdict(list)
     for each in users:
         nodes[_PREFIXES.get(each.kind, "") + each.name].append(each.node)
     return [f"{name} on {count(len(of), 'node') if of[1:] else of[0]}" for name, of in nodes.items()]
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -51,6 +51,34 @@ def cells(column: Column, expectations: Expectations) -> dict[str, Cell]:
     return found
 
 
+def common_reason(cell: Cell, wwid: str, column: Column, expectations: Expectations) -> str:
+    """Return the reason of one of the `cells` without its last reported state, so that those with one cause agree."""
+    was_reported = cell.state is State.UNKNOWN and cell.paths_total is not None
+    return (_doubt(column, wwid, expectations) if was_reported else None) or cell.reason
+
+
+def own_reason(cell: Cell, wwid: str, column: Column, expectations: Expectations) -> str:
+    """Return the reason of one of the `cells` without the doubt that the head of its column has too."""
+    doubt = _doubt(column, wwid, expectations) if cell.state is State.UNKNOWN else None
+    if doubt is None or doubt != (column.doubt or column.gap):
+        return cell.reason
+    expected = expectations.get(wwid, _NOTHING)
+    if map_ := column.maps.get(wwid):
+        detail = _compared(map_, column.details.get(wwid, _NO_DETAIL), expected.paths)
+        return reason.last_reported(_shown(map_, detail))
+    return reason.last_reported(column.had[wwid]) if wwid in column.had else reason.expecting(column.node, expected)
+
+
+def _doubt(column: Column, wwid: str, expectations: Expectations) -> str | None:
+    if wwid in column.maps:
+        return column.nvme.doubt if wwid in column.nvme.maps else column.dm.doubt
+    return _absence_doubt(column, _kinds(column, wwid, expectations.get(wwid, _NOTHING)))
+
+
+def _absence_doubt(column: Column, kinds: tuple[bool, ...]) -> str | None:
+    return next(filter(None, (column.absence_doubt(native=native) for native in kinds)), None)
+
+
 def _kinds(column: Column, wwid: str, expected: Expected) -> tuple[bool, ...]:
     """Return for each source that could report a LUN whether it is that of namespaces."""
     if expected.native or wwid in column.nvme.had:
@@ -90,7 +118,7 @@ def _reported(source: Source, expectations: Expectations, *, native: bool) -> di
         key = (map_.state, map_.paths_active, map_.paths_total, detail.flags, detail.expected, detail.brief, paths)
         cell = made.get(key)
         if cell is None:
-            cell = _with_map(map_, detail if paths is None else _compared(map_, detail, paths), doubt, native)
+            cell = _with_map(map_, _compared(map_, detail, paths), doubt, native)
             cell = made[key] = _told_by_proxmox(cell) if source.by_proxmox and not doubt else cell
         found[wwid] = cell
         if wwid not in special:
@@ -98,22 +126,29 @@ def _reported(source: Source, expectations: Expectations, *, native: bool) -> di
     return found
 
 
-def _compared(map_: MapReport, detail: MapDetail, paths: int) -> MapDetail:
+def _compared(map_: MapReport, detail: MapDetail, paths: int | None) -> MapDetail:
     """Return the detail with `below-expected` by the configured number of paths instead of the node's own."""
+    if paths is None:
+        return detail
     flags = tuple(flag for flag in detail.flags if flag != Flag.BELOW_EXPECTED)
     return replace(
         detail, flags=(*flags, Flag.BELOW_EXPECTED.value) if map_.paths_total < paths else flags, expected=paths
     )
 
 
+def _shown(map_: MapReport, detail: MapDetail) -> MapReport:
+    """Return a report as its flags and the expected paths correct it."""
+    health = _REPORTED.get(map_.state)
+    state = corrected(health, reason.known_flags(detail), brief=detail.brief).value if health else map_.state
+    return MapReport(state, map_.paths_active, max(map_.paths_total, detail.expected))
+
+
 def _with_map(map_: MapReport, detail: MapDetail, doubt: str | None, native: bool) -> Cell:
-    flags, health = reason.known_flags(detail), _REPORTED.get(map_.state)
-    state = corrected(health, flags, brief=detail.brief).value if health else map_.state
-    active, total = map_.paths_active, max(map_.paths_total, detail.expected)
-    shown = MapReport(state, active, total)
+    flags, shown = reason.known_flags(detail), _shown(map_, detail)
+    state, active, total = shown.state, shown.paths_active, shown.paths_total
     if doubt:
         return Cell(State.UNKNOWN, active, total, reason.of_doubt(doubt, shown))
-    if health is None:
+    if map_.state not in _REPORTED:
         return Cell(State.UNKNOWN, active, total, reason.of_word(state, native=native), flags)
     return Cell(State(state), active, total, reason.of_report(shown, detail), flags)
 
@@ -121,7 +156,7 @@ def _with_map(map_: MapReport, detail: MapDetail, doubt: str | None, native: boo
 def _without_map(column: Column, had: MapReport | None, expecting: str, kinds: tuple[bool, ...]) -> Cell:
     """Return the cell of a LUN that is expected but not reported."""
     since = had.since if had else None
-    doubt = next(filter(None, (column.absence_doubt(native=native) for native in kinds)), None)
+    doubt = _absence_doubt(column, kinds)
     if doubt is None and had and had.state == NO_MAP:
         return Cell(State.MISSING, None, None, reason.of_disks(had.paths_active, column.daemon), since=since)
     if doubt is None:

@@ -7,13 +7,15 @@ from functools import cached_property
 from typing import TypeVar
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from pathfleet.core.fabric.report import FabricReport, connections_of, digest
 from pathfleet.core.matrix.published import Published, read
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths import arrays
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems import older
+from pathfleet.core.problems.reasons import DoubtKind, NodeDoubt
 from pathfleet.core.report import proxmox
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.examination import mark, split
@@ -29,7 +31,7 @@ NO_MAPS = "no-maps"
 UNKNOWN = "unknown"
 
 #: The doubt about this node while the store rejects its reports.
-UNACCEPTED = "the store does not accept this node's reports; `pathfleet maps` on this node shows its maps"
+UNACCEPTED = NodeDoubt("unaccepted").says
 
 #: The start of the warning about a state file that cannot be read.
 UNREAD_STATE = "lost LUNs and paths may not be shown"
@@ -80,7 +82,7 @@ class Column(Struct, frozen=True, dict=True):
     those that Proxmox VE reports, because no agent does. `namespaces_doubt` is the doubt about NVMe namespaces.
     `clock` is that of the node that judges, if it is wrong. `maps_are_known`: `doubt` is only about namespaces.
     `proxmox_is_current`: Proxmox VE's report of the node, if any, is up to date. `has_stopped`: the agent announced
-    its stop, and has not returned.
+    its stop, and has not returned. The doubts are sentences, so code tests only their kinds.
     """
 
     node: str
@@ -94,6 +96,14 @@ class Column(Struct, frozen=True, dict=True):
     maps_are_known: bool = False
     proxmox_is_current: bool = True
     has_stopped: bool = False
+    doubt_kind: DoubtKind | None = None
+    namespaces_doubt_kind: DoubtKind | None = None
+
+    def __post_init__(self) -> None:
+        if self.doubt and not self.doubt_kind:
+            force_setattr(self, "doubt_kind", older.doubt_kind(self.doubt))
+        if self.namespaces_doubt and not self.namespaces_doubt_kind:
+            force_setattr(self, "namespaces_doubt_kind", older.doubt_kind(self.namespaces_doubt))
 
     @property
     def is_clock_wrong(self) -> bool:
@@ -103,7 +113,7 @@ class Column(Struct, frozen=True, dict=True):
     @property
     def is_misjudged(self) -> bool:
         """Whether the maps of the node are unknown only because the node that judges has a wrong clock."""
-        return self.clock is not None and self.doubt == shortened(self.clock.says)
+        return self.clock is not None and self.doubt_kind == "misjudged"
 
     @property
     def unread_state(self) -> tuple[str, ...]:
@@ -114,12 +124,12 @@ class Column(Struct, frozen=True, dict=True):
     @property
     def is_unheard(self) -> bool:
         """Whether the maps of the node are unknown because of the store, and not because of the node."""
-        return self.online is None or self.published.trouble == UNACCEPTED
+        return self.online is None or self.published.is_unaccepted
 
     @property
     def is_ahead(self) -> bool:
         """Whether the maps of the node are unknown because the clocks of the nodes differ."""
-        return self.doubt == _AHEAD
+        return self.doubt_kind == "ahead"
 
     @cached_property
     def report(self) -> Report | None:
@@ -190,7 +200,7 @@ class Column(Struct, frozen=True, dict=True):
         """The state of multipathd if the node reports now that it does not work."""
         is_heard = self.online and not (self.is_unheard or self.is_misjudged or self.has_stopped)
         is_broken = self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
-        return Daemon(self.daemon) if is_heard and is_broken and self.doubt not in (_STALE, _AHEAD) else None
+        return Daemon(self.daemon) if is_heard and is_broken and self.doubt_kind not in ("stale", "ahead") else None
 
     @property
     def unknown_luns(self) -> tuple[str, ...]:
@@ -206,12 +216,12 @@ class Column(Struct, frozen=True, dict=True):
     def gap(self) -> str | None:
         """Why LUNs that are not in the report are unknown, None if the report is complete."""
         connections = self.published.fabric
-        if self.namespaces_doubt != _UNREPORTED or connections is None:
+        if self.namespaces_doubt_kind != "no-namespaces" or connections is None:
             return self.dm.gap
         hides = any(
             each.initiator.transport.startswith("nvme") and not each.luns for each in connections_of(connections)
         )
-        return _UNREPORTED if hides else None
+        return self.namespaces_doubt if hides else None
 
     @property
     def namespaces(self) -> Mapping[str, MapReport]:
@@ -254,28 +264,31 @@ class Column(Struct, frozen=True, dict=True):
 def judge(name: str, online: bool | None, published: Published, now: int, clock: WrongClock | None = None) -> Column:
     """Return the column of a node at `now` (epoch seconds)."""
     if theirs := _speaks_for(published, now):
-        doubt = _unreachable(online) or published.trouble or _age(theirs.report.time, now) or theirs.published.error
+        doubt = _unreachable(online) or published.doubt or _age(theirs.report.time, now)
+        doubt = doubt or _error(theirs.published.error)
     else:
         doubt = _doubt(online, published, now)
     is_own = published.nvme is not None and not theirs
     of_proxmox = _age(published.proxmox.report.time, now) if published.proxmox else _UNREPORTED
     of_nvme = _unreachable(online) or (_nvme_doubt(published, now) if is_own else of_proxmox)
     if clock and clock.node != name:
-        misjudged = _STALE if clock.is_ahead else _AHEAD
-        doubt, of_nvme = (clock.says if each == misjudged else each for each in (doubt, of_nvme))
+        seeming, misjudged = _STALE if clock.is_ahead else _AHEAD, NodeDoubt("misjudged", clock.says)
+        doubt, of_nvme = (misjudged if found == seeming else found for found in (doubt, of_nvme))
     whole = doubt or (of_nvme if is_own and _uses_nvme(published) else None)
     return Column(
         name,
         online,
         published,
         _daemon_by(theirs) if theirs else _daemon(published),
-        whole and shortened(whole),
+        shortened(whole.says) if whole else None,
         theirs is not None,
-        of_nvme and shortened(of_nvme),
+        shortened(of_nvme.says) if of_nvme else None,
         clock,
         maps_are_known=doubt != whole,
         proxmox_is_current=bool(online) and of_proxmox is None,
         has_stopped=_stopped(published, now) is not None,
+        doubt_kind=whole.kind if whole else None,
+        namespaces_doubt_kind=of_nvme.kind if of_nvme else None,
     )
 
 
@@ -285,8 +298,15 @@ def again(column: Column, now: int, clock: WrongClock | None = None) -> Column:
     A clock that is ahead stays a doubt until the next report, else it would change with each report.
     """
     later = judge(column.node, column.online, column.published, now, clock)
-    was_ahead = column.doubt == _AHEAD and later.doubt is None
-    same = replace(later, doubt=column.doubt, namespaces_doubt=column.namespaces_doubt) if was_ahead else later
+    same = later
+    if column.is_ahead and later.doubt is None:
+        same = replace(
+            later,
+            doubt=column.doubt,
+            doubt_kind=column.doubt_kind,
+            namespaces_doubt=column.namespaces_doubt,
+            namespaces_doubt_kind=column.namespaces_doubt_kind,
+        )
     return column if same == column else later
 
 
@@ -352,33 +372,37 @@ def _daemon(published: Published) -> str:
     return word if word in _WORDS else UNKNOWN
 
 
-def _unreachable(online: bool | None) -> str | None:
+def _unreachable(online: bool | None) -> NodeDoubt | None:
     if online is None:
-        return "online state unknown, because the store has no quorum or does not respond, or has just recovered"
-    return None if online else "the node is offline, or its agent does not run"
+        return NodeDoubt("no-quorum")
+    return None if online else NodeDoubt("offline")
 
 
-def _doubt(online: bool | None, published: Published, now: int) -> str | None:
+def _error(text: str | None) -> NodeDoubt | None:
+    return NodeDoubt("error", text) if text else None
+
+
+def _doubt(online: bool | None, published: Published, now: int) -> NodeDoubt | None:
     last = published.report or published.info
     # a node without maps has no report, so the time of its information counts
     too_old = _age(last.time, now) if last else None
-    unusable = _unreachable(online) or published.trouble or _stopped(published, now)
+    unusable = _unreachable(online) or published.doubt or _stopped(published, now)
     return unusable or _unreported(published, now) or too_old
 
 
-def _stopped(published: Published, now: int) -> str | None:
+def _stopped(published: Published, now: int) -> NodeDoubt | None:
     info = published.info
-    return _STOPPED if info and info.stopped and now - info.time > _RESTART_SECONDS else None
+    return NodeDoubt("stopped") if info and info.stopped and now - info.time > _RESTART_SECONDS else None
 
 
-def _nvme_doubt(published: Published, now: int) -> str | None:
+def _nvme_doubt(published: Published, now: int) -> NodeDoubt | None:
     """Return why the namespaces that the agent reports are unknown."""
     info, nvme = published.info, published.nvme
     if not (info and info.nvme and nvme):
         return _UNREPORTED
-    unaccepted = UNACCEPTED if published.trouble == UNACCEPTED else None
-    unusable = unaccepted or nvme.trouble or _stopped(published, now) or _age(info.time, now)
-    return unusable or info.nvme.error or _age((nvme.report or info).time, now)
+    unaccepted = published.doubt if published.is_unaccepted else None
+    unusable = unaccepted or nvme.doubt or _stopped(published, now) or _age(info.time, now)
+    return unusable or _error(info.nvme.error) or _age((nvme.report or info).time, now)
 
 
 def _uses_nvme(published: Published) -> bool:
@@ -386,28 +410,28 @@ def _uses_nvme(published: Published) -> bool:
     return bool(info and info.nvme and nvme and (nvme.report or nvme.had or nvme.trouble or info.nvme.error))
 
 
-def _unreported(published: Published, now: int) -> str | None:
+def _unreported(published: Published, now: int) -> NodeDoubt | None:
     """Return why the node does not report its maps."""
     info, told = published.info, published.report
     if info is None:
-        return None if told else "no report: the agent may not be running"
+        return None if told else NodeDoubt("no-report")
     if abs(now - info.time) > STALE:
         return None
     if info.multipathd == Daemon.NOT_RESPONDING:
-        return f"multipathd is not responding: {shortened(info.reason or 'no reason reported')}"
+        return NodeDoubt("not-responding", info.reason or "no reason reported")
     if _uses_nvme(published) and not (told or published.had or info.unchecked_maps):
         return None  # a node with only namespaces needs no multipathd
     if not told and published.had and any(each.state == NO_MAP for each in published.had.maps.values()):
         return None  # the kernel has no maps, so these are missing
     is_newer = told is None or told.time <= info.time
     if info.multipathd == Daemon.NOT_RUNNING and is_newer:
-        return shortened(info.reason or "multipathd is not running")
+        return NodeDoubt("not-running", info.reason or "multipathd is not running")
     if info.multipathd == Daemon.NOT_INSTALLED and is_newer and (told or published.had):
-        return "multipathd is no longer installed, but the kernel may still have its maps"
+        return NodeDoubt("not-installed")
     return None
 
 
-def _age(time: int, now: int) -> str | None:
+def _age(time: int, now: int) -> NodeDoubt | None:
     """Return why a report of this time is out of date."""
     if abs(now - time) <= STALE:
         return None
@@ -416,9 +440,6 @@ def _age(time: int, now: int) -> str | None:
 
 _NO_MAPS: Mapping[str, MapReport] = {}
 _NOTHING = Published()
-_UNREPORTED = "the node does not report NVMe namespaces; upgrade pathfleet there"
+_UNREPORTED, _AHEAD, _STALE = NodeDoubt("no-namespaces"), NodeDoubt("ahead"), NodeDoubt("stale")
 _PARTIAL = "Proxmox VE reports only the LUNs that it manages; install pathfleet on the node to see all"
 _NO_NAMESPACES = "Proxmox VE could not read the NVMe namespaces of the node"
-_AHEAD = f"the node's clock is more than {STALE} s ahead of this node's"
-_STOPPED = "the agent of the node was stopped"
-_STALE = f"stale: the last report is more than {STALE} s old"

@@ -94,9 +94,10 @@ class Lun(LunHead, frozen=True, rename="kebab"):
 
 
 class _Judged(Struct, frozen=True, kw_only=True):
-    """A field by keyword, so that those of subclasses keep their positions."""
+    """Fields by keyword, so that those of subclasses keep their positions."""
 
     state: State = State.OPTIMAL
+    unread: tuple[str, ...] | None = None
 
 
 class NodeHead(_Judged, frozen=True, rename="kebab"):
@@ -106,6 +107,7 @@ class NodeHead(_Judged, frozen=True, rename="kebab"):
     `reason` says why the maps are not known, why multipathd does not run, or that Proxmox VE reports the node.
     `by_proxmox`: its cells are current and reported by Proxmox VE, because no agent reports the node.
     `state` is optimal if its LUNs are reported, failed if it needs a multipathd that does not run, else unknown.
+    `unread`: those `warnings` that are about its state files, null without any warning.
     """
 
     node: str
@@ -174,6 +176,7 @@ def node_head(column: Column) -> NodeHead:
     info = column.published.info
     why_not = info.reason if info and not column.is_nvme_only else None
     doubt = column.doubt or column.gap
+    warned = (*column.published.warnings, *column.unread_state, *_of_clock(column), *proxmox_warnings(column))
     return NodeHead(
         column.node,
         column.online,
@@ -181,10 +184,11 @@ def node_head(column: Column) -> NodeHead:
         doubt or (_BY_PROXMOX if column.by_proxmox else why_not and reason.shortened(why_not)) or None,
         _applied(column),
         info.versions if info else Versions(),
-        (*column.published.warnings, *column.unread_state, *_of_clock(column), *_of_proxmox(column)),
+        warned,
         doubt is None,
         column.by_proxmox and column.doubt is None,
         state=_state_of(column),
+        unread=column.unread_state if warned else None,
     )
 
 
@@ -205,7 +209,7 @@ def _of_clock(column: Column) -> tuple[str, ...]:
     return (column.clock.says,) if column.clock and column.is_clock_wrong else ()
 
 
-def _of_proxmox(column: Column) -> Iterator[str]:
+def proxmox_warnings(column: Column) -> Iterator[str]:
     """Yield warnings about a node on which Proxmox VE configures multipath."""
     theirs = column.published.proxmox
     if column.by_proxmox and column.published.info:

@@ -14,6 +14,8 @@ from pathfleet.core.config import applied
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.fabric import report as fabric
 from pathfleet.core.fabric.report import FabricReport
+from pathfleet.core.problems import older
+from pathfleet.core.problems.reasons import DoubtKind, NodeDoubt
 from pathfleet.core.report import boot, detail, examination, failed_io, node, proxmox, report, users
 from pathfleet.core.report import nvme as nvme_keys
 from pathfleet.core.report.boot import Boot
@@ -43,6 +45,7 @@ class Published(Struct, frozen=True):
     the name of a map without a detail is its WWID. `values` are the encoded values.
 
     `nvme` has the same for NVMe namespaces. It is None if the agent of the node does not read them.
+    `invalid`: the `warnings` without CUT.
     """
 
     report: Report | None = None
@@ -64,6 +67,27 @@ class Published(Struct, frozen=True):
     examination: Examination | None = None
     boot: Boot | None = None
     failed_io: FailedIo | None = None
+    trouble_kind: DoubtKind | None = None
+    invalid: tuple[str, ...] | None = None
+
+    @property
+    def doubt(self) -> NodeDoubt | None:
+        """The `trouble` with its kind."""
+        return NodeDoubt(self.trouble_kind or older.doubt_kind(self.trouble), self.trouble) if self.trouble else None
+
+    @property
+    def is_unaccepted(self) -> bool:
+        """Whether the store rejects newer values."""
+        return self.doubt is not None and self.doubt.kind == "unaccepted"
+
+    @property
+    def invalid_values(self) -> tuple[str, ...]:
+        """The warnings about values that cannot be used."""
+        return older.invalid_values(self.warnings) if self.invalid is None else self.invalid
+
+    def doubted(self, doubt: NodeDoubt) -> Published:
+        """Return the values with this trouble."""
+        return replace(self, trouble=doubt.says, trouble_kind=doubt.kind)
 
 
 def read(values: Mapping[str, bytes], before: Published | None = None) -> Published:
@@ -87,6 +111,7 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
     used = kept(users.KEY, before.users, users.decode)
     examined = kept(examination.KEY, before.examination, examination.decode) if info and info.examines else None
     fabric_key = nvme_keys.FABRIC_KEY if nvme and nvme_keys.FABRIC_KEY in values else fabric.KEY
+    of_nvme = nvme.invalid_values if nvme else ()
     return replace(
         found,
         info=info,
@@ -95,7 +120,8 @@ def read(values: Mapping[str, bytes], before: Published | None = None) -> Publis
         failed_io=kept(failed_io.KEY, before.failed_io, failed_io.decode),
         applied=_of_key(values, applied.KEY, applied.decode, warnings),
         fabric=_of_key(values, fabric_key, fabric.decode, warnings),
-        warnings=(*found.warnings, *warnings, *(each for each in (nvme.warnings if nvme else ()) if each != CUT)),
+        warnings=(*found.warnings, *warnings, *of_nvme),
+        invalid=(*found.invalid_values, *warnings, *of_nvme),
         torn=found.torn or bool(nvme and nvme.torn),
         has_names=found.has_names and info is not None,
         nvme=nvme,
@@ -110,7 +136,7 @@ def _maps(values: Mapping[str, bytes], before: Published) -> Published:
     try:
         return replace(found, proxmox=_of_proxmox(values, before)) if is_theirs else found
     except Malformed as error:
-        return replace(found, proxmox=before.proxmox, trouble=str(error), values={})
+        return replace(found, proxmox=before.proxmox, values={}).doubted(NodeDoubt("error", str(error)))
 
 
 def _source(
@@ -130,16 +156,16 @@ def _source(
         warnings.append(f"`{detail_key}` and `{key}` have different times, so problems and names are missing")
         more = None
     details = more.maps if more else {}
-    if more and more.cut:
-        warnings.append(CUT)
     return Published(
         report=own,
         had=had,
         trouble=trouble,
+        trouble_kind="error" if trouble else None,
         details=before.details if details == before.details else details,
         details_of=more.report if more else None,
         cut=more.cut if more else 0,
-        warnings=tuple(warnings),
+        warnings=(*warnings, CUT) if more and more.cut else tuple(warnings),
+        invalid=tuple(warnings),
         torn=torn or _is_of_another_report(more, own, before),
         has_names=(more is not None or detail_key not in values) and not (more and more.cut),
         # without a readable report they are useless, and their size has no limit

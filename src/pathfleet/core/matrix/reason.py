@@ -1,10 +1,13 @@
-"""The reason for the state of a cell, and the common part of several reasons.
+"""The reason for the state of a cell.
 
 A reason contains no changing numbers, because each change is an event. Texts of other nodes are shortened.
 """
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+from pathfleet._released import names_of
 from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.paths.glossary import FLAGS, HEALTH, OF_NAMESPACES
 from pathfleet.core.paths.health import Flag, Health
@@ -12,7 +15,6 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
 
-_LAST = "; last reported: "
 _MEANINGS = {flag.value: meaning.says for flag, meaning in FLAGS.items()}
 _SAYS_UNKNOWN = HEALTH[Health.UNKNOWN].says
 
@@ -47,7 +49,12 @@ def of_word(state: str, *, native: bool = False) -> str:
 
 def of_doubt(doubt: str, map_: MapReport) -> str:
     """Return why a map is unknown, with its last reported state."""
-    return f"{doubt}{_LAST}{shortened(map_.state, 40)} {map_.paths_active}/{map_.paths_total}"
+    return f"{doubt}; {last_reported(map_)}"
+
+
+def last_reported(map_: MapReport) -> str:
+    """Return the last reported state of a map that is unknown now."""
+    return f"last reported: {shortened(map_.state, 40)} {map_.paths_active}/{map_.paths_total}"
 
 
 def of_absence(daemon: str, expecting: str, *, lost: bool, reported: bool, native: bool = False) -> str:
@@ -78,6 +85,5 @@ def expecting(node: str, expected: Expected) -> str:
     return f"expected by {' and '.join(names)}" if names else ""
 
 
-def common_reason(reason: str) -> str:
-    """Return a reason without the last reported state, so that reasons with one cause are equal."""
-    return reason.partition(_LAST)[0]
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

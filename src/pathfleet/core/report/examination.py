@@ -18,7 +18,9 @@ from msgspec.structs import replace
 from pathfleet.core import wire
 from pathfleet.core.boot.left_out import NotLoggedIn, NotMapped
 from pathfleet.core.boot.outlook import NextBoot
+from pathfleet.core.facts import Unexamined
 from pathfleet.core.failover import MOST, StorageNetwork
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.wire import Count, Time
 
 KEY: Final = "pathfleet-examined"
@@ -60,6 +62,7 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     `not_logged_in` and `not_mapped`: what the last boot has left out.
     `uncounted`: the subjects of `unexamined` that do not change the exit code of the doctor.
     `lvm_read`: when LVM last ran, if a result rests on that (epoch seconds).
+    `kinds`: the kind of each entry of `unexamined`. Release 0.4 has none.
     """
 
     version: int
@@ -78,6 +81,14 @@ class Examination(Struct, frozen=True, omit_defaults=True):
     not_mapped: tuple[NotMapped, ...] = ()
     uncounted: tuple[_Text, ...] = ()
     lvm_read: Time | None = None
+    kinds: tuple[_Text, ...] = ()
+
+    def gaps(self, node: str | None = None) -> list[Unexamined]:
+        """Return what is `unexamined`, with its kinds."""
+        kinds = iter(self.kinds)
+        return [
+            Unexamined(what, why, node, what not in self.uncounted, next(kinds, "")) for what, why in self.unexamined
+        ]
 
     @property
     def misled(self) -> frozenset[str]:
@@ -125,13 +136,15 @@ def encode(found: Examination, limit: int = wire.VALUE_LIMIT) -> bytes:
             largest = max(found.traits, key=lambda name: len(found.traits[name]))
             why = f"the {largest} of LUNs, compared with other nodes", "the node has too many LUNs"
             traits = {name: text for name, text in found.traits.items() if name != largest}
-            found = replace(found, traits=traits, unexamined=(*found.unexamined, why))
+            kinds = *(gap.kind for gap in found.gaps()), Unread.OTHER
+            found = replace(found, traits=traits, unexamined=(*found.unexamined, why), kinds=kinds)
         elif kept:
             found = replace(found, matches=found.matches[:kept], cut=found.cut + len(found.matches) - kept)
         else:
             why = "most facts", "they exceed the size limit of a value"
             first = [replace(each, luns=each.luns[: limit // 4 // _MARK * _MARK]) for each in found.matches]
-            return msgspec.json.encode(Examination(VERSION, tuple(first), (why,), cut=found.cut), order="sorted")
+            least = Examination(VERSION, tuple(first), (why,), cut=found.cut, kinds=(Unread.OTHER,))
+            return msgspec.json.encode(least, order="sorted")
     return value
 
 
