@@ -73,17 +73,18 @@ class Host:
         notifier = module("system.notify").Notifier(None)
         self.agent = module("agent.loop").Agent(self.store, self.collector, uevents=node.uevents, notifier=notifier)
         node.channel.listeners[:] = [self.collector]
-        self.examiner = None
+        self.examiner = self.snapshot = None
         if version != "0.3":
             examination = module("agent.examination")
             context = lambda: examination.context(self.live.files, {})  # noqa: E731
-            self.examiner = examination.Examiner(self.store, self._facts, context)
+            sessions = module("agent.sessions").KnownSessions(directory, self.collector.boot[0], lambda: self.snapshot)
+            self.examiner = examination.Examiner(self.store, self._facts, context, sessions)
             node.channel.listeners.append(self.agent._publisher.failures)
 
     async def publish(self, *, examines=True):
         """Read the host and publish its report."""
         await self.collector.connections_changed()
-        await self.agent.once()
+        self.snapshot, _ = await self.agent.once()
         if examines and self.examiner:
             async with self.store:
                 await self.examiner.once()

@@ -19,7 +19,8 @@ from pathfleet.cli.render import Line
 from pathfleet.cluster import alert_routes
 from pathfleet.cluster.alert_routes import Sent
 from pathfleet.core.alerts.by_proxmox import MATCHER
-from pathfleet.core.alerts.overview import UNREAD, AlertEntry, Overview, RouteEntry
+from pathfleet.core.alerts.older import is_unread
+from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.routes import LOCAL_ROOT, REMIND_LIMIT, Route
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.view import Status
@@ -169,15 +170,11 @@ def _overview(ctx: click.Context) -> Overview:
 def _routes(ctx: click.Context) -> Sequence[RouteEntry]:
     """Return the routes, and warn if they are only the last known ones. Raises StoreError if they are unknown."""
     found = _overview(ctx)
-    if not found.routes and _is_unread(found):
+    if not found.routes and is_unread(found):
         raise StoreError(found.trouble or "")
     if found.trouble:
         render.say(f"warning: the routes may be out of date: {found.trouble}", err=True)
     return found.routes
-
-
-def _is_unread(found: Overview) -> bool:
-    return (found.trouble or "").startswith(UNREAD)
 
 
 def _problems(ctx: click.Context, found: Overview) -> Sequence[Problem]:
@@ -202,7 +199,7 @@ def _remarks(found: Overview) -> Iterator[Line]:
         yield [("no alerts" + (" as far as is known" if found.trouble else ""), "")]
     if found.rollout:
         yield [(f"rollout: {found.rollout}", "")]
-    if not found.routes and not _is_unread(found):
+    if not found.routes and not is_unread(found):
         yield [("not sent  ", "magenta"), ("there are no routes; add one with `pathfleet alerts routes add NAME`", "")]
     for route in found.routes:
         if route.failing:

@@ -157,7 +157,7 @@ class Alerts:
                 known = record.decode(kept.content if kept else None)
                 return self._overview(known, routes.decode(chosen.content if chosen else None))
             except (StoreError, Malformed) as error:
-                return replace(self.overview(), trouble=f"{UNREAD}: {error}")
+                return replace(self.overview(), trouble=f"{UNREAD}: {error}", unread=True)
         return self.overview()
 
     async def _follow(self) -> None:

@@ -18,7 +18,8 @@ from apprise.plugins.splunk import NotifySplunk
 from msgspec.structs import replace
 from urllib3.util import ssl_
 
-from pathfleet.core.alerts.length import cut, shortened_to
+from pathfleet.core.alerts import older
+from pathfleet.core.alerts.length import Outline, cut, shortened_to
 from pathfleet.core.alerts.record import Message
 
 #: Webhooks get fields besides the text, so that programs need not parse it.
@@ -77,24 +78,21 @@ def _events(message: Message) -> list[Message]:
     if len(message.alerts) < 2:
         return [replace(message, key=message.key or (message.about or message.id).strip("<>"))]
     cluster = f"[{message.cluster}] " if message.cluster else ""
-    paragraphs = message.text.split("\n\n")
+    paragraphs, places = message.text.split("\n\n"), older.places(message)
+    link = [last for last in paragraphs[-1:] if last.startswith(("http://", "https://"))]
+    own = {key: paragraph for key, place in places.items() for paragraph in paragraphs[place : place + 1]}
+    checks = message.outline.checks if message.outline else ()
     return [
         replace(
             message,
             key=item.key,
             severity=item.severity,
             title=f"{cluster}{'resolved' if message.event == 'end' else item.severity}: {item.title}",
-            text=_about(item.title, paragraphs),
+            text="\n\n".join((own.get(item.key, f"{item.title}."), *link)),
+            outline=message.outline and Outline(checks=checks if item.kind == "io-failed" else ()),
         )
         for item in message.alerts
     ]
-
-
-def _about(title: str, paragraphs: list[str]) -> str:
-    """Return the paragraph of an alert, whose first line is its title after a short id, and the link."""
-    own = (each for each in paragraphs if each.partition("\n")[0].endswith(f"{title}.") and " is late. " not in each)
-    link = [each for each in paragraphs[-1:] if each.startswith(("http://", "https://"))]
-    return "\n\n".join((next(own, f"{title}."), *link))
 
 
 def _to_incident(url: str, parameter: str, event: Message) -> bool:
@@ -146,7 +144,8 @@ def _fitted(service: NotifyBase, message: Message) -> Message:
         title = cut(title, len(title) - 1)
     markup = _TITLE_MARKUP if form != NotifyFormat.TEXT else len("\r\n")
     room = service.body_maxlen - (size(title) + markup if is_in_body else 0)
-    return replace(message, title=title, text=shortened_to(message.text, lambda text: size(text) <= room))
+    text = shortened_to(message.text, lambda text: size(text) <= room, message.outline)
+    return replace(message, title=title, text=text)
 
 
 def _notify(service: NotifyBase, message: Message, kind: NotifyType) -> bool:

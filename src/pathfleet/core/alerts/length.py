@@ -2,16 +2,28 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-_DETAILS: Final = "Details:"
+from msgspec import Struct
+
+from pathfleet.core.alerts import older
+
 _SHORTENED: Final = "Shortened; see `pathfleet alerts list`."
 #: Lines are cut to these lengths before any is left out.
 _WIDTHS: Final = (400, 200, 140, 100)
-#: The users of failed I/O. They are harm, although a message has them among its details.
-_TO_CHECK: Final = re.compile(r"^I/O failed .*? UTC on .*?\. (Check .*)", re.MULTILINE)
+
+
+class Outline(Struct, frozen=True, omit_defaults=True):
+    """The form of a text. `summary`: the number of paragraphs before the heading of its details, 0 without one.
+
+    `checks`: the sentences with the users of failed I/O. They are harm, although they are among the details.
+    `places`: by the key of each alert, the number of its paragraph.
+    """
+
+    summary: int = 0
+    checks: tuple[str, ...] = ()
+    places: dict[str, int] = {}
 
 
 def cut(line: str, length: int) -> str:
@@ -19,25 +31,24 @@ def cut(line: str, length: int) -> str:
     return line if len(line) <= length else line[: max(length - 1, 0)].rstrip() + "…"
 
 
-def shortened_to(text: str, fits: Callable[[str], bool]) -> str:
+def shortened_to(text: str, fits: Callable[[str], bool], outline: Outline | None = None) -> str:
     """Return the longest form of a text that `fits`, or else the shortest one."""
-    return next(filter(fits, _forms(text)), "…")
+    return next(filter(fits, _forms(text, outline or Outline(*older.outline(text)))), "…")
 
 
-def _forms(text: str) -> Iterator[str]:
+def _forms(text: str, outline: Outline) -> Iterator[str]:
     """Yield the text, then ever shorter forms of it."""
     yield text
     paragraphs = text.strip("\n").split("\n\n")
     link = [paragraphs.pop()] if paragraphs[1:] and paragraphs[-1].startswith(("http://", "https://")) else []
     end = "\n".join((_SHORTENED, *link))
-    checks = dict.fromkeys(_TO_CHECK.findall(text))
+    checks = dict.fromkeys(outline.checks)
 
     def with_users(parts: list[str]) -> list[str]:
         lost = [f"I/O failed. {each}" for each in checks if not any(each in part for part in parts)]
         return [*parts[:1], *lost, *parts[1:]]
 
-    if _DETAILS in paragraphs:
-        first = paragraphs.index(_DETAILS)
+    if first := outline.summary:
         for count in range(len(paragraphs) - 1, first + 1, -1):
             yield "\n\n".join((*with_users(paragraphs[:count]), end))
         lines = "\n".join(paragraphs[:first]).split("\n")

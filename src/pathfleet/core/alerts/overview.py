@@ -11,6 +11,7 @@ from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.record import Record, RouteState
 from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.state import CLOSING, UNANNOUNCED, state_of
 from pathfleet.core.doctor.findings import SEVERITIES, Severity, listed
 from pathfleet.core.doctor.problems import Problem, stands_for
 
@@ -60,12 +61,14 @@ class Overview(Struct, frozen=True):
     """All alerts, the worst first, and all routes. `trouble`: why no alerts are sent now.
 
     `rollout`: how many nodes have applied a new configuration, while others wait for their turn.
+    `unread`: the routes are unknown or old; null from a release before 0.5.
     """
 
     alerts: tuple[AlertEntry, ...]
     routes: tuple[RouteEntry, ...]
     trouble: str | None = None
     rollout: str | None = None
+    unread: bool | None = None
 
 
 def overview(
@@ -73,7 +76,7 @@ def overview(
 ) -> Overview:
     """Return the overview."""
     alerts = sorted(_alerts(conditions, record), key=lambda each: (SEVERITIES.index(each.severity), each.title))
-    return Overview(tuple(alerts), entries(record, routes), trouble)
+    return Overview(tuple(alerts), entries(record, routes), trouble, unread=False)
 
 
 def entries(record: Record, routes: Mapping[str, Route]) -> tuple[RouteEntry, ...]:
@@ -90,7 +93,7 @@ def without_problem(name: str, record: Record, problems: Collection[Problem]) ->
     if whole := next((each for each in problems if each.code == code and wwid in (*each.luns, "cluster")), None):
         return f"this alert is about a part of the problem {whole.short_id} ({whole.title}); use that id"
     gone = f'the problem "{alert.title}" is no longer found, so only its alert is left'
-    if alert.over or not alert.message:
+    if state_of(alert) in (*UNANNOUNCED, *CLOSING):
         return f"{gone}, which ends by itself in about a minute"
     near = [each.short_id for each in problems if each.severity != "info" and {*each.nodes} & {*alert.nodes}]
     first = f"; first repair {listed(near)} of `pathfleet status`" if near else ""

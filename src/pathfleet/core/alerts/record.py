@@ -16,7 +16,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.alerts.length import shortened_to
+from pathfleet.core.alerts import older
+from pathfleet.core.alerts.length import Outline, shortened_to
 from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.wire import Count, Time
 from pathfleet.errors import Malformed
@@ -69,6 +70,9 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     left to the notifications of Proxmox VE. `unshown`: since when these do not cover it. `marks`: its failures or
     guests that were announced, last at `marked`. `waits`: since when further ones are not. `eased`: since when an
     error is none, although its problem goes on. `expected`: what its nodes expected of its LUNs when it was announced.
+
+    `state.py` makes one state of `message`, `over`, `eased` and `muted`. `down` and `is_slow` are as in `Condition`,
+    and `down` is None if an older release shared the alert. `silenced`: `muted` as this release sees it.
     """
 
     title: str
@@ -89,12 +93,16 @@ class Alert(Struct, frozen=True, omit_defaults=True):
     waits: Time | None = None
     eased: Time | None = None
     expected: Expected = ()
+    down: str | None = None
+    is_slow: bool = False
+    silenced: Time | None = None
 
 
 class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A message that the routes `to` have not accepted yet. `about`: the message that it continues.
 
-    `alerts` has the worst first, and `key` is that of the first.
+    `alerts` has the worst first, and `key` is that of the first. `topic`: the title without the cluster, the severity
+    and the word for `is_resolved`. Older releases drop these two and `outline`.
     """
 
     id: str
@@ -108,6 +116,9 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     key: str = ""
     cluster: str = ""
     alerts: tuple[Item, ...] = ()
+    topic: str = ""
+    is_resolved: bool = False
+    outline: Outline | None = None
 
 
 class Refusal(Struct, frozen=True, omit_defaults=True, rename="kebab"):
@@ -165,9 +176,15 @@ def due(record: Record, now: int) -> dict[str, Message]:
         if message := _next(waiting, refusals, now):
             refusal = refusals.get(message.id)
             if refusal and (refusal.is_too_long or 0 < refusal.passed <= refusal.tries - _FAILING_TRIES):
-                message = replace(message, text=shortened_to(message.text, lambda text: len(text) <= _BRIEF))
+                message = _brief(message)
             found[route] = message
     return found
+
+
+def _brief(message: Message) -> Message:
+    text = shortened_to(message.text, lambda text: len(text) <= _BRIEF, message.outline)
+    # the users to check are now in its summary
+    return replace(message, text=text, outline=message.outline and Outline(message.outline.summary))
 
 
 def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
@@ -258,7 +275,7 @@ def _passed(messages: Sequence[Message], route: str, taken: str) -> Iterator[Mes
         is_still_true = (each.event, later.event) == ("begin", "reminder")
         if route in each.to and _is_continued(each, later) and not is_still_true:
             yield from _without([each], route, {each.id})
-            yield from _outdated(replace(each, to=(route,)), later)
+            yield from _outdated(replace(older.with_topic(each), to=(route,)), later)
         else:
             yield each
     yield from messages[place:]
@@ -272,16 +289,19 @@ def _outdated(message: Message, later: Message) -> Iterator[Message]:
     if left:
         gone = "; ".join(each.title for each in message.alerts if each.key in keys)
         first, more = left[0], f", and {len(left) - 1} more" if left[1:] else ""
-        ended = "Resolved" if message.title.startswith(f"{tag}Resolved: ") else "Closed"
+        ended = "Resolved" if message.is_resolved else "Closed"
         state = {"end": ended, "reminder": "Still open"}.get(message.event, first.severity)
         text = f"This message is late. A newer one has replaced what it says about: {gone}.\n{message.text}"
-        title = f"{tag}{state}: {first.title}{more}"
-        yield replace(message, title=title, text=text, severity=first.severity, key=first.key, alerts=left)
+        title = f"{state}: {first.title}{more}"
+        topic = first.title + more if message.event == "begin" or message.is_resolved else title
+        if outline := message.outline:  # the first paragraph now also names other alerts
+            outline = replace(outline, places={key: place for key, place in outline.places.items() if place})
+        message = replace(message, title=tag + title, topic=topic, outline=outline)
+        yield replace(message, text=text, severity=first.severity, key=first.key, alerts=left)
     elif message.event != "reminder":
-        state = "Resolved" if message.event == "end" else message.severity
-        title = f"{tag}Outdated: {message.title.removeprefix(tag).removeprefix(f'{state}: ')}"
+        topic = f"Outdated: {message.topic}"
         text = f"This message is late. A newer one has replaced it.\n{message.text}"
-        yield replace(message, event="end", title=title, text=text, about=None, key="", alerts=())
+        yield replace(message, event="end", title=tag + topic, topic=topic, text=text, about=None, key="", alerts=())
 
 
 def of_routes(record: Record, routes: Mapping[str, object]) -> Record:
@@ -328,6 +348,7 @@ def encode(record: Record) -> bytes:
         record = replace(record, alerts=alerts, messages=messages)
     if len(msgspec.json.encode(record.alerts)) > _SIZE_LIMIT * 0.8:
         alerts = {name: each if each.items[1:] else replace(each, items=()) for name, each in record.alerts.items()}
+        alerts |= {name: replace(alert, down="") for name, alert in alerts.items() if alert.down and alert.message}
         record = replace(record, alerts=alerts)
     while len(content := msgspec.json.encode(record, order="sorted")) > _SIZE_LIMIT and record.messages:
         record = _without_oldest(record, len(record.messages) // 10 + 1)

@@ -1,0 +1,103 @@
+"""What is known at the time of a decision, and how an alert has ended according to that."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Collection, Mapping, Sequence
+from datetime import UTC, tzinfo
+from enum import Enum, auto
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.alerts import older
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.record import Alert, Expected, Item
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.doctor.findings import SILENCE
+from pathfleet.core.doctor.harm import Harm
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.fabric.causes import LOGIN
+
+#: The kinds of problems that each node finds by itself.
+LOCAL: Final = frozenset(rule.code for rule in RULES if rule.is_local)
+_OF_SILENCE: Final = ("report", *(rule.code for rule in RULES if SILENCE in rule.groups))
+#: The alert about a cause has the kind of the cause. These kinds have one rule.
+_CODES: Final = {"lun": "lun-not-served", "path": "lun-not-served", LOGIN: "not-logged-in"}
+
+
+class Now(Struct, frozen=True):
+    """What a decision depends on. `time`: epoch seconds. `unknown`: nodes whose state is unknown.
+
+    `heir` returns the id of the condition that includes a former one, the former id if its end is unknown, or None if
+    it ended. `page`: the address of the web UI. `cluster`: its name. `harm` returns that of some conditions.
+    `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
+    multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
+    returns whether a former condition is a slow part that no I/O has shown to be fast again.
+    `is_mixed`: nodes with an older release also decide.
+    """
+
+    time: int
+    conditions: tuple[Condition, ...]
+    routes: Mapping[str, Route]
+    unknown: frozenset[str] = frozenset()
+    heir: Callable[[str], str | None] = lambda _: None
+    page: str | None = None
+    zone: tzinfo = UTC
+    cluster: str = ""
+    harm: Callable[[Collection[Condition]], Sequence[Harm]] = lambda _: ()
+    expected: Callable[[Item], Expected] = lambda _: ()
+    without_daemon: frozenset[str] = frozenset()
+    is_removed: Callable[[str], bool] = lambda _: False
+    is_unmeasured: Callable[[str], bool] = lambda _: False
+    is_mixed: bool = False
+
+
+class Ending(Enum):
+    """How an alert ends. `UNSURE`: by a repair or because less is expected, in both ways or in an unknown one."""
+
+    REPAIRED = auto()
+    GIVEN_UP = auto()
+    REMOVED = auto()
+    UNSURE = auto()
+    UNMEASURED = auto()
+    NOT_REPEATED = auto()
+
+
+def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
+    """Return the item of an alert, then those of the alerts that it replaced."""
+    added = min((route.added for route in now.routes.values()), default=0)  # two clusters can have one name
+    key = hashlib.sha256(f"{now.cluster}\n{added}\n{name}".encode()).hexdigest()[:32]
+    return alert.items or (Item(key, name, alert.kind, alert.severity, alert.title, alert.nodes),)
+
+
+def unknown_for(kind: str, now: Now) -> frozenset[str]:
+    """Return the nodes on which the end of such a problem cannot be seen."""
+    return now.unknown - now.without_daemon if kind in _OF_SILENCE else now.unknown
+
+
+def given_up(alert: Alert, now: Now) -> list[bool]:
+    """Return for each LUN of an alert whether less of it is expected than before. Empty if that is unknown."""
+    after = now.expected(alert.items[0]) if alert.expected and alert.items else ()
+    return [
+        nodes < max(before[0], 1) or (having >= before[1] and paths < before[2])
+        for before, (nodes, having, paths) in zip(alert.expected, after, strict=False)
+    ]
+
+
+def ending_of(alert: Alert, now: Now) -> Ending:
+    """Return how an alert that is over has ended."""
+    if alert.kind == IO_FAILED:
+        return Ending.NOT_REPEATED
+    is_of_nodes = alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in LOCAL
+    if is_of_nodes and any(map(now.is_removed, alert.nodes)):
+        return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
+    # error counters need no I/O, but latency does
+    if older.with_claims(alert).is_slow and any(now.is_unmeasured(item.id) for item in alert.items[:1]):
+        return Ending.UNMEASURED
+    fell = given_up(alert, now)
+    if fell and all(fell):
+        return Ending.GIVEN_UP
+    rule = BY_CODE.get(_CODES.get(alert.kind, alert.kind))
+    return Ending.UNSURE if rule and rule.may_leave and (any(fell) or not fell) else Ending.REPAIRED

@@ -1,0 +1,168 @@
+"""The messages about alerts. Each function takes the alerts by id, the worst first, and the routes."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, tzinfo
+from itertools import accumulate
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts import failed_io, older
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.length import Outline
+from pathfleet.core.alerts.now import Ending, Now, ending_of, items_of
+from pathfleet.core.alerts.record import Alert, Event, Item, Message
+from pathfleet.core.alerts.state import NO_ERROR, entered, state_of
+from pathfleet.core.fabric.causes import STALLED
+from pathfleet.core.fabric.naming import listed
+from pathfleet.core.quantities import duration_text
+
+_SHOWN: Final = 20
+_EASED: Final = "No longer an error: "
+#: The start of the subject, and the text.
+_ENDINGS: Final = {
+    Ending.REPAIRED: ("Resolved: ", "This is over: {title}"),
+    Ending.GIVEN_UP: (
+        "No longer expected: ",
+        "{title}.\nWhat was missing is no longer expected: it was accepted, retired or released",
+    ),
+    Ending.REMOVED: ("No longer expected: ", "{title}.\nRemoved from the cluster: {nodes}"),
+    Ending.UNSURE: (
+        "Closed: ",
+        "This is no longer a problem: {title}.\nWhat was missing is back, or is no longer expected",
+    ),
+    Ending.UNMEASURED: ("Closed: ", "{title}.\nIt has too little I/O to be measured, so it may still be slow"),
+    Ending.NOT_REPEATED: (failed_io.PREFIX, "{title}.\n" + failed_io.ENDING),
+}
+
+
+def beginning(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, included: Sequence[Alert] = ()) -> Message:
+    """Return the message about current problems: their harm with one line for each, then their details."""
+    by_id = {condition.id: condition for condition in now.conditions}
+    conditions = [replace(by_id[name], since=alert.since) for name, alert in alerts.items()]
+    harms, shown, first = now.harm(conditions), conditions[:_SHOWN], conditions[0]
+    lines = [f"{harm.severity}: {harm.text}" for harm in harms]
+    lines += [f"  {told.short_id}  {told.title}: {told.action}" for told in shown if told.action]
+    parts = [_paragraph(told, now.zone, with_users=not harms) for told in shown]
+    if included:
+        parts.append("\n".join(("This includes what was reported before:", *(old.title for old in included[:_SHOWN]))))
+    lost = older.lost(first) if first.cause and first.severity == "error" else ""
+    prefix = _EASED if state_of(alerts[first.id]) in NO_ERROR else ""
+    title, head = f"{lost}. {first.title}" if lost else first.title, ["\n".join(lines), "Details:"] if lines else []
+    message = _message("begin", alerts, prefix + title, head + parts, now)
+    checks = tuple(_clean(told.check) for told in shown if told.check)
+    return replace(message, to=to, outline=Outline(1 if lines else 0, checks, _places(message.alerts, head, parts)))
+
+
+def reminder(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:
+    """Return the message about alerts that are still open."""
+    shown = [*alerts.values()][:_SHOWN]
+    parts = [f"{alert.title}.\nSince {_moment(alert.since, now.zone)}." for alert in shown]
+    message = _message("reminder", alerts, f"Still open: {shown[0].title}", parts, now)
+    return replace(message, to=to, id=message_id("reminder", *_about("reminder", alerts, f"{now.time} {to}")))
+
+
+def end(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:
+    """Return the message about alerts that are over, or no longer errors."""
+    shown, endings = [*alerts.values()][:_SHOWN], {ending_of(alert, now) for alert in alerts.values()}
+    if endings == {Ending.GIVEN_UP, Ending.REMOVED}:
+        endings = {Ending.GIVEN_UP}
+    ending = endings.pop() if len(endings) == 1 else Ending.UNSURE
+    is_eased = state_of(shown[0]) in NO_ERROR
+    prefix = _EASED if is_eased else _ENDINGS[ending][0]
+    message = _message("end", alerts, prefix + shown[0].title, [_end(alert, now) for alert in shown], now)
+    if ending is Ending.REPAIRED and not is_eased:
+        message = replace(message, topic=_topic(shown[0].title, len(alerts)), is_resolved=True)
+    return replace(message, to=to)
+
+
+def message_id(event: str, *about: str) -> str:
+    """Return the Message-ID of an event. It is always the same, so that mail clients show a repetition once."""
+    digest = hashlib.sha256("\n".join((event, *about)).encode()).hexdigest()
+    return f"<{digest[:40]}@alerts.pathfleet>"
+
+
+def _about(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
+    """Yield what tells a message from others about the same alerts. All releases must agree on it."""
+    yield from (f"{name} {alert.since}" for name, alert in sorted(alerts.items()))
+    yield from occasion
+    news = {"unmuted": "muted", "spread": "spread", "unshown": "unshown", "marked": "marked"}
+    for word, field in (*(news.items() if event == "begin" else ()), ("eased", "eased")):
+        yield from (f"{word} {time}" for alert in alerts.values() if (time := getattr(alert, field)))
+    if event == "begin" and any(alert.message for alert in alerts.values()):
+        yield "worse"
+
+
+def _message(event: Event, alerts: Mapping[str, Alert], title: str, parts: list[str], now: Now) -> Message:
+    first, more, topic = next(iter(alerts.values())), len(alerts) - _SHOWN, _topic(title, len(alerts))
+    parts += [f"And {more} more."] if more > 0 else []
+    parts += [now.page] if now.page else []
+    items = tuple(items_of(name, alert, now)[0] for name, alert in alerts.items())
+    severity = "" if event == "end" else f"{first.severity}: "
+    tag = f"[{now.cluster}] {severity}" if now.cluster else ""
+    return Message(
+        message_id(event, *_about(event, alerts)),
+        event,
+        first.severity,
+        now.time,
+        _clean(tag) + topic,
+        "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
+        (),
+        first.message,
+        items[0].key,
+        now.cluster,
+        items,
+        topic,
+        outline=Outline(places=_places(items, (), parts)),
+    )
+
+
+def _places(items: Sequence[Item], head: Sequence[str], parts: Sequence[str]) -> dict[str, int]:
+    """Return by key the number of the paragraph with which the part of each alert begins."""
+    starts = [0, *accumulate(part.count("\n\n") + 1 for part in (*head, *parts))]
+    return dict(zip((item.key for item in items[:_SHOWN]), starts[len(head) :], strict=False))
+
+
+def _topic(title: str, count: int) -> str:
+    return _clean(f"{title}, and {count - 1} more" if count > 1 else title)
+
+
+def _clean(line: str) -> str:
+    """Return a line without control characters, because devices choose some names."""
+    return "".join(each if each.isprintable() else "\N{REPLACEMENT CHARACTER}" for each in line)
+
+
+def _paragraph(condition: Condition, zone: tzinfo, *, with_users: bool) -> str:
+    lines = (
+        f"{condition.short_id}  {condition.title}.".lstrip(),
+        condition.effect if with_users else condition.evidence or condition.effect,
+        condition.guests,
+        condition.remedy,
+        condition.note and f"Note: {condition.note}",
+        f"Since {_moment(condition.since or 0, zone)}.",
+    )
+    return "\n".join(filter(None, lines))
+
+
+def _end(alert: Alert, now: Now) -> str:
+    ending, moment = ending_of(alert, now), _moment(entered(alert), now.zone)
+    text = _ENDINGS[ending][1].format(title=alert.title, nodes=listed(alert.nodes, _SHOWN))
+    if ending is Ending.NOT_REPEATED:
+        return text
+    if state_of(alert) in NO_ERROR:
+        if any(item.id.startswith(STALLED) for item in alert.items[:1]):
+            return f"{alert.title}.\nThe part still fails. No stall has been seen since {moment}."
+        return f"{alert.title}.\nThis goes on, but has not been an error since {moment}."
+    if ending is Ending.REPAIRED and (part := older.with_claims(alert).down):
+        text = f"{part} works again"
+    if alert.kind == "last-report-failed":
+        text += ".\nI/O that failed while no agent ran is not noted. Check the guests and mounts on these LUNs"
+    word = "Resolved" if ending is Ending.REPAIRED else "Closed"
+    return f"{text}.\n{word} at {moment}, after {duration_text(entered(alert) - alert.since)}."
+
+
+def _moment(time: int, zone: tzinfo) -> str:
+    return f"{datetime.fromtimestamp(time, zone):%Y-%m-%d %H:%M:%S %Z}"
