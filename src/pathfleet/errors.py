@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+from typing import Self
 
 #: The numbers of an OSError on a full disk.
 DISK_FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
@@ -39,6 +40,10 @@ class CannotTell(PathfleetError, code="cannot-tell", status=503):
         self.passing = passing
 
 
+class CutShort(CannotTell):
+    """The end of a reply of multipathd is missing."""
+
+
 class NeedsRoot(CannotTell, code="needs-root"):
     """multipathd accepts this command only from root."""
 
@@ -61,6 +66,15 @@ class Torn(Malformed, code="torn"):
 
 class StoreError(PathfleetError, code="store", status=503):
     """The store did not do what was requested."""
+
+    store = why = ""
+
+    @classmethod
+    def of(cls, store: object, why: str) -> Self:
+        """Return an error that keeps the parts of its text, for callers that name the store in another way."""
+        error = cls(f"store {store}: {why}")
+        error.store, error.why = str(store), why
+        return error
 
 
 class StoreUnavailable(StoreError, code="store-unavailable"):

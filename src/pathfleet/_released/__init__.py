@@ -17,6 +17,7 @@ from typing import Final
 
 #: From `old module:name` to `new module`, or to `new module:new name`. Modules are below `pathfleet`. Keep it sorted.
 MOVED: Final = {
+    "capture.boot:is_unclear": "core.problems.older",
     "capture.problems:APART_SECONDS": "core.doctor.rules.captures",
     "capture.problems:CODES": "_released.audit",
     "capture.problems:apart": "_released.audit",

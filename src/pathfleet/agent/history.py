@@ -279,7 +279,7 @@ class Recorder:
         try:
             is_complete = await self._do(lambda: self._file.write(lambda db: work(db, now), kept=False))
         except StoreError as error:
-            why = str(error).removeprefix("store ")
+            why = f"{error.store}: {error.why}" if error.store else str(error)
             if self._trouble is None:
                 log.warning("history-not-recorded error=%s", why)
             self._trouble, self._is_recording = f"changes are not recorded: {why}", False

@@ -201,7 +201,8 @@ def record_causes(
     for cause in causes:
         before = known.pop(cause.id, None)
         if before is None or before.after != cause.state:
-            change = Change("cause", cause.title, before.after if before else None, cause.state, cause.id)
+            tag = "" if cause.maintenance is None else "planned"
+            change = Change("cause", cause.title, before.after if before else None, cause.state, cause.id, tag=tag)
             names = (cause.id, part_of(cause.id), *cause.ports)
             add(ids, (not before and cause.since) or now, change, cause.nodes, cause.luns, names)
             row = (ids[cause.id], msgspec.json.encode(change))
@@ -216,7 +217,9 @@ def record_causes(
             " WHERE name = ? AND json_extract(change, '$.cause') = ? ORDER BY id DESC LIMIT 1"
         )
         concerned = db.execute(last, (number, name)).fetchone() or (f"[[],[],[{number}]]",)
-        _insert(db, end, Change("cause", before.text, before.after, None, name, unresolved(name)), *concerned)
+        _insert(
+            db, end, Change("cause", before.text, before.after, None, name, unresolved(name), before.tag), *concerned
+        )
         db.execute("DELETE FROM present WHERE lun = ? AND node = 0", (number,))
 
 
@@ -300,7 +303,7 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
         change = decoded(text, Change)
         # paths of one failure can be lost in several steps, each with other LUNs
         is_step = change.kind == "lun" and change.before != change.after
-        key = (change.before, change.after, tuple(nodes)) if is_step else (text, concerned)
+        key = (change.before, change.after, tuple(nodes)) if is_step else (change, concerned)
         same.setdefault(number if query.each else key, []).append(_Row(number, change, nodes, luns))
     texts = _Texts(db)
     return tuple(_entry(texts, alike) for alike in same.values()), max(
@@ -354,7 +357,7 @@ def _entry(texts: _Texts, alike: Sequence[_Row]) -> Entry:
     times = Counter(lun for row in alike for lun in row.luns[:_LUNS_SHOWN])
     details = {row.change.text for row in alike}
     return Entry(
-        **asdict(replace(last.change, text=last.change.text if len(details) == 1 else "")),
+        **asdict(last.change if len(details) == 1 else replace(last.change, text="", tag="")),
         time=last.number >> _NUMBERS,
         first=alike[-1].number >> _NUMBERS,
         times=max(times.values()) if times else len(alike),

@@ -15,7 +15,7 @@ from typing import Any, Final, cast, get_args
 
 from msgspec import Struct
 
-from pathfleet.capture import boot, messages, vocabulary
+from pathfleet.capture import messages, vocabulary
 from pathfleet.capture.model import Capture, Kind
 from pathfleet.capture.subsystems import WHOLE
 from pathfleet.capture.vocabulary import KERNEL_NAME, SECTIONS_AND_KEYWORDS
@@ -24,6 +24,7 @@ from pathfleet.core.boot.facts import PARTS, ip_of
 from pathfleet.core.facts import HIDDEN
 from pathfleet.core.paths.maps import known
 from pathfleet.core.paths.nvme import is_namespace
+from pathfleet.core.problems import older
 from pathfleet.system.ports import ip_address, pci_function
 
 #: Reserved for benchmarks (RFC 2544).
@@ -152,11 +153,12 @@ class Anonymizer:
         return f"{line[0] if line else ''}reason {self._number('reason', text)} is left out, as it may have names"
 
     def _why_unread(self, text: str) -> str:
-        return "it is not understood" if boot.is_unclear(text) else self._reason(text)
+        """Replace a reason, but keep what bundles and readers of release 0.4 tell by its words."""
+        return "it is not understood" if older.is_unclear(text) else self._reason(text)
 
     def _part(self, text: str) -> str:
-        part = next((part for part in PARTS if text.endswith(part) and text != part), None)
-        return f"{self._name('word', text)} of {part}" if part else self._word(text)
+        part = older.boot_part(text, PARTS)
+        return f"{self._name('word', text)} of {part}" if part != text else self._word(text)
 
     def _message(self, text: str) -> str:
         if found := re.fullmatch(r"(\S+)(, line [0-9]{1,7}: )(.*)", text):

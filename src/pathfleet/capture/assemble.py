@@ -22,7 +22,7 @@ from pathfleet.core.paths import dmstatus
 from pathfleet.core.paths.health import ends_of
 from pathfleet.core.paths.maps import Daemon, refusal, version_in
 from pathfleet.core.paths.ports import Port
-from pathfleet.errors import CannotTell
+from pathfleet.errors import CannotTell, CutShort
 from pathfleet.system.ports import ip_address
 from pathfleet.system.stack import Mounts, unescaped
 
@@ -109,15 +109,17 @@ def _parsed(output: Output) -> Topology:
         try:
             return Topology([*reply.parse(text)])
         except CannotTell as error:
-            return Topology(trouble=output.at(output.line + text.rstrip().count("\n"), str(error)))
+            why = output.at(output.line + text.rstrip().count("\n"), str(error))
+            return topology.unlisted(why, text, is_cut=isinstance(error, CutShort))
     if "size=" not in text and not topology.is_listing(text):
         if re.search(r"\bhcil +dev |\bname +sysfs +uuid", text):
             what = "`show paths` names no maps" if "hcil" in text else "`show maps` names no paths"
             return Topology(trouble=f"{what}; use `multipath -ll` or `multipathd show maps json`")
         if "need to be root" in text:
-            return Topology(trouble="only root can list the maps on this host; use sudo, or --sudo with ssh")
+            why = "only root can list the maps on this host; use sudo, or --sudo with ssh"
+            return Topology(trouble=why, trouble_kind="not-run")
         if re.match(r"\s*(timeout|fail|permission deny|ok\s*$|multipath-tools v)", text):
-            return Topology(trouble=str(refusal(text.strip().encode())))
+            return topology.unlisted(str(refusal(text.strip().encode())), text)
     return topology.parse(output)
 
 

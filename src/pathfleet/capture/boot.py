@@ -7,13 +7,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from pathfleet._released import names_of
 from pathfleet.capture.inputs import BOOT
 from pathfleet.capture.model import Capture, Output
 from pathfleet.capture.tree import Tree
 from pathfleet.core.boot import units
-from pathfleet.core.boot.facts import ENTRIES, FSTAB, INITRAMFS, ISCSI, NETWORKS, RECORDS, UNITS, WIRED
+from pathfleet.core.boot.facts import ENTRIES, FSTAB, INITRAMFS, ISCSI, NETWORKS, PARTS, RECORDS, UNITS, WIRED
+from pathfleet.core.problems import older
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage, Storages
 from pathfleet.system.boot_files import CONFIG, DATABASES, DISCOVERY, BootFiles
@@ -111,22 +113,15 @@ def lacks_of(capture: Capture) -> set[str]:
         return {"boot"} if capture.luns else set()
     transports = {each.transport for each in facts.sessions}
     needs = {RECORDS: ISCSI in transports, ENTRIES: not transports.isdisjoint(NETWORKS[1:])}
-    unread = {part for part in _LACKING if any(each.endswith(part) for each in facts.unread)}
-    unclear = {
-        part for part in unread if all(is_unclear(why) for of, why in facts.unread.items() if of.endswith(part))
-    }
-    unread -= unclear
+    told = older.unclear_parts(facts.unread, PARTS) if facts.unclear is None else facts.unclear
+    unclear = _LACKING.keys() & told
+    unread = (_LACKING.keys() & facts.unread) - unclear
     if units.PROXMOX in facts.owners and not capture.storages:
         unread |= {*needs}
     lacks_image = INITRAMFS in facts.unread or (WIRED in transports and capture.maps and capture.kind != "node")
     found = {_LACKING[part] for part in unread if needs.get(part, facts.luns)}
     found |= {"unclear" for part in unclear if needs.get(part, facts.luns)}
     return found | {"initramfs"} if lacks_image else found
-
-
-def is_unclear(why: str) -> bool:
-    """Return whether a file was read, so that another capture does not help."""
-    return why.endswith(("is not understood", "has no valid node.startup", "than its path", "to another program"))
 
 
 def add_connections(capture: Capture, outputs: _Outputs, tree: Tree) -> None:
@@ -164,3 +159,7 @@ def storages_of(node: str, outputs: _Outputs) -> tuple[tuple[str, str, dict[str,
 def as_storages(capture: Capture) -> Storages:
     """Return the storages of a capture for the rules."""
     return Storages({name: Storage(kind, name, properties=targets) for name, kind, targets in capture.storages})
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -14,8 +14,6 @@ from pathfleet.core.paths.maps import Map
 
 _DIFFER: Final = "several replies that differ; save each in a file of its own"
 _GONE: Final = "no map is listed any more: the maps are gone, or the text is cut off"
-#: The command did not run, which says nothing about the maps.
-_NO_ATTEMPT: Final = re.compile("only root|not found")
 _FAILED_PATH: Final = re.compile(r" (\w++) ++[0-9]++:[0-9]++ ++(?:-?[0-9]++ ++)?(?:failed|\w++ ++faulty)")
 
 
@@ -40,10 +38,7 @@ class _Listing(NamedTuple):
     @property
     def is_useful(self) -> bool:
         """Whether it shows maps, or a part of one."""
-        why = self.found.trouble or ""
-        is_cut = (
-            "cut " in why and not _NO_ATTEMPT.search(why) and (self.output.scope == "all" or "{" in self.output.text)
-        )
+        is_cut = self.found.trouble_kind == "cut" and (self.output.scope == "all" or "{" in self.output.text)
         has_luns = self.found.maps or self.found.native or self.found.doubts or is_cut
         return bool(has_luns) and self.output.scope != "filtered"
 
@@ -152,7 +147,7 @@ def _afterwards(luns: Mapping[str, _Lun], later: Sequence[_Listing]) -> Iterator
         is_named = output.scope == "named" and not names.isdisjoint(re.split(r"[ /]", output.command))
         if output.scope in ("filtered", "some") and not failed.issuperset(_FAILED_PATH.findall(output.text)):
             yield output.at(output.line, "this output has failed paths that the listing lacks")
-        elif (output.scope == "all" or is_named) and not _NO_ATTEMPT.search(found.trouble or ""):
+        elif (output.scope == "all" or is_named) and found.trouble_kind != "not-run":
             yield found.trouble or output.at(output.line, _GONE)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 from sys import intern
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -51,6 +51,8 @@ class Topology(Struct):
     unchecked: bool = False
     #: It replaces an earlier listing that differs.
     is_revised: bool = False
+    #: For a `trouble` without maps and doubts: the listing may be cut off, or the command did not run.
+    trouble_kind: Literal["cut", "not-run"] | None = None
 
 
 class _Block(Struct, gc=False):
@@ -134,7 +136,14 @@ def _pasted(output: Output) -> Topology:
     other = parts.without_messages(text).removeprefix("ok\n").lstrip()
     line = other.partition("\n")[0][:80]
     why = f"{line!r} is cut off, out of place, or not from `multipath -ll`"
-    return Topology(trouble=pasted.at(len(text) - len(other), why) if other else None)
+    return unlisted(pasted.at(len(text) - len(other), why), line, is_cut=True) if other else Topology()
+
+
+def unlisted(trouble: str, printed: str, *, is_cut: bool = False) -> Topology:
+    """Return the result of a command that has `printed` no maps."""
+    if re.match(r"\s*+.{0,120}(?:only root|not found)", printed):
+        return Topology(trouble=trouble, trouble_kind="not-run")
+    return Topology(trouble=trouble, trouble_kind="cut" if is_cut else None)
 
 
 class _Reader:
@@ -284,14 +293,16 @@ def _properties(part: re.Match[str]) -> tuple[str, ...]:
 
 def _topology(blocks: list[_Block], gap: str | None, pasted: Pasted) -> Topology:
     found, whole, doubts = Topology(), dict[str, tuple[Map, _Block]](), dict[str, Doubt]()
+    is_damaged: dict[str, bool] = {}
     for block in blocks:
         head, map_ = block.head, _map(block)
         earlier = whole.pop(head.wwid, None)
         if why := block.doubt or ((flaw := _flaw(block, map_)) and pasted.at(block.end, flaw)):
             doubts[head.wwid] = Doubt(why, head.wwid, head.name, head.is_native)
+            is_damaged[head.wwid] = bool(block.doubt) or not block.is_closed  # else it is from a dry run
             continue
         whole[head.wwid], before = (map_, block), doubts.pop(head.wwid, None)
-        if (earlier and paths(earlier[0]) != paths(map_)) or (before and not before.why.endswith(_DRY_RUN)):
+        if (earlier and paths(earlier[0]) != paths(map_)) or (before and is_damaged[head.wwid]):
             gap = gap or pasted.at(block.end, _TWICE)
     for map_, block in whole.values():
         _add(map_, block, found)

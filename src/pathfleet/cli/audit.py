@@ -160,16 +160,11 @@ def _changes(found: Audit, most: int | None) -> Iterator[Line]:
 
 def _matrix(found: Audit, most: int | None) -> Iterator[Line]:
     if found.luns:
-        table = grid(found.luns, found, render.terminal_width(), most)
+        is_partial = any(gap.what in _UNLISTED for gap in found.not_examined)
+        table = grid(found.luns, found, render.terminal_width(), most, is_partial=is_partial)
         yield from table.lines
         if table.legend:
-            is_partial = any(each.what in _UNLISTED for each in found.not_examined)
-            yield [
-                (
-                    table.legend.replace("not mapped", "not mapped, or not examined") if is_partial else table.legend,
-                    "dim",
-                )
-            ]
+            yield [(table.legend, "dim")]
         yield from _more(len(found.luns), len(table.luns), "LUN")
 
 

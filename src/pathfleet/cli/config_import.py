@@ -24,7 +24,7 @@ from pathfleet.cli.config_change import (
 )
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster import config, config_import, drift
-from pathfleet.cluster.config_effects import CHOOSE_ANOTHER, Review, review
+from pathfleet.cluster.config_effects import AliasTaken, Review, review
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.config_write import write
 from pathfleet.core import typed
@@ -135,11 +135,9 @@ async def _planned(ctx: click.Context, store: Store, made: config_import.Import)
     current, plan = local.settings(ctx), made.plan
     try:
         seen = await review(store, Peers(current), plan)
-    except BadRequest as error:
-        if not error.errors.get("alias", "").endswith(CHOOSE_ANOTHER):
-            raise
-        why = error.errors["alias"].removesuffix(CHOOSE_ANOTHER)
-        raise BadRequest({"alias": f"{why}; leave this LUN out with `--without NAME`, and add it later"}) from error
+    except AliasTaken as error:
+        why = f"{error.why}; leave this LUN out with `--without NAME`, and add it later"
+        raise BadRequest({"alias": why}) from error
     nodes = typed.in_order({current.node, *(await store.members()).nodes, *await config.published(store)})
     compared = await drift.compare(plan.after, nodes, Peers(current).effective)
     changes = [

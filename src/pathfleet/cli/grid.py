@@ -39,10 +39,12 @@ class Grid(Struct, frozen=True):
     in_words: bool = False
 
 
-def grid(luns: Sequence[Lun], document: Document, width: int | None, most: int | None) -> Grid:
+def grid(
+    luns: Sequence[Lun], document: Document, width: int | None, most: int | None, *, is_partial: bool = False
+) -> Grid:
     """Return a table of these LUNs that fits, with up to `most` rows.
 
-    What fares alike is shown once where it would not fit.
+    What fares alike is shown once where it would not fit. `is_partial`: nodes may have LUNs that were not examined.
     """
     nodes = document.nodes
     for columns in _columns(luns, document, 0 if most and len(nodes) > _NODE_COLUMNS else width):
@@ -60,7 +62,9 @@ def grid(luns: Sequence[Lun], document: Document, width: int | None, most: int |
         if width is None or _width(lines) <= width:
             grouped = len(columns) < len(nodes) or any(len(row) > 1 for row in rows)
             shown = [row[0] for row in rows]
-            return Grid(_with_facts(lines, rows, names, width), _wwids(rows), _legend(shown, nodes), grouped)
+            return Grid(
+                _with_facts(lines, rows, names, width), _wwids(rows), _legend(shown, nodes, is_partial), grouped
+            )
     words = [[*_head(name, row[0]), (_in_words(row[0], nodes), "")] for name, row in zip(names, rows, strict=True)]
     return Grid(render.table(("LUN", "STATE", "NODES"), words, width), _wwids(rows), in_words=True)
 
@@ -149,14 +153,14 @@ def _cell_on(lun: Lun, node: NodeRow) -> tuple[str, str]:
     return text, ("yellow" if cell.flags else "") if is_plain else STYLES[state.value]
 
 
-def _legend(luns: Sequence[Lun], nodes: Sequence[NodeRow]) -> str:
+def _legend(luns: Sequence[Lun], nodes: Sequence[NodeRow], is_partial: bool) -> str:
     """Return the meaning of the signs in the table."""
     states = {_state(lun, node) for lun in luns for node in nodes}
     shown = {node.node for node in nodes}
     is_flagged = any(cell.flags for lun in luns for node, cell in lun.nodes.items() if node in shown)
     words = [f"{_SIGNS[state]} {state}" for state in (State.FAILED, State.DEGRADED, State.UNKNOWN) if state in states]
     words += [f"{_FLAGGED} other problem"] if is_flagged else []
-    words += [f"{_NOT_MAPPED} not mapped"] if None in states else []
+    words += [f"{_NOT_MAPPED} not mapped{', or not examined' if is_partial else ''}"] if None in states else []
     return "   ".join(["usable/all paths", *words])
 
 

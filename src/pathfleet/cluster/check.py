@@ -9,7 +9,6 @@ import time
 from collections.abc import Awaitable, Callable, Sequence
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from pathfleet.cluster import store_files
 from pathfleet.cluster.etcd_node import Record
@@ -59,6 +58,10 @@ class Step(Struct, frozen=True):
     took: float | None = None
 
 
+class _NoNodes(Exception):
+    """The store works, but no agent has used it."""
+
+
 async def check(store: Store) -> list[Step]:
     """Open a store, run all tests and close it. A store without a node is only read. Does not raise StoreError."""
     tests = {"members": _members, "read": _read}
@@ -69,10 +72,8 @@ async def check(store: Store) -> list[Step]:
         return [opened, *(Step(name, "skipped", "the store is not open") for name in tests)]
     found = [opened, *[await _tested(name, test, store) for name, test in tests.items()]]
     if isinstance(store, EtcdStore):
-        found += await _compaction(store) if all(step.outcome == "ok" for step in found) else []
+        found += await _compaction(store) if all(step.outcome != "failed" for step in found) else []
         found += await _servers(store)
-        if own_record(store.address):  # its members are nodes
-            found = [replace(each, outcome="warning") if each.says == _NO_NODES else each for each in found]
         if soon := expiry(certificate_end(store.address), int(time.time())):
             found.append(Step("certificate", "warning", f"{store.address.cert} {soon}; {RENEW}"))
     await store.__aexit__(None, None, None)
@@ -83,6 +84,9 @@ async def _tested(name: str, test: Callable[[Store], Awaitable[str]], store: Sto
     began, outcome = time.monotonic(), "ok"
     try:
         says = await test(store)
+    except _NoNodes:
+        has_nodes_as_members = isinstance(store, EtcdStore) and own_record(store.address)
+        outcome, says = "warning" if has_nodes_as_members else "ok", _NO_NODES
     except StoreError as error:
         outcome, says = "failed", str(error)
     return Step(name, outcome, says, round((time.monotonic() - began) * 1000, 2))
@@ -174,7 +178,7 @@ async def _members(store: Store) -> str:
             " `pathfleet store check --write` to find out why the store rejects heartbeats"
         )
     if not members.nodes:
-        return _NO_NODES
+        raise _NoNodes
     others = [f"; {word}: {', '.join(by_state[state])}" for state, word in _NOT_ONLINE.items() if by_state[state]]
     if seats := await extras(store).seats():
         others.append(f"; holders of the view: {', '.join(seat.node for seat in seats if seat.is_held) or 'none'}")

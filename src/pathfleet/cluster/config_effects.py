@@ -86,6 +86,14 @@ class ReplacedOn(Struct, frozen=True, rename="kebab"):
         return f"on {_named(self.nodes)}: this first configuration replaces {what}"
 
 
+class AliasTaken(BadRequest):
+    """Another map has the wanted name. `why` says which, without a remedy."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__({"alias": why + CHOOSE_ANOTHER})
+        self.why = why
+
+
 def _named(names: Collection[str]) -> str:
     more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
     return ", ".join(typed.in_order(names)[:_NAMED]) + more
@@ -176,13 +184,13 @@ async def review(store: Store, nodes: Nodes, plan: Plan, *, naming: str | None =
             ours, theirs = nodes_of.get(kept.wwid), nodes_of.get(kept.taken or "")
             if ours and theirs and ours.isdisjoint(theirs):
                 continue
-            why = f"{kept.wanted!r} is the name of {kept.taken} on node {node}{CHOOSE_ANOTHER}"
             if kept.wwid.lower() == (kept.taken or "").lower():
                 why = (
                     f"the WWID {kept.wwid} and that of {kept.wanted!r} on node {node}, {kept.taken}, differ only in"
                     " letter case; multipathd takes them for two LUNs, so write the WWID as the node has it"
                 )
-            raise BadRequest({"alias": why})
+                raise BadRequest({"alias": why})
+            raise AliasTaken(f"{kept.wanted!r} is the name of {kept.taken} on node {node}")
     renamed = {node: each.renames for node, each in found.items()}
     if plan.after.by_proxmox and errors:
         renamed |= await _renamed_by_reports(store, plan, errors)

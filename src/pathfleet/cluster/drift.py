@@ -23,6 +23,7 @@ from pathfleet.core.config.names import Kept
 from pathfleet.core.config.outranking import MappedLun, Outranked
 from pathfleet.core.config.rollout import Roll
 from pathfleet.core.matrix import column
+from pathfleet.core.problems.reasons import NodeDoubt
 from pathfleet.core.report import proxmox
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed
@@ -197,7 +198,7 @@ def _doubt(member: Member, age: int, writer: str) -> str | None:
     if member.online is None:
         return "it is unknown whether the node is online: the store has no quorum, or does not respond"
     if not member.online:
-        return "the node is offline, or its agent does not run"
+        return NodeDoubt("offline").says
     return None if abs(age) <= STALE else f"its report is stale: {writer} has stopped, or its clock is wrong"
 
 

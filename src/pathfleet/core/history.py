@@ -8,10 +8,11 @@ from typing import Final, Literal, TypeVar
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import force_setattr, replace
 
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.paths.health import Flag
+from pathfleet.core.problems import older
 from pathfleet.core.wire import Time
 
 K = TypeVar("K")
@@ -28,6 +29,7 @@ class Change(Struct, frozen=True):
     `before` and `after` are state words, None if the object was or is missing. `text` adds details: the paths of a
     LUN, the changed property of a node, the title of a cause, or who changed the configuration. `cause` is the id of a
     cause. `unresolved`: it ended without a known repair, and is `no-longer-expected` or only `closed`.
+    `tag`: `flags` of a LUN changed, the `presence` of a node or its multipathd did, or a cause is `planned`.
     """
 
     kind: Kind
@@ -36,6 +38,11 @@ class Change(Struct, frozen=True):
     after: str | None = None
     cause: str | None = None
     unresolved: str | None = None
+    tag: str | None = None
+
+    def __post_init__(self) -> None:
+        if self.tag is None:
+            force_setattr(self, "tag", older.history_tag(self.kind, self.text))
 
 
 class Entry(Change, frozen=True, kw_only=True, rename="kebab"):
@@ -56,7 +63,7 @@ class Entry(Change, frozen=True, kw_only=True, rename="kebab"):
     @property
     def has_flags(self) -> bool:
         """Whether a flag of a LUN changed."""
-        return any(detail.startswith(("now ", "no longer ")) for detail in self.text.split("; "))
+        return self.tag == "flags"
 
 
 class History(Struct, frozen=True, kw_only=True, rename="kebab"):
@@ -183,9 +190,10 @@ def lun_changes(before: bytes | None, after: bytes | None) -> tuple[Change, ...]
     old, new = (_luns.decode(facts) if facts else None for facts in (before, after))
     if old == new:
         return ()
-    details = [_paths(old, new), *_flags(old, new)]
+    flags = [*_flags(old, new)]
+    details = [_paths(old, new), *flags]
     words = old.state if old else None, new.state if new else None
-    return (Change("lun", "; ".join(filter(None, details)), *words),)
+    return (Change("lun", "; ".join(filter(None, details)), *words, tag="flags" if flags else ""),)
 
 
 def _paths(old: _Lun | None, new: _Lun | None) -> str:
@@ -207,17 +215,18 @@ def node_changes(before: bytes | None, after: bytes | None) -> Iterator[Change]:
     """Yield what changed on a node, from its facts."""
     old, new = (_nodes.decode(facts) if facts else None for facts in (before, after))
     if old is None or new is None:
-        yield Change("node", "", _ONLINE[old.online] if old else None, _ONLINE[new.online] if new else None)
+        words = _ONLINE[old.online] if old else None, _ONLINE[new.online] if new else None
+        yield Change("node", "", *words, tag="presence")
         return
-    for text, was, now in (
-        ("", _ONLINE[old.online], _ONLINE[new.online]),
-        ("multipathd", old.daemon, new.daemon),
-        ("configuration", _applied(old), _applied(new)),
-        ("pathfleet", old.pathfleet, new.pathfleet),
-        ("multipath-tools", old.multipath_tools, new.multipath_tools),
+    for text, was, now, tag in (
+        ("", _ONLINE[old.online], _ONLINE[new.online], "presence"),
+        ("multipathd", old.daemon, new.daemon, "presence"),
+        ("configuration", _applied(old), _applied(new), ""),
+        ("pathfleet", old.pathfleet, new.pathfleet, ""),
+        ("multipath-tools", old.multipath_tools, new.multipath_tools, ""),
     ):
         if was != now:
-            yield Change("node", text, was, now)
+            yield Change("node", text, was, now, tag=tag)
 
 
 def completed(before: bytes | None, after: bytes | None) -> bytes | None:

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric.maintenance import PLANNED, MaintenanceWindow
+from pathfleet.core.fabric.maintenance import MaintenanceWindow
 from pathfleet.core.fabric.watch import SETTLE_SECONDS
 from pathfleet.core.history import Entry
 
@@ -114,7 +114,7 @@ def _includes(window: MaintenanceWindow, cause: Entry) -> bool:
     """Return whether a cause is planned from start to end. One that outlasts the expiry is an incident."""
     end = math.inf if window.state == "active" else min(window.until, window.ended or math.inf)
     is_within = window.start - _NEAR_SECONDS <= cause.time and _end(cause) <= end + _NEAR_SECONDS
-    return is_within and cause.text.startswith(PLANNED)
+    return is_within and cause.tag == "planned"
 
 
 def _explains(cause: Entry, change: Entry) -> bool:
@@ -124,7 +124,7 @@ def _explains(cause: Entry, change: Entry) -> bool:
     if cause.after == "unsteady" or not {*change.nodes}.issubset(cause.nodes):
         return False
     if change.kind != "lun":
-        return is_of_node and change.kind == "node" and change.text in ("", "multipathd")
+        return is_of_node and change.tag == "presence"
     states = _OF_SILENCE if is_of_node else _OF_PATHS
     return _concerns(cause, change) and {change.before, change.after} <= states and not change.has_flags
 

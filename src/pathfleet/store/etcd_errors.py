@@ -7,7 +7,7 @@ import os
 import ssl
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 import httpx2
 from msgspec import Struct
@@ -43,11 +43,20 @@ _FULL: Final = (
 class Trouble(Exception):
     """A failed request to one endpoint, to repeat for up to `rounds` rounds. `sent`: etcd may have done it."""
 
-    def __init__(self, what: str, *, rounds: float = math.inf, sent: bool = True, remedy: str = "") -> None:
+    def __init__(
+        self,
+        what: str,
+        *,
+        rounds: float = math.inf,
+        sent: bool = True,
+        remedy: str = "",
+        kind: Literal["tls", "lost"] | None = None,
+    ) -> None:
         super().__init__(what)
         self.rounds = rounds
         self.sent = sent
         self.remedy = remedy
+        self.kind = kind
 
 
 class EtcdRefused(StoreUnavailable):
@@ -82,7 +91,7 @@ def unreadable(address: Address, what: str, file: Path | None, error: Exception)
     """Return the error for a file that the URL names."""
     why = error.strerror if isinstance(error, OSError) and error.strerror else type(error).__name__
     remedy = "run this as root" if isinstance(error, PermissionError) else "check the file"
-    return StoreUnavailable(f"store {address.name}: cannot use {what} {file}: {why}; {remedy}")
+    return StoreUnavailable.of(address.name, f"cannot use {what} {file}: {why}; {remedy}")
 
 
 def refusal(address: Address, status: int, content: bytes | bytearray) -> Exception:
@@ -130,7 +139,7 @@ def unavailable(
         "check that etcd runs there and that a majority of its members is healthy (`pathfleet cluster members`)"
         "; if members were added or removed, `pathfleet cluster settings` updates these addresses"
     )
-    if not address.tls and any("connection lost" in str(trouble) for trouble in troubles.values()):
+    if not address.tls and any(trouble.kind == "lost" for trouble in troubles.values()):
         remedy += "; if etcd uses TLS, add ca=FILE"
     tries = "" if seconds is None else f" (tried for {seconds:.1f} s)"
     done = "" if certain else "; a write may still complete"
@@ -145,17 +154,18 @@ def explained(error: Exception) -> Trouble:
             why = getattr(cause, "verify_message", None) or cause.reason or "no reason given"
             if getattr(cause, "verify_code", None) == _HAS_EXPIRED:
                 remedy = "renew etcd's own certificate or that of its authority, or correct the clock"
-                return Trouble(f"TLS failed: {why}", rounds=1, sent=False, remedy=remedy)
+                return Trouble(f"TLS failed: {why}", rounds=1, sent=False, remedy=remedy, kind="tls")
             return Trouble(
                 f"TLS failed: {str(why)[:200]}",
                 rounds=1,
                 sent=not isinstance(error, httpx2.ConnectError),
                 remedy="check ca=FILE, cert=FILE and key=FILE of the URL and etcd's own certificate",
+                kind="tls",
             )
     why = next((_text(cause) for cause in causes if isinstance(cause, OSError) and cause.errno), None)
     if isinstance(error, httpx2.ConnectError):
         return Trouble(f"no connection: {why or str(error)[:200]}", rounds=_REFUSED_ROUNDS, sent=False)
-    return Trouble(f"connection lost: {why or str(error)[:200] or type(error).__name__}")
+    return Trouble(f"connection lost: {why or str(error)[:200] or type(error).__name__}", kind="lost")
 
 
 def _text(error: OSError) -> str | None:

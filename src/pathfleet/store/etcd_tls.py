@@ -55,7 +55,7 @@ class Certificates(ssl.SSLContext):
                 self._latest, self._unusable = _read(self._address), ""
                 log.info("certificates-read-again store=%s", self._address.name)
             except StoreUnavailable as error:
-                self._unusable = str(error).removeprefix(f"store {self._address.name}: ")
+                self._unusable = error.why
                 log.warning("certificates-unusable error=%s next=keeping-the-last-ones", error)
             self._marks = marks
         if self._latest.is_valid or not self._used.is_valid:
@@ -64,12 +64,16 @@ class Certificates(ssl.SSLContext):
 
     def explained(self, trouble: Trouble) -> Trouble:
         """Name an expired client certificate. etcd says only that it is bad, or just closes the connection."""
-        if time.time() <= self._used.end or not str(trouble).startswith(("TLS failed", "connection lost")):
+        if time.time() <= self._used.end or trouble.kind not in ("tls", "lost"):
             return trouble
         end = time.strftime("%F %T", time.localtime(self._used.end))
         remedy = f"its renewal failed: {self._unusable}" if self._unusable else f"renew {self._address.cert}"
         return Trouble(
-            f"TLS failed: the client certificate expired at {end}", rounds=2, sent=trouble.sent, remedy=remedy
+            f"TLS failed: the client certificate expired at {end}",
+            rounds=2,
+            sent=trouble.sent,
+            remedy=remedy,
+            kind="tls",
         )
 
     def _marked(self) -> list[object]:

@@ -250,7 +250,7 @@ class SQLiteFile:
                 connection.execute(f"PRAGMA user_version = {self._version}")
 
     def _refusal(self, why: str) -> StoreUnavailable:
-        return StoreUnavailable(f"store {self.path}: {why}")
+        return StoreUnavailable.of(self.path, why)
 
     @contextmanager
     def _directory_held(self, directory: Path) -> Iterator[int]:

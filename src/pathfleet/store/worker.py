@@ -40,17 +40,18 @@ class Worker:
     async def run(self, call: Callable[[], T], *, writes: bool = True) -> T:
         """Return the result of a call. Raises StoreUnavailable at the deadline; the call itself continues."""
         if self._thread is None:
-            raise StoreError(f"store {self._store}: not open")
+            raise StoreError.of(self._store, "not open")
         if self._owner != os.getpid():
-            raise StoreError(f"store {self._store}: opened by the parent process; open it in this process")
+            raise StoreError.of(self._store, "opened by the parent process; open it in this process")
         try:
             async with asyncio.timeout(self.deadline_seconds + _GRACE_SECONDS):
                 return await asyncio.get_running_loop().run_in_executor(self._thread, call)
         except TimeoutError as error:
             late = " (a write may still complete)" if writes else ""
-            raise StoreUnavailable(
-                f"store {self._store}: no response within {self.deadline_seconds:g} s{late};"
-                f" {self._remedy}; an overloaded machine can also cause this"
+            raise StoreUnavailable.of(
+                self._store,
+                f"no response within {self.deadline_seconds:g} s{late};"
+                f" {self._remedy}; an overloaded machine can also cause this",
             ) from error
 
     async def finish(self, call: Callable[[], object]) -> None:

@@ -15,6 +15,7 @@ from pathfleet.core.boot.facts import (
     FSTAB,
     ISCSI,
     NETWORKS,
+    ONE_RECORD,
     RECORDS,
     UNITS,
     WIRED,
@@ -62,6 +63,7 @@ def with_boot(
     early = [Owner("the initramfs", (each.transport,), (each.target,), early=True) for each in roots if each.target]
     kept = {wwid for each in lines for wwid in each.luns} | paths.used
     sessions, luns = paths.grouped(kept)
+    unclear = {RECORDS if part == ONE_RECORD else part for part in unread}.difference(files.lacks, files.unread)
     boot = BootFacts(
         sessions,
         luns,
@@ -73,6 +75,7 @@ def with_boot(
         unread,
         unused=paths.unused(sessions),
         absent=tuple(stacked.absent),
+        unclear=tuple(sorted(unclear)) if unread else None,
     )
     transports = {each.transport for each in sessions}
     needs = {RECORDS: ISCSI in transports, ENTRIES: not transports.isdisjoint(_NVME), UNITS: luns, FSTAB: luns}

@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.boot.facts import ENTRIES, ISCSI, RECORDS, Login, Session, ip_of
+from pathfleet.core.boot.facts import ENTRIES, ISCSI, ONE_RECORD, Login, Session, ip_of
 from pathfleet.decoding import decoded
 from pathfleet.system.boot_files import CONFIG, DATABASES, DISCOVERY, FABRICS
 
@@ -81,9 +81,9 @@ def records(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]
                 max(1, int(count)) if re.fullmatch(r"[0-9]{1,4}", count) else 1,
             )
             if words.isdisjoint(known):
-                unread.setdefault(f"one of {RECORDS}", f"{path} has no valid node.startup")
+                unread.setdefault(ONE_RECORD, f"{path} has no valid node.startup")
             elif is_moved:
-                unread.setdefault(f"one of {RECORDS}", f"{path} names another target or portal than its path")
+                unread.setdefault(ONE_RECORD, f"{path} names another target or portal than its path")
 
 
 def _plain(name: str) -> str:

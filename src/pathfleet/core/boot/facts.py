@@ -16,12 +16,14 @@ ISCSI: Final = "iscsi"
 NETWORKS: Final = (ISCSI, "tcp", "rdma")
 #: Stands for Fibre Channel, SAS and the like, whose paths return without a login.
 WIRED: Final = "wired"
-#: The parts of the facts, each of which can be unread.
+#: The parts of the facts, each of which can be unread. Facts and bundles have these as keys, so they never change.
 RECORDS: Final = "the iSCSI node records"
 ENTRIES: Final = "NVMe's discovery files"
 UNITS: Final = "the units that start at boot"
 FSTAB: Final = "/etc/fstab"
 PARTS: Final = (RECORDS, ENTRIES, UNITS, FSTAB)
+#: It is unread if the other records are known.
+ONE_RECORD: Final = f"one of {RECORDS}"
 #: Only a live node reads it, and only if a volume group depends on it.
 INITRAMFS: Final = "the initramfs"
 
@@ -131,6 +133,7 @@ class BootFacts(Struct, frozen=True, omit_defaults=True):
     `units` has the word of `systemctl is-enabled` for each installed unit that matters.
     `nompath`: the file with a kernel command line that turns multipath off. `unused`: the sessions without a LUN.
     `absent`: the lines of fstab that the boot needs, and whose device is neither found nor mounted.
+    `unclear`: the unread parts whose files were read, but not understood.
     """
 
     sessions: tuple[Session, ...] = ()
@@ -144,6 +147,7 @@ class BootFacts(Struct, frozen=True, omit_defaults=True):
     initramfs: Initramfs | None = None
     unused: tuple[Session, ...] = ()
     absent: tuple[int, ...] = ()
+    unclear: tuple[str, ...] | None = None
 
 
 @lru_cache(maxsize=256)  # each session is compared with each record

@@ -20,10 +20,10 @@ _PIECE: Final = 6
 _CANDIDATES: Final = 8
 
 
-def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
+def find(graph: Graph, name: str, nodes: Collection[str] = (), listing: str = "pathfleet impact") -> list[Part]:
     """Return the part with an id, a former id or a name, or all array ports at an IP address. Raises NotFound.
 
-    `nodes`: all nodes, because those without connections are not in the graph.
+    `nodes`: all nodes, because those without connections are not in the graph. `listing`: the command that shows all.
     """
     parts = {**{f"node:{node}": Part(f"node:{node}", "node", node, None, 0, 0) for node in nodes}, **graph.parts}
     names = {part.id: part.name if part.kind in _NAMED else None for part in parts.values()}
@@ -43,7 +43,7 @@ def find(graph: Graph, name: str, nodes: Collection[str] = ()) -> list[Part]:
     if found := fabrics or typed.behind_portal(portal_of(text), ports):
         return [parts[each] for each in found]
     hint = typed.hint(name, (*names, *names.values(), *graph.notes.names.values()))
-    raise NotFound(f"the SAN has no part {name!r}{hint}: `pathfleet impact` lists all parts")
+    raise NotFound(f"the SAN has no part {name!r}{hint}: `{listing}` lists all parts")
 
 
 def find_lun(text: str, known: typed.LunNames, notes: Notes, *, by_piece: bool = False) -> str | None:

@@ -18,7 +18,7 @@ from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTroub
 from pathfleet.core.fabric.downtime import Stopwatch
 from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, UsedDisk, build, members, union
 from pathfleet.core.fabric.host import Host, silence
-from pathfleet.core.fabric.impact import SILENT_NODES, Impact, answers, impact, with_users
+from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
 from pathfleet.core.fabric.last_known import LastKnown
 from pathfleet.core.fabric.lookup import find, find_lun
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
@@ -51,6 +51,9 @@ if TYPE_CHECKING:
 
 class Fabric:
     """The parts of the SAN and their causes of trouble, as of the last `follow`."""
+
+    #: The command that lists all parts.
+    parts_command = "pathfleet impact"
 
     def __init__(self) -> None:
         self._known: dict[str, Testimony] = {}
@@ -364,7 +367,7 @@ class Fabric:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self._in_doubt)
-        if found.reason == SILENT_NODES and any(map(self._broken_daemon, found.unknown)):
+        if found.answer == "cannot-tell" and any(map(self._broken_daemon, found.unknown)):
             found = replace(found, reason="; ".join(self.why_unknown(found.unknown)))
         names, found = self.names, self._last_known().added_to(found, parts)
         last_users = reported_users(replace(column, doubt=None) for column in self._columns.values() if column.doubt)
@@ -395,7 +398,7 @@ class Fabric:
     def named(self, name: str) -> list[Part]:
         """Return the parts that an id or a name stands for. Raises NotFound."""
         try:
-            return find(self._graph, name, self._columns)
+            return find(self._graph, name, self._columns, self.parts_command)
         except NotFound:
             if self._is_lun(name):
                 raise NotFound(

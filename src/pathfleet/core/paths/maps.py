@@ -18,7 +18,7 @@ import msgspec
 from msgspec import Struct
 
 from pathfleet.decoding import decoded
-from pathfleet.errors import CannotTell
+from pathfleet.errors import CannotTell, CutShort
 
 #: What multipathd prints for an unknown value.
 UNKNOWN_WORDS = frozenset(("", "[undef]", "[unknown]", "(null)", "undef", "unknown"))
@@ -314,7 +314,7 @@ def _broken(text: bytes, error: Exception) -> CannotTell:
     if _PROMPT in text:
         return refusal(text)
     if not text.endswith(b"}") or text.count(b"{") > text.count(b"}"):
-        return CannotTell(
+        return CutShort(
             f"the reply of multipathd is cut short after {len(text)} bytes; try again "
             "(multipath-tools 0.8.8 to 0.9.1 do this when they are slow)"
         )

@@ -78,3 +78,28 @@ def without_users(text: str, users: Sequence[AffectedUser] = ()) -> str:
     first = {"volume-group": "volume group ", "zfs-pool": "ZFS pool "}.get(users[0].kind, "") + users[0].name
     before, found, _ = text.partition(f". {first[:1].upper()}{first[1:]} on ")
     return f"{before}." if found else text
+
+
+def history_tag(kind: str, text: str) -> str:
+    """Return the tag of a change in the history."""
+    if kind == "lun" and re.search("(^|; )(now|no longer) ", text):
+        return "flags"
+    if kind == "cause" and text.startswith("Maintenance: "):
+        return "planned"
+    return "presence" if kind == "node" and text in ("", "multipathd") else ""
+
+
+def is_unclear(why: str) -> bool:
+    """Return whether a file of the boot was read, so that another capture does not help."""
+    return why.endswith(("is not understood", "has no valid node.startup", "than its path", "to another program"))
+
+
+def boot_part(unread: str, parts: Iterable[str]) -> str:
+    """Return the part of the boot facts to which something unread belongs."""
+    return next((part for part in parts if unread.endswith(part)), unread)
+
+
+def unclear_parts(unread: Mapping[str, str], parts: Sequence[str]) -> tuple[str, ...]:
+    """Return the parts of the boot facts that were read, but not understood."""
+    lacking = {boot_part(what, parts) for what, why in unread.items() if not is_unclear(why)}
+    return tuple(sorted({boot_part(what, parts) for what in unread} - lacking))
