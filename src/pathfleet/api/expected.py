@@ -15,9 +15,9 @@ from pathfleet.cluster import config_record
 from pathfleet.cluster.accept import cover_following, not_covered
 from pathfleet.cluster.access import Role
 from pathfleet.core import typed
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.volumes import Wwid
+from pathfleet.core.words import listed
 from pathfleet.errors import PathfleetError, StoreError
 
 log = logging.getLogger(__name__)

@@ -19,7 +19,6 @@ from pathfleet.core.doctor import local
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.rules import captures as rules
 from pathfleet.core.doctor.rules.now import daemon_not_running
-from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.observation import Session, Unmapped
 from pathfleet.core.fabric.report import UNREADABLE, Initiator
 from pathfleet.core.paths import arrays
@@ -31,6 +30,7 @@ from pathfleet.core.report import detail, examination, node, report
 from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.snapshot import Snapshot, contents
+from pathfleet.core.words import count
 
 _NO_PORT: Final = Port()
 _OF_MESSAGES: Final = {"wwid": rules.listing_wwid_differs, "file": rules.listing_config_fault}

@@ -14,10 +14,10 @@ from pathfleet.capture.model import Capture, paths
 from pathfleet.core.fabric import texts
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
-from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.paths.health import ends_of, stale_disks, usable
 from pathfleet.core.paths.maps import Map, Path, PathGroup
 from pathfleet.core.paths.ports import Port
+from pathfleet.core.words import count, listed
 
 #: The priorities that multipath gives to ALUA states (libmultipath/prioritizers/alua.c).
 _OPTIMIZED, _NON_OPTIMIZED, _STANDBY = 50, 10, 1

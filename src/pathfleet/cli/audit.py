@@ -20,7 +20,7 @@ from pathfleet.cli.grid import grid
 from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.remarks import name_of, number, tally
 from pathfleet.cli.render import Line
-from pathfleet.core.fabric.naming import listed
+from pathfleet.core.words import listed
 
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
 #: Without --all, each list ends after so many entries.

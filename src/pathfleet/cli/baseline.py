@@ -29,6 +29,7 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems import older
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.report.snapshot import Snapshot
+from pathfleet.core.words import plural
 from pathfleet.errors import NotFound, PathfleetError
 from pathfleet.settings import Settings
 
@@ -121,7 +122,7 @@ def accept(ctx: click.Context, luns: tuple[str, ...], *, everything: bool, node:
 
     def print_end() -> None:
         if accepts:
-            render.say(f"accepted: {len(chosen)} LUN{'' if len(chosen) == 1 else 's'}")
+            render.say(f"accepted: {len(chosen)} {plural(len(chosen), 'LUN')}")
             if not warnings and any(lun.is_thinned for lun in chosen):
                 render.say(f"also accepted: {FOLLOWS}", err=True)
         elif not chosen:

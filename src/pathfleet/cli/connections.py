@@ -9,9 +9,9 @@ from pathfleet.cli import render
 from pathfleet.cluster import live
 from pathfleet.core import typed
 from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.notes import Notes, labeled
 from pathfleet.core.fabric.report import FabricReport, connections_of
+from pathfleet.core.words import listed
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
 from pathfleet.store import open_store

@@ -14,9 +14,10 @@ from pathfleet.cluster import fabric_notes, live
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.graph import Graph
-from pathfleet.core.fabric.naming import PORTS_NAMED, listed
+from pathfleet.core.fabric.naming import PORTS_NAMED
 from pathfleet.core.fabric.notes import Notes, labeled
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.words import listed
 from pathfleet.errors import Malformed
 from pathfleet.store import Store
 

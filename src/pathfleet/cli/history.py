@@ -17,8 +17,8 @@ from pathfleet.cli.client import Client
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core import quantities
-from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.history import Entry, History
+from pathfleet.core.words import count, listed
 from pathfleet.errors import BadValue, NotFound
 
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")

@@ -13,12 +13,12 @@ from pathfleet.cli.problem_lines import labeled, problem_lines, unexamined_lines
 from pathfleet.cli.remarks import number
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core.fabric import notes
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.lun_status import LunOnNode, LunStatus
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths.health import rank
+from pathfleet.core.words import listed
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
 

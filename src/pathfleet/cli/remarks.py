@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from pathfleet._released import names_of
 from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow
+from pathfleet.core.words import plural
 
 _NAMES = 3
 ONLINE = {True: "online", False: "offline", None: "unknown"}
@@ -26,7 +27,7 @@ def counted(names: Iterable[str], what: str) -> str:
 
 def number(count: int, what: str) -> str:
     """Return a number with its noun (`1 LUN`, `12 LUNs`)."""
-    return f"{count} {what}" if count == 1 else f"{count} {what}s"
+    return f"{count} {plural(count, what)}"
 
 
 def tally(luns: Sequence[Lun]) -> str:

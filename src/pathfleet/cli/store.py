@@ -22,8 +22,8 @@ from pathfleet.cluster.check import check
 from pathfleet.cluster.config_effects import Changed
 from pathfleet.core import typed
 from pathfleet.core.fabric import notes, windows
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests import last_known
+from pathfleet.core.words import listed
 from pathfleet.errors import NotFound, Refused
 from pathfleet.settings import Settings
 from pathfleet.store import Member, Store, checked_file, not_a_member, open_store, still_online

@@ -14,10 +14,10 @@ from pathfleet.cli import local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.impact import complete_component
 from pathfleet.cli.render import Line
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.traffic.document import INTERVAL, ClusterIo, Pace, Series
 from pathfleet.core.traffic.rates import Rates
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import listed
 from pathfleet.errors import PathfleetError
 
 _RATES = ("IO/S", "READ MB/S", "WRITE MB/S", "MS")

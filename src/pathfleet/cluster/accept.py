@@ -26,9 +26,9 @@ from pathfleet.core.doctor.problems import Problem, named, stands_for
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.causes import UNSTEADY
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.storagecfg import Unfit
+from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, NotFound, PathfleetError, StoreError
 from pathfleet.store import Store
 from pathfleet.store.large import extras

@@ -26,6 +26,7 @@ from pathfleet.core.config.renames import Rename
 from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.matrix import column
 from pathfleet.core.storage import tasks
+from pathfleet.core.words import first_few
 from pathfleet.errors import BadRequest, Malformed, PathfleetError
 from pathfleet.store import Store
 
@@ -95,8 +96,7 @@ class AliasTaken(BadRequest):
 
 
 def _named(names: Collection[str]) -> str:
-    more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
-    return ", ".join(typed.in_order(names)[:_NAMED]) + more
+    return first_few(typed.in_order(names), _NAMED)
 
 
 class Review(Struct, frozen=True, rename="kebab"):

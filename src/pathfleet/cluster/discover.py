@@ -11,6 +11,7 @@ from msgspec import Struct
 from pathfleet.cluster import config, live
 from pathfleet.cluster.nodes import Nodes, Step, Tell, ask, asked, stop
 from pathfleet.core.storage.tasks import Discover, Discovered, SeenLun
+from pathfleet.core.words import plural
 from pathfleet.errors import Malformed, PathfleetError, Refused
 from pathfleet.store import Store
 
@@ -61,7 +62,7 @@ async def discover(store: Store, nodes: Nodes, tell: Tell) -> Scanned:
     for node, found in answers.items():
         new = [lun for lun in found.luns if lun.new]
         for lun in new:
-            tell(Step(node, f"found LUN {lun.wwid} with {lun.paths} path{'s' if lun.paths > 1 else ''}"))
+            tell(Step(node, f"found LUN {lun.wwid} with {lun.paths} {plural(lun.paths, 'path')}"))
         for warning in found.warnings:
             tell(Step(node, f"warning: {warning}; run `pathfleet doctor`", failed=True))
         if found.remarks:

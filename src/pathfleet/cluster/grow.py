@@ -12,11 +12,11 @@ from msgspec import Struct
 
 from pathfleet.cluster import config_record, locks, luns, unfinished
 from pathfleet.cluster.nodes import Nodes, Step, Stopped, Tell, ask, names, stop
-from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.tasks import MapUse, Paths, Sizes
 from pathfleet.core.unfinished import Work
+from pathfleet.core.words import count
 from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 

@@ -19,7 +19,6 @@ from pathfleet.cluster import forgotten, guests, live
 from pathfleet.cluster.nodes import InUse, Nodes, ask, by_node, names, users_by_node
 from pathfleet.core import typed
 from pathfleet.core.fabric.graph import members
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests import last_known
 from pathfleet.core.guests.configs import Guests
 from pathfleet.core.guests.last_known import LastKnown
@@ -41,6 +40,7 @@ from pathfleet.core.report.users import GROUP, User
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.storage.tasks import Holder, Holders, MapUse, Openers
 from pathfleet.core.storage.volumes import DOOMED, owner_in
+from pathfleet.core.words import first_few, listed
 from pathfleet.errors import CannotTell, Malformed, PathfleetError, Unreachable
 from pathfleet.store import Store
 
@@ -230,9 +230,9 @@ def refuse_users(usage: Usage, what: str, *, force: bool, advice: str = "Stop th
     `force` overrides only reports, never a holder or the configuration of a guest.
     """
     if found := usage.configured:
-        more, guest = f" and {len(found) - _NAMED} more" if found[_NAMED:] else "", found[0].guest
+        guest = found[0].guest
         raise InUse(
-            f"{what} belongs to {'; '.join(map(str, found[:_NAMED]))}{more}, nothing was changed; move or remove the"
+            f"{what} belongs to {first_few(map(str, found), _NAMED, '; ')}, nothing was changed; move or remove the"
             f" disk in Proxmox VE first, also from snapshots and unused disks (see `{guest.program} config"
             f" {guest.number}` on {guest.node})"
         )

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from pathfleet._released import names_of
 from pathfleet.cluster.nodes import Step
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests import configs
 from pathfleet.core.guests.configs import Guests
 from pathfleet.core.guests.references import (
@@ -18,6 +17,7 @@ from pathfleet.core.guests.references import (
     stranded,
 )
 from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.words import listed
 from pathfleet.store import Store
 from pathfleet.store.guest_files import GuestStore
 

@@ -11,8 +11,9 @@ from msgspec.structs import replace
 
 from pathfleet.cluster.nodes import Nodes
 from pathfleet.core.fabric.impact import Impact
-from pathfleet.core.fabric.naming import Names, listed
+from pathfleet.core.fabric.naming import Names
 from pathfleet.core.storage.tasks import Holder, Holders, Openers
+from pathfleet.core.words import listed
 from pathfleet.errors import Malformed, PathfleetError
 
 #: The answer does not depend on the list, so it waits no longer than this.

@@ -12,10 +12,10 @@ from pathfleet.cluster.grow import without_map
 from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
 from pathfleet.cluster.retire import Scope, refuse_known, refuse_storages, scope_of, storages_on, users_of, warnings_of
-from pathfleet.core.fabric.naming import count
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.tasks import MapUse
+from pathfleet.core.words import count
 from pathfleet.errors import PathfleetError
 from pathfleet.store import Store
 

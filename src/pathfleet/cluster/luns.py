@@ -19,13 +19,13 @@ from pathfleet.core import typed
 from pathfleet.core.config.properties import check_wwid
 from pathfleet.core.fabric import notes
 from pathfleet.core.fabric.lookup import find_lun
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import detail, report
 from pathfleet.core.wire import Bytes
+from pathfleet.core.words import listed
 from pathfleet.errors import BadValue, CannotTell, Malformed, Refused
 from pathfleet.store import Store
 from pathfleet.system import examine_disks

@@ -16,13 +16,13 @@ from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
 from pathfleet.core.config import configuration, properties
 from pathfleet.core.config.record import changed_values
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests.usage import Target, Usage
 from pathfleet.core.quantities import size_text
 from pathfleet.core.storage import proxmox_tasks, storagecfg, tasks, volumes
 from pathfleet.core.storage.storagecfg import Storage, Storages, Unfit
 from pathfleet.core.storage.tasks import MadeGroup
 from pathfleet.core.unfinished import Work
+from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, Conflict, NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 

@@ -17,12 +17,12 @@ from pathfleet.core.doctor.problems import Problem, Unchecked
 from pathfleet.core.fabric import users
 from pathfleet.core.fabric.lookup import find_lun
 from pathfleet.core.fabric.lun_paths import LunPath
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State, age
 from pathfleet.core.pasting import argument
 from pathfleet.core.report.users import Users
 from pathfleet.core.view import View
+from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, NotFound
 
 

@@ -14,6 +14,7 @@ from pathfleet.core.doctor.silent import folded
 from pathfleet.core.matrix.matrix import WORST_FIRST, Document, State
 from pathfleet.core.typed import in_order
 from pathfleet.core.view import status_of
+from pathfleet.core.words import plural
 
 #: The thresholds of each state in the performance data.
 _THRESHOLDS: Final = {State.FAILED: ";0", State.MISSING: ";0", State.DEGRADED: "0;"}
@@ -43,8 +44,8 @@ def summary_of(document: Document, *, skip_known: bool = False) -> Summary:
 
 def _all_well(document: Document) -> Mention:
     luns, nodes = len(document.luns), len(document.nodes)
-    optimal = f"{luns} LUN{'s' * (luns != 1)} optimal" if luns else "no LUNs"
-    return Mention(f"{optimal} on {nodes} node{'s' * (nodes != 1)}")
+    optimal = f"{luns} {plural(luns, 'LUN')} optimal" if luns else "no LUNs"
+    return Mention(f"{optimal} on {nodes} {plural(nodes, 'node')}")
 
 
 def _mention(problem: Problem, document: Document) -> Mention:

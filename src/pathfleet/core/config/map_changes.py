@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 
 from pathfleet.core.paths.health import Facts, Health, Verdict, judge
 from pathfleet.core.paths.maps import Map
+from pathfleet.core.words import first_few
 
 _NAMED = 3
 
@@ -50,5 +51,4 @@ def why_wait(stranded: Collection[str]) -> str | None:
 
 def some(phrases: Collection[str]) -> str:
     """Return the first phrases and the number of the others."""
-    first, more = list(phrases)[:_NAMED], len(phrases) - _NAMED
-    return ", ".join(first) + (f" and {more} more" if more > 0 else "")
+    return first_few(phrases, _NAMED)

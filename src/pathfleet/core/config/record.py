@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config import configuration, proxmox
 from pathfleet.core.wire import Time
+from pathfleet.core.words import and_more
 from pathfleet.decoding import decoded
 from pathfleet.errors import Refused
 from pathfleet.stored import Form
@@ -266,8 +267,7 @@ def summarized(record: Record, change: Change) -> Change:
 def summary(old: Files, new: Files) -> str:
     """Return the difference in one line, such as `no-path-retry 12 -> 24`."""
     found = [*_differences(old, new)] or [f"edited {configuration.FILE}"]
-    more = f" and {len(found) - _SUMMARIZED} more" if len(found) > _SUMMARIZED else ""
-    return ", ".join(found[:_SUMMARIZED])[:_SUMMARY_LIMIT] + more
+    return ", ".join(found[:_SUMMARIZED])[:_SUMMARY_LIMIT] + and_more(len(found) - _SUMMARIZED)
 
 
 def _differences(old: Files, new: Files) -> Iterator[str]:

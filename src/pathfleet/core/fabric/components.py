@@ -11,9 +11,10 @@ from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.impact import Answer
 from pathfleet.core.fabric.membership import DIRECT
-from pathfleet.core.fabric.naming import PORTS_NAMED, Names, listed, place_of, ports_of
+from pathfleet.core.fabric.naming import PORTS_NAMED, Names, place_of, ports_of
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import listed
 
 PartState = Literal["up", "partly", "down", "isolated", "unsteady", "unknown"]
 

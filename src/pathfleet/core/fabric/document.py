@@ -13,13 +13,14 @@ from pathfleet.core.fabric.causes import LOGIN, Cause
 from pathfleet.core.fabric.effects import Affected, Cells, affected
 from pathfleet.core.fabric.graph import Graph, Part, UsedDisk
 from pathfleet.core.fabric.host import SILENCE
-from pathfleet.core.fabric.naming import Names, count, place_of, plugged_into
+from pathfleet.core.fabric.naming import Names, place_of, plugged_into
 from pathfleet.core.fabric.slow import Slowness, evidence
 from pathfleet.core.fabric.users import AffectedUser
 from pathfleet.core.fabric.watch import Seen, is_settled
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems import older
 from pathfleet.core.problems.reasons import DoubtKind
+from pathfleet.core.words import count
 
 Severity = Literal["error", "warning", "info"]
 

@@ -7,13 +7,13 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.report import BareDisk
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.boot import Boot
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
 from pathfleet.core.report.users import Users
+from pathfleet.core.words import listed
 
 #: What all outputs say of a node whose LUNs are unknown, by the state of its multipathd.
 SILENCE: Final[Mapping[Daemon | None, str]] = {

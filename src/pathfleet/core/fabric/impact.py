@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, LunGroup, Part, UsedDisk, members, union
-from pathfleet.core.fabric.naming import disk_use, gap_name, listed
+from pathfleet.core.fabric.naming import disk_use, gap_name
 from pathfleet.core.fabric.parts import DIRECT_CABLES, carriers
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.fabric.unseen import UnseenCables
@@ -27,6 +27,7 @@ from pathfleet.core.fabric.users import (
 )
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import listed
 
 #: From the narrowest part to the widest: the first that all remaining paths run through is named.
 _NARROWEST: Final = ("host-port", "interface", "array-port", "adapter", "controller", "switch", "fabric")

@@ -6,8 +6,9 @@ from collections.abc import Iterator
 
 from pathfleet.core.answers import Advised, Sentence
 from pathfleet.core.fabric.impact import Impact
-from pathfleet.core.fabric.naming import PORTS_NAMED, Names, count, disk_use, listed
+from pathfleet.core.fabric.naming import PORTS_NAMED, Names, disk_use
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.words import count, listed, plural
 
 
 class WordedImpact(Advised, frozen=True, rename="kebab"):
@@ -65,7 +66,7 @@ def _ports(found: Impact, san: Fabric) -> Iterator[Sentence]:
     """Yield the ports of controllers and switches, because their numbers may not be those on the hardware."""
     for part in (san.parts[name] for name in found.components if name in san.parts):
         if ports := san.ports(part):
-            text = f"{san.title(part)} has the port{'s' * (len(ports) > 1)} {listed(ports, PORTS_NAMED)}."
+            text = f"{san.title(part)} has the {plural(len(ports), 'port')} {listed(ports, PORTS_NAMED)}."
             yield Sentence(text[:1].upper() + text[1:], indent=0)
 
 

@@ -11,12 +11,12 @@ from pathfleet.core.fabric.flapping import flapping
 from pathfleet.core.fabric.graph import Graph, LunGroup, Part, Testimony, UsedDisk, group_of, union
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import Answer, Impact, answers, impact
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.report import profiles_of
 from pathfleet.core.fabric.residents import last_users
 from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.report import NO_MAP, MapReport
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import listed
 
 
 class LastKnown:

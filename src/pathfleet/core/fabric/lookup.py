@@ -9,9 +9,9 @@ from typing import Final
 from pathfleet.core import typed
 from pathfleet.core.fabric.components import known_as
 from pathfleet.core.fabric.graph import Graph, Part, controller_id
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.notes import LUN, Notes, labeled
 from pathfleet.core.fabric.report import portal_of
+from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, NotFound
 
 _NAMED: Final = ("host-port", "array-port", "node", "array")

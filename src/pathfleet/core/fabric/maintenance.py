@@ -21,13 +21,14 @@ from pathfleet.core.fabric.effects import Cells
 from pathfleet.core.fabric.graph import Graph, LunGroup, Outage, Part, members, union
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import needing
-from pathfleet.core.fabric.naming import UNPLACED, Names, count, listed, part_name
+from pathfleet.core.fabric.naming import UNPLACED, Names, part_name
 from pathfleet.core.fabric.report import DOWN, GONE, NO_ROOM, UNNAMED, UNTOLD, UP, portal_of
 from pathfleet.core.fabric.windows import LONGEST_DAYS, Ends, Window
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.typed import in_order, natural
 from pathfleet.core.wire import REFRESH, STALE
+from pathfleet.core.words import and_more, count, listed
 
 #: Paths are steady once their connections have worked for this time.
 STEADY_SECONDS: Final = 30
@@ -109,8 +110,7 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     def progress(self) -> str:
         """The number of working paths, and what is missing."""
         texts = [each.text for each in self.missing[:_MISSING_NAMED]]
-        more = [f"and {len(rest)} more"] if (rest := self.missing[_MISSING_NAMED:]) else []
-        return "; ".join([self.summary, *texts, *more])
+        return "; ".join([self.summary, *texts]) + and_more(len(self.missing) - _MISSING_NAMED, "; ")
 
     def is_steady(self, now: float, seconds: int = STEADY_SECONDS) -> bool:
         """Return whether all paths have been back for this time."""

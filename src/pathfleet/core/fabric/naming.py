@@ -13,6 +13,9 @@ from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE, portal_of
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order, natural
+from pathfleet.core.words import count, listed
+
+__all__ = ["Names", "count", "listed", "part_name"]
 
 #: The reason of a gap: a node reports its connections, but not which LUNs use them.
 UNPLACED: Final = "unplaced"
@@ -174,16 +177,3 @@ def disk_use(disk: UsedDisk) -> str:
     users = listed(disk.users) or "a program"
     verb = "use" if len(disk.users) > 1 else "uses" if disk.users else "may use"
     return f"{users} on {disk.node} {verb} only {disk.device}"
-
-
-def count(number: int, noun: str) -> str:
-    """Return a number and its noun: `1 LUN`, `12 LUNs`."""
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
-
-
-def listed(words: Iterable[str], most: int = 3) -> str:
-    """Return words as a list in a sentence: `a, b and 4 more`."""
-    shown = [*words]
-    if len(shown) > most:
-        shown = [*shown[: most - 1], f"{len(shown) - most + 1} more"]
-    return " and ".join([", ".join(shown[:-1]), shown[-1]] if len(shown) > 1 else shown)

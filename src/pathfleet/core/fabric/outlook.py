@@ -11,9 +11,10 @@ from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import needing
 from pathfleet.core.fabric.maintenance import MaintenanceWindow
-from pathfleet.core.fabric.naming import Names, listed, part_name
+from pathfleet.core.fabric.naming import Names, part_name
 from pathfleet.core.fabric.notes import labeled
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import first_few, listed
 
 #: The kernel never connects such a controller again. After `dev_loss_tmo`, it finds a Fibre Channel port by itself.
 _BY_HAND: Final = ("nvme-tcp", "nvme-rdma")
@@ -48,8 +49,7 @@ def warnings(
     """Yield the warnings about a window that is about to start."""
     nodes = {part.name for part in parts if part.kind == "node"}
     if broken := [each.text for each in window.missing if each.initiator or each.paths or each.node not in nodes]:
-        more = [f"and {len(rest)} more"] if (rest := broken[_NAMED:]) else []
-        yield f"`end` will also wait for what is missing already: {'; '.join([*broken[:_NAMED], *more])}"
+        yield f"`end` will also wait for what is missing already: {first_few(broken, _NAMED, '; ', '; ')}"
     if old := in_order(node for node in nodes if node in hosts and not hosts[node].boot):
         yield f"pathfleet on {listed(old)} reports no boot id, so a restart of its agent counts as the reboot"
     connections = (graph.connections[number] for number in members(needing(graph, parts)))

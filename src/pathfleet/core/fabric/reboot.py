@@ -10,9 +10,10 @@ from msgspec.structs import replace
 
 from pathfleet.core.boot.outlook import NO_NETDEV, STALE, UNSTABLE, Fault, NextBoot, Outcome
 from pathfleet.core.fabric.impact import AfterReboot, Doubt, Impact
-from pathfleet.core.fabric.naming import Names, count, listed
+from pathfleet.core.fabric.naming import Names
 from pathfleet.core.fabric.untried import changes, reasons, with_luns
 from pathfleet.core.report.examination import mark, split
+from pathfleet.core.words import count, listed
 
 _COMMANDS = 4
 

@@ -10,9 +10,10 @@ from pathfleet.core.fabric.causes import Cause
 from pathfleet.core.fabric.graph import Graph, LunGroup, Part, UsedDisk, union
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import Doubt, Impact, answers, impact
-from pathfleet.core.fabric.naming import disk_use, listed
+from pathfleet.core.fabric.naming import disk_use
 from pathfleet.core.report.users import GROUP, GUEST, User
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import listed
 
 
 def last_users(host: Host) -> tuple[User, ...] | None:

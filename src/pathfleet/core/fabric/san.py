@@ -23,7 +23,7 @@ from pathfleet.core.fabric.last_known import LastKnown
 from pathfleet.core.fabric.lookup import find, find_lun
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
-from pathfleet.core.fabric.naming import UNPLACED, Names, disk_use, listed, part_name, ports_of
+from pathfleet.core.fabric.naming import UNPLACED, Names, disk_use, part_name, ports_of
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.reboot import Rebooting, Standing, with_reboots
 from pathfleet.core.fabric.redundancy import Weakness, weaknesses
@@ -43,6 +43,7 @@ from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
+from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, Malformed, NotFound
 
 if TYPE_CHECKING:

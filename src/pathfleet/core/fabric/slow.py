@@ -9,10 +9,11 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.cover import explained, suspect
 from pathfleet.core.fabric.graph import Graph, Part, union
-from pathfleet.core.fabric.naming import Names, count, listed, part_name
+from pathfleet.core.fabric.naming import Names, part_name
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.fabric.report import Impaired
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import count, listed
 
 #: The prefix of their causes.
 SLOW: Final = "slow:"

@@ -10,12 +10,13 @@ from pathfleet.core.fabric import slow, untried
 from pathfleet.core.fabric.causes import LOGIN, Cause
 from pathfleet.core.fabric.effects import Affected, Left, affected
 from pathfleet.core.fabric.graph import Graph, Part, members, union
-from pathfleet.core.fabric.naming import Names, count, disk_use, gap_name, listed, part_name
+from pathfleet.core.fabric.naming import Names, disk_use, gap_name, part_name
 from pathfleet.core.fabric.parts import AT_ARRAY, AT_NODE, DIRECT_CABLES
 from pathfleet.core.fabric.report import GONE, UNREADABLE, portal_of
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths import nvme
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import count, listed
 
 __all__ = ["REMOVE_DELETED", "Affected", "affected", "down", "effect", "lost", "ports", "remedy", "title"]
 

@@ -11,7 +11,6 @@ from msgspec import Struct
 from pathfleet._released import names_of
 from pathfleet.core.fabric.effects import Affected
 from pathfleet.core.fabric.graph import Graph
-from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.report.users import (
     GROUP,
     GUEST,
@@ -26,6 +25,7 @@ from pathfleet.core.report.users import (
     Users,
 )
 from pathfleet.core.typed import in_order, natural
+from pathfleet.core.words import count, listed
 
 Fate = Literal["no-path", "stalled", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
 #: A fate, a node, and the LUNs that have it there.

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.users import AffectedUser, Blocked
 from pathfleet.core.guests.configs import Guest, Guests
 from pathfleet.core.guests.references import Mark, Reported, marks
@@ -13,6 +12,7 @@ from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.report.users import GROUP, GUEST, Users
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.words import listed
 
 
 class Stopped:

@@ -6,12 +6,12 @@ from collections.abc import Iterator, Mapping
 
 from msgspec import Struct
 
-from pathfleet.core.fabric.naming import listed
 from pathfleet.core.guests.last_known import UNNAMED, title
 from pathfleet.core.guests.references import Reference
 from pathfleet.core.quantities import duration_text
 from pathfleet.core.report.users import GUEST, User
 from pathfleet.core.storage.tasks import Holder, MapUse
+from pathfleet.core.words import listed
 from pathfleet.errors import PathfleetError
 
 

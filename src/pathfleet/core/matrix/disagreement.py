@@ -13,6 +13,7 @@ from pathfleet.core.matrix.expectation import Expected
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.arrays import prefixes
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import and_more, first_few
 
 V = TypeVar("V", int, str)
 
@@ -108,7 +109,7 @@ def warnings(
         twins = aliases.get(name, ())
         if len(twins) > 1 and wwid in twins:
             other = min(twin for twin in twins if twin != wwid)
-            more = f" and {len(twins) - 2} more" if len(twins) > 2 else ""
+            more = and_more(len(twins) - 2)
             found.append(f"its alias {_quoted(name)} is also the name of {shortened(other, 100)}{more}")
     strangers = in_order(expected.listed.difference(nodes)) if expected else []
     if strangers:
@@ -124,8 +125,7 @@ def _answers(answers: Mapping[str, list[str]]) -> str:
 
 
 def _listed(nodes: list[str]) -> str:
-    more = len(nodes) - _NODES_SHOWN
-    return ", ".join(nodes[:_NODES_SHOWN]) + (f" and {more} more" if more > 0 else "")
+    return first_few(nodes, _NODES_SHOWN)
 
 
 def _quoted(name: str) -> str:

@@ -14,6 +14,7 @@ from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
+from pathfleet.core.words import plural
 
 _MEANINGS = {flag.value: meaning.says for flag, meaning in FLAGS.items()}
 _SAYS_UNKNOWN = HEALTH[Health.UNKNOWN].says
@@ -73,7 +74,7 @@ def of_absence(daemon: str, expecting: str, *, lost: bool, reported: bool, nativ
 def of_disks(disks: int, daemon: str) -> str:
     """Return why a LUN is missing although the node has its disks."""
     why = ", because multipathd does not run" if daemon == Daemon.NOT_RUNNING else ""
-    return f"{disks} running disk{'s' * (disks != 1)}, but no map{why}"
+    return f"{disks} running {plural(disks, 'disk')}, but no map{why}"
 
 
 def expecting(node: str, expected: Expected) -> str:
