@@ -32,7 +32,7 @@ def test_uevents_show_a_loss_of_all_paths_between_two_readings(queueing, events,
     assert (failures.found and failures.found.users) == (USERS.users if fails else None)
 
 
-@pytest.mark.parametrize(("back", "fails"), [(103, False), (108, True)])
+@pytest.mark.parametrize(("back", "fails"), [(104, False), (105, True), (108, True)])
 def test_queueing_can_run_out_between_two_readings(back, fails):
     failures = Failures()
     failures.see(reading("5 sec", "failed"), USERS, 100)

@@ -114,7 +114,7 @@ class Failures:
         pathless = {each.map.uuid: each for each in luns.verdicts if not each.active}
         failing = {wwid for wwid, each in pathless.items() if each.health is Health.FAILED and not _holds(each)}
         is_watched = now - self._seen_at <= _WATCHED_SECONDS
-        ran_out = {wwid for wwid, end in self._deadlines.items() if is_watched and end < now and wwid not in pathless}
+        ran_out = {wwid for wwid, end in self._deadlines.items() if is_watched and end <= now and wwid not in pathless}
         for wwid in failing | vanished | ran_out | self._between:
             if wwid not in self._failures or self._failures[wwid].end is not None:
                 self._failures[wwid] = _Failure(now)
