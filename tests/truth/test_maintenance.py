@@ -25,6 +25,7 @@ from pathfleet.store import open_store
 from tests.cli.commands import run
 from tests.fakes import MemoryStore
 from tests.truth import timelapse
+from tests.truth.shell import Shell
 from tests.truth.stepped import stepped
 
 PAGE = (Path(__file__).parents[2] / "docs/maintenance.md").read_text()
@@ -379,6 +380,23 @@ async def test_a_safe_answer_names_the_guests_that_a_silent_node_may_run(site):
     assert (await site.start("pve3")).impact.limits[0].endswith("its last report has VM 103.")
     found = (await site.start("switch:A/1")).impact
     assert (found.answer, found.limits[0].partition(",")[0]) == ("without-spare", "VM 103 may still run on pve3")
+
+
+@in_lab()
+async def test_a_refusal_prints_the_command_that_ends_an_overdue_window(site):
+    second = ("maintenance", "start", "fabric:B", "--for", "1h", "--reason", "firmware")
+    await site.start("fabric:A", seconds=60)
+    with tempfile.TemporaryDirectory() as directory:
+        async with Shell(site.cluster, Path(directory)).running() as shell:
+            code, output = await shell.types(*second)
+            assert (code, "maintenance end" in output) == (2, False)
+            await site.passes(75)
+            await shell.tick()
+            assert (await shell.types("status", "--one-line"))[0] == 1
+            code, output = await shell.types(*second)
+            assert (code, re.findall("`pathfleet (.*?)`", output)) == (2, ["maintenance end 1"]), output
+            assert (await shell.types("maintenance", "end", "1"))[0] == 0
+            assert (await shell.types(*second))[0] == 0
 
 
 @in_lab()

@@ -35,7 +35,7 @@ class Started(Struct, frozen=True):
     """The impact of the parts, and their new window. It is null if none was started.
 
     `ports`: those that the window covers. `guests`: in words, which run or may run on its nodes. `warnings`: what
-    else to know before the work.
+    else to know before the work. `overdue`: the expired windows whose parts still count as gone.
     """
 
     impact: Impact
@@ -43,12 +43,19 @@ class Started(Struct, frozen=True):
     ports: tuple[str, ...] = ()
     guests: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+    overdue: tuple[int, ...] = ()
 
     def refusal(self, *, force: bool, no_guests: bool) -> str | None:
         """Return why no window can start with these options, None if one can."""
         if no_guests and self.guests:
             return f"{'; '.join(self.guests)}; move or stop them and wait 30 s, or leave out the check for guests"
-        return None if self.impact.is_safe or force else self.impact.reason
+        if self.impact.is_safe or force:
+            return None
+        ends = (
+            f"window {number} is overdue: if its work is done or canceled, run `pathfleet maintenance end {number}`"
+            for number in self.overdue
+        )
+        return "; ".join((self.impact.reason, *ends))
 
 
 class WindowProgress(Struct, frozen=True, rename="kebab"):
@@ -81,7 +88,8 @@ def preview(san: Fabric, components: Sequence[str], seconds: int) -> Started:
     impact = san.impact(components)
     ports, warnings = san.outlook(impact.components, seconds, int(time.time()))
     lacking = (f"{each.text}. {each.remedy}" for each in impact.after_reboot or ())
-    return Started(impact, None, ports, san.guests(impact.components), (*warnings, *lacking))
+    overdue = tuple(window.id for window in san.planned.windows if window.state == "overdue")
+    return Started(impact, None, ports, san.guests(impact.components), (*warnings, *lacking), overdue)
 
 
 def as_if_started(san: Fabric, components: Sequence[str], seconds: int) -> MaintenanceWindow:
