@@ -4,31 +4,28 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet._released import names_of
 from pathfleet.agent.own_maps import collector as collector  # noqa: PLC0414 - also a name of this module
+from pathfleet.api.ask import Asker
 from pathfleet.api.client import Client
-from pathfleet.api.own_agent import AGENT_SECONDS, OwnAgent
-from pathfleet.cluster import live
-from pathfleet.cluster.live import Live
+from pathfleet.api.own_agent import AGENT_SECONDS
 from pathfleet.core.matrix.column import UNREAD_STATE
 from pathfleet.core.paths.listing import Answer, with_other_luns
 from pathfleet.core.view import Status
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
-from pathfleet.store import Store, open_store
 
 if TYPE_CHECKING:
     from pathfleet.capture.audit import Audit
 
 File = str | os.PathLike[str]
-T = TypeVar("T")
 
 
 def read_node(settings: File | None = None) -> Answer:
@@ -38,7 +35,8 @@ def read_node(settings: File | None = None) -> Answer:
 
 def read_cluster(settings: File | None = None) -> Status:
     """Return the matrix, causes and problems of the cluster, as `pathfleet status` does. Raises PathfleetError."""
-    return asyncio.run(seen(_loaded(settings), "status", Status, Live.document))
+    asker = Asker(_loaded(settings))
+    return asker.ask("status", Status, asker.status)
 
 
 def read_captures(
@@ -96,41 +94,5 @@ async def maps_of(current: Settings, paths_expected: Mapping[str, int] | None = 
     return replace(found, unchecked=tuple(unchecked))
 
 
-async def seen(
-    current: Settings, name: str, kind: type[T], of_store: Callable[[Live], T], *, tried: OwnAgent | None = None
-) -> T:
-    """Return a document about the cluster from the agent on this node, else from the store. Raises StoreError.
-
-    Only an agent knows since when there is a cause, and whether the store accepts reports. `tried` has been asked
-    without success. It is asked again, because it may be of an older release, or need more time for a large cluster.
-    """
-    async with open_store(current.store_url) as store:
-        members = await store.members()  # the agent may not have noticed yet that the store fails
-        works = members.quorate and not members.refusal
-        told = await _of_agent(current, name, kind, len(members.nodes), tried) if works else None
-        return told or of_store(await live.look(store, node=current.node))
-
-
-async def look(store: Store, current: Settings, *, tried: OwnAgent | None = None) -> Live:
-    """Return all reports from the store, with what only the agent on this node knows. Raises StoreError."""
-    found = await live.look(store, node=current.node)
-    if not found.is_blind:  # the agent may not have noticed that yet
-        found.view.followed = await _of_agent(current, "status", Status, len(found.view.online), tried)
-    return found
-
-
-async def _of_agent(
-    current: Settings, name: str, kind: type[T], nodes: int, tried: OwnAgent | None = None
-) -> T | None:
-    seconds = AGENT_SECONDS * max(1, nodes / 100)
-    if tried is None:
-        tried = OwnAgent(current)
-        if told := await asyncio.to_thread(tried.get, ("cluster", "multipath", name), kind):
-            return told
-    if tried.is_foreign or seconds <= tried.waited:
-        return None
-    with suppress(PathfleetError):
-        if os.access(current.api_socket_file, os.W_OK):
-            client = Client(current.api_socket_file, deadline_seconds=seconds)
-            return await client.get(("cluster", "multipath", name), kind)
-    return None
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

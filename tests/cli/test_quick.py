@@ -13,7 +13,7 @@ import msgspec
 import pytest
 
 from pathfleet import library
-from pathfleet.api import answers, own_agent
+from pathfleet.api import answers, ask, own_agent
 from pathfleet.api.client import Client
 from pathfleet.api.cluster import ready
 from pathfleet.api.own_agent import SETTINGS_HEADER, OwnAgent, settings_mark
@@ -24,9 +24,11 @@ from pathfleet.core.answers import Mention, Summary
 from pathfleet.core.doctor import mutes
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
+from pathfleet.core.view import Status
 from pathfleet.errors import StoreError, Unreachable
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.settings import Settings
+from pathfleet.store import open_store
 from pathfleet.store.sqlite import SQLiteStore
 from tests.api.site import Speech, site
 from tests.cli.api import answering
@@ -142,6 +144,7 @@ async def test_the_agent_of_another_store_does_not_answer(tmp_path, failed):
     async with site({"a": WELL}, directory=tmp_path, api_listen=""):
         assert (await run_beside("status", "--one-line", **failed)).code == 2
         assert (await run_beside("status", **failed)).out.startswith("1 LUN: 1 failed")
+        assert await ask.Asker(Settings(**failed)).unvouched("status", Status, 60) is None
 
 
 async def test_an_agent_without_the_summary_gives_its_status(tmp_path, monkeypatch):
@@ -151,11 +154,22 @@ async def test_an_agent_without_the_summary_gives_its_status(tmp_path, monkeypat
 
 
 async def test_a_hung_agent_is_waited_for_once(tmp_path, monkeypatch, failed):
-    for module in (own_agent, library):
+    for module in (own_agent, ask):
         monkeypatch.setattr(module, "AGENT_SECONDS", 0.2)
     async with answering(tmp_path / "api.sock", b"", hangs=True) as asked:
         assert (await run_beside("status", "--one-line", **failed)).code == 2
     assert len(asked) == 1
+
+
+async def test_the_functions_of_releases_do_not_wait_again_for_an_agent_that_was_tried(tmp_path, failed):
+    current = Settings(**failed)
+    tried = OwnAgent(current)
+    tried.waited = own_agent.AGENT_SECONDS
+    async with answering(tmp_path / "api.sock", b"", hangs=True) as asked, open_store(current.store_url) as store:
+        status = await library.seen(current, "status", Status, live.Live.document, tried=tried)
+        assert [lun.wwid for lun in status.luns] == ["y"]
+        assert [*(await library.look(store, current, tried=tried)).columns] == ["a"]
+    assert not asked
 
 
 @asynccontextmanager

@@ -18,6 +18,7 @@ from typing import Final
 #: From `old module:name` to `new module`, or to `new module:new name`. Modules are below `pathfleet`. Keep it sorted.
 MOVED: Final = {
     "capture.boot:is_unclear": "core.problems.older",
+    "capture.contents:of_stream": "_released.reports",
     "capture.problems:APART_SECONDS": "core.doctor.rules.captures",
     "capture.problems:CODES": "_released.audit",
     "capture.problems:apart": "_released.audit",
@@ -28,9 +29,10 @@ MOVED: Final = {
     "capture.reports:is_report": "_released.reports",
     "capture.reports:of_archive": "_released.reports",
     "capture.reports:of_directory": "_released.reports",
+    "cli.causes:look": "_released.ask:causes",
     "cli.local:collector": "library",
-    "cli.local:look": "library",
-    "cli.local:seen": "library",
+    "cli.local:look": "_released.ask",
+    "cli.local:seen": "_released.ask",
     "cli.remarks:Remark": "_released.matrix",
     "cli.remarks:remarks": "_released.matrix",
     "cluster.config_effects:with_guests": "_released.map_users",
@@ -54,10 +56,14 @@ MOVED: Final = {
     "core.matrix.matrix:without_explained_flags": "_released.matrix",
     "core.matrix.reason:common_reason": "core.problems.older",
     "core.view:view_of": "_released.view",
+    "library:look": "_released.ask",
+    "library:seen": "_released.ask",
+    "store:is_broken_json": "_released.checks",
     "system.examine_disks:read_disk": "_released.disks",
     "system.inquiry:is_served": "system.scsi",
     "system.lun:MountEntry": "system.stack",
     "system.lun:mount_entries": "system.stack",
+    "system.multipathd:daemon_alive": "_released.checks",
 }
 
 

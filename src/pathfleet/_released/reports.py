@@ -1,4 +1,4 @@
-"""The readers of reports of release 0.3."""
+"""The readers of reports of releases 0.3 and 0.4."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ import io
 from pathlib import Path
 
 from pathfleet.capture import contents
+from pathfleet.capture.contents import _Job, _pieces
 from pathfleet.capture.model import Capture
-from pathfleet.capture.streams import Stream
+from pathfleet.capture.streams import Budget, Stream
 from pathfleet.errors import CannotTell
 
 
@@ -23,7 +24,12 @@ def of_directory(directory: Path, name: str) -> list[Capture]:
 
 def of_archive(start: bytes, stream: io.BufferedIOBase, name: str) -> list[Capture]:
     """Return the captures in an archive whose `start` has been read. Raises CannotTell and errors of the stream."""
-    return _readable(contents.of_stream(Stream(stream.read, start), name))
+    return _readable(of_stream(Stream(stream.read, start), name))
+
+
+def of_stream(stream: Stream, name: str) -> list[Capture]:
+    """Return the captures in a stream. Raises CannotTell and errors of the stream."""
+    return [each.capture for each in _pieces(stream, _Job(name, name, Budget()))]
 
 
 def _readable(captures: list[Capture]) -> list[Capture]:

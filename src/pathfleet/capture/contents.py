@@ -11,12 +11,13 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import nullcontext, suppress
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet import saved
+from pathfleet._released import names_of
 from pathfleet.capture import bundle, html, layouts, members, reports, streams, texts
 from pathfleet.capture.assemble import assemble
 from pathfleet.capture.inputs import shows_luns
@@ -108,11 +109,6 @@ def of_path(path: Path, name: str = "") -> Iterator[Capture]:
     else:
         found = _of_place(path, job)
     return (each.capture for each in found)
-
-
-def of_stream(stream: Stream, name: str) -> list[Capture]:
-    """Return the captures in a stream. Raises CannotTell and errors of the stream."""
-    return [each.capture for each in _pieces(stream, _Job(name, name, Budget()))]
 
 
 def _of_place(path: Path, job: _Job) -> Iterator[_Found]:
@@ -515,3 +511,7 @@ def _renamed(found: Iterable[_Found], name: str, job: _Job) -> Iterator[_Found]:
     """Yield the captures of a file with the name of the job in place of `name`."""
     for each in found:
         yield each._replace(capture=replace(each.capture, node=job.name)) if each.capture.node == name else each
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

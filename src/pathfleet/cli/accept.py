@@ -7,7 +7,7 @@ from functools import partial
 
 import click
 
-from pathfleet import library
+from pathfleet.api.ask import Asker
 from pathfleet.cli import EXIT_UNAVAILABLE, confirm, local, render
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster.accept import Acceptance, Acceptor, described
@@ -57,7 +57,7 @@ def accept(
     lower = partial(peers.accept_luns, warn=lambda text: render.say(f"warning: {text}", err=True))
 
     def on(store: Store) -> Acceptor:
-        return Acceptor(store, partial(library.look, store, current), peers.facts, lower)
+        return Acceptor(store, lambda: Asker(current).view(store), peers.facts, lower)
 
     if undo:
         shown = local.in_store(ctx, lambda store: on(store).withdraw(name, dry_run=True), writing=False)

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections.abc import Iterable, Iterator
+from functools import partial
+from typing import TYPE_CHECKING
 
 import click
 
-from pathfleet import library
+from pathfleet._released import names_of
+from pathfleet.api.ask import Asker
 from pathfleet.cli import local, render
 from pathfleet.cli.problem_lines import STYLES as STYLES  # noqa: PLC0414 - also a name of this module
 from pathfleet.cli.problem_lines import problem_lines
@@ -22,7 +24,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.words import listed
 from pathfleet.errors import StoreError
 from pathfleet.settings import Settings
-from pathfleet.store import open_store
+from pathfleet.store import Store, open_store
 
 _EXIT = {"error": 2, "warning": 1, "info": 1}
 _EXIT_UNKNOWN = 3
@@ -40,7 +42,8 @@ def causes(ctx: click.Context, output: str) -> None:
     Exit code: 0 nothing is broken; 1 every LUN still has a path, also during planned work; 2 a LUN has no path on a
     node; 3 nothing found, but a node does not report; 69 the store cannot be read.
     """
-    found = asyncio.run(look(local.settings(ctx)))
+    asker = Asker(local.settings(ctx))
+    found = asker.ask("causes", CausesDocument, partial(asker.document, "causes", CausesDocument, _causes))
     render.show(
         found, output, lambda: render.print_lines([*lines(found.causes, render.terminal_width()), *_end(found)])
     )
@@ -48,18 +51,22 @@ def causes(ctx: click.Context, output: str) -> None:
     ctx.exit(worst or (_EXIT_UNKNOWN if found.unknown else 0))
 
 
-async def look(current: Settings) -> CausesDocument:
-    """Return the causes. Raises StoreError, also if no node has reported yet."""
-    return await library.seen(current, "causes", CausesDocument, lambda found: _fabric(found).causes(time.time()))
+def _causes(view: live.Live) -> CausesDocument:
+    return _fabric(view).causes(time.time())
 
 
 async def fabric(current: Settings, *, with_guests: bool = False) -> Fabric:
     """Return the SAN as the store has it now. Raises StoreError, also if no node has reported yet."""
     async with open_store(current.store_url) as store:
-        found = await live.look(store)
-        if with_guests:
-            await found.read_guests()
-        return _fabric(found)
+        return await fabric_in(store, with_guests=with_guests)
+
+
+async def fabric_in(store: Store, *, with_guests: bool) -> Fabric:
+    """Return the `fabric` of an open store."""
+    found = await live.look(store)
+    if with_guests:
+        await found.read_guests()
+    return _fabric(found)
 
 
 def _fabric(found: live.Live) -> Fabric:
@@ -93,3 +100,7 @@ def _end(found: CausesDocument) -> Iterator[Line]:
     if found.unknown:
         nodes = listed(found.unknown) if found.unknown[SMALL:] else ", ".join(found.unknown)
         yield [("unknown ", "magenta"), (f"state of the paths of {nodes}", "")]
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

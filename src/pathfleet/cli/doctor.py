@@ -11,10 +11,8 @@ from itertools import zip_longest
 import click
 from msgspec.structs import replace
 
-from pathfleet import library
-from pathfleet.api.own_agent import OwnAgent
+from pathfleet.api.ask import Asker
 from pathfleet.cli import local, render
-from pathfleet.cli.client import Client
 from pathfleet.cli.connections import unknown_node
 from pathfleet.cli.diagnosis import diagnosis_lines, rule_lines
 from pathfleet.cli.node import complete_node
@@ -23,7 +21,6 @@ from pathfleet.cli.problem_lines import last_day, mute_word, problem_lines
 from pathfleet.cluster import doctor as cluster_doctor
 from pathfleet.cluster.accept import refuse_alert
 from pathfleet.cluster.doctor import Diagnosis
-from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.doctor.mutes import Mute, finding_of
@@ -31,13 +28,12 @@ from pathfleet.core.doctor.problems import Problem, named
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts import Unexamined
 from pathfleet.core.view import Status
-from pathfleet.errors import NotFound, PathfleetError, StoreError
+from pathfleet.errors import NotFound, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.system.examine import LIMIT_SECONDS
 
 _DAY_SECONDS = 86400
-_ROUTE = ("cluster", "multipath", "doctor")
 #: A holder of an earlier release asks every node.
 _HOLDER_SECONDS = 120.0
 _EXIT = {"warning": 1, "error": 2}
@@ -95,7 +91,7 @@ def doctor(ctx: click.Context, output: str, *, node: str | None, fresh: bool = F
 def explain_(code: str | None, output: str) -> None:
     """Explain a problem by its ID or CODE. Without either, list all codes."""
     if code and _ID.fullmatch(code):
-        found = asyncio.run(_problem(local.settings(click.get_current_context()), code))
+        found = _problem(local.settings(click.get_current_context()), code)
         width = render.terminal_width()
         render.show(found, output, lambda: render.print_lines(problem_lines([found], (), width, details=True)))
         return
@@ -161,11 +157,16 @@ def mutes_(ctx: click.Context, output: str) -> None:
     render.show(found, output, lambda: render.print_table(None, columns, rows))
 
 
-async def _problem(current: Settings, name: str) -> Problem:
+def _problem(current: Settings, name: str) -> Problem:
     """Return a problem of `status`, or else of the doctor, which takes longer. Raises NotFound, BadRequest."""
+    asker = Asker(current)
     with suppress(NotFound, StoreError):
-        status = await library.seen(current, "status", Status, Live.document)
+        status = asker.ask("status", Status, asker.status)
         return named(name, (*status.problems, *status.advice))
+    return asyncio.run(_diagnosed(current, name))
+
+
+async def _diagnosed(current: Settings, name: str) -> Problem:
     problems = (await _diagnosis(current, here=False)).problems
     try:
         return named(name, problems)
@@ -177,23 +178,21 @@ async def _problem(current: Settings, name: str) -> Problem:
 
 
 async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> Diagnosis:
-    facts = Peers(current).facts
+    facts, asker = Peers(current).facts, Asker(current)
     try:
         async with open_store(current.store_url) as store:
-            agent = OwnAgent(current)
             if not (here or fresh or store.is_proxmox) and len((await store.members()).nodes) > SMALL:
-                told = await asyncio.to_thread(agent.get, _ROUTE, Diagnosis, more_seconds=_HOLDER_SECONDS)
+                told = await asyncio.to_thread(asker.of_agent, "doctor", Diagnosis, more_seconds=_HOLDER_SECONDS)
                 if told:
                     return told
-            seen = await library.look(store, current, tried=agent)
+            seen = await asker.view(store)
             if not here:
                 return await cluster_doctor.of_cluster(store, facts, time.time, seen)
             return await cluster_doctor.of_node(store, await facts(current.node), time.time(), seen)
     except StoreError as error:
         trouble = str(error)
-    if not (here or await asyncio.to_thread(_is_foreign, current)):
-        with suppress(PathfleetError):  # the agent has the last state of the store
-            return await Client(current.api_socket_file, deadline_seconds=LIMIT_SECONDS + 5.0).get(_ROUTE, Diagnosis)
+    if not here and (told := await Asker(current).unvouched("doctor", Diagnosis, LIMIT_SECONDS + 5.0)):
+        return told  # the agent has the last state of the store
     found = await cluster_doctor.of_node(None, await facts(current.node), time.time(), store_trouble=trouble)
     others = [] if here else [Unexamined("all other nodes", "the store cannot be read")]
     return replace(found, unexamined=[*others, *found.unexamined])
@@ -202,17 +201,11 @@ async def _diagnosis(current: Settings, *, here: bool, fresh: bool = False) -> D
 async def _of_named(current: Settings, name: str) -> Diagnosis:
     """Return the diagnosis of another node. Raises NotFound, StoreError."""
     async with open_store(current.store_url) as store:
-        seen = await library.look(store, current, tried=OwnAgent(current))
+        seen = await Asker(current).view(store)
         node = typed.node(name, seen.columns)
         if node not in seen.columns:
             raise unknown_node(name, seen.columns)
         return await cluster_doctor.of_other_node(store, node, Peers(current).facts, time.time, seen)
-
-
-def _is_foreign(current: Settings) -> bool:
-    agent = OwnAgent(current)
-    agent.get(("cluster", "multipath", "summary"), dict[str, object])
-    return agent.is_foreign
 
 
 def exit_code(found: Diagnosis) -> int:

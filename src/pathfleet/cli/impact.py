@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet.api.own_agent import CURRENT_SECONDS, OwnAgent
+from pathfleet.api.ask import Asker
+from pathfleet.api.own_agent import CURRENT_SECONDS
 from pathfleet.cli import local, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.render import Line
@@ -24,6 +25,7 @@ from pathfleet.settings import Settings
 if TYPE_CHECKING:
     from pathfleet.core.fabric.impact import Impact
     from pathfleet.core.fabric.san import Fabric
+    from pathfleet.store import Store
 
 EXIT = {"yes": 0, "without-spare": 1, "no": 2, "cannot-tell": 3}
 #: After the store failed, its reports are those from before until the agents have written again.
@@ -68,13 +70,13 @@ def impact(
     if not components:
         print_parts(_stored(current), output)
         return
-    agent, deadline, told = OwnAgent(current), time.monotonic() + timeout, ""
+    asker, deadline, told = Asker(current), time.monotonic() + timeout, ""
     renewed_at = 0.0
     while True:
         waits = wait and time.monotonic() < deadline
-        answer, pause = _asked(agent, components, output, waits=waits), 1.0
-        if answer is None:
-            san = _stored(current, with_guests=True)
+        answer, pause = _asked(asker, components, output, waits=waits), 1.0
+        if not isinstance(answer, Advised):
+            san = answer
             answer = _worked_out(san, components, current, waits=waits)
             pause = max(1, len(san.parts) / 1000)  # a reading of 1,000 nodes loads the store for seconds
             renewed_at = time.monotonic() + _RENEW_SECONDS if san.is_store_lost else renewed_at
@@ -88,23 +90,29 @@ def impact(
     ctx.exit(EXIT[answer.answer])
 
 
-def _asked(agent: OwnAgent, components: Sequence[str], output: str, *, waits: bool) -> Advised | None:
-    """Return the answer of the agent. Only JSON and YAML need its `impact`."""
+def _asked(asker: Asker, components: Sequence[str], output: str, *, waits: bool) -> Advised | Fabric:
+    """Return the answer of the agent, else the SAN of the store. Only JSON and YAML need the `impact`."""
     kind: type[Advised] = Advised
     if output != "table":
         from pathfleet.core.fabric.impact_text import WordedImpact
 
         kind = WordedImpact
-    path, query = ("cluster", "multipath", "impact", "words"), {"component": components, "waits": str(int(waits))}
-    return None if agent.waited else agent.get(path, kind, query, more_seconds=CURRENT_SECONDS)
+    query = {"component": components, "waits": str(int(waits))}
+    return asker.ask("impact/words", kind, _with_guests, query, more_seconds=CURRENT_SECONDS)
 
 
-def _stored(current: Settings, *, with_guests: bool = False) -> Fabric:
+async def _with_guests(store: Store) -> Fabric:
+    from pathfleet.cli.causes import fabric_in
+
+    return await fabric_in(store, with_guests=True)
+
+
+def _stored(current: Settings) -> Fabric:
     import asyncio
 
     from pathfleet.cli.causes import fabric
 
-    return asyncio.run(fabric(current, with_guests=with_guests))
+    return asyncio.run(fabric(current))
 
 
 def _worked_out(san: Fabric, components: Sequence[str], current: Settings, *, waits: bool) -> Advised:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from pathfleet.api.own_agent import OwnAgent
+from pathfleet.api.ask import Asker
 from pathfleet.cli import render
 from pathfleet.cli.problem_lines import labeled, problem_lines, unexamined_lines
 from pathfleet.cli.remarks import number
@@ -22,6 +22,9 @@ from pathfleet.core.words import listed
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
 
+if TYPE_CHECKING:
+    from pathfleet.store import Store
+
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
 _NODES, _NODES_WITH_PATHS, _USERS = 16, 4, 8
 _ABSENT: Final = 6
@@ -30,29 +33,21 @@ _PREFIXES: Final = {"volume-group": "volume group ", "zfs-pool": "ZFS pool ", "s
 
 def show(current: Settings, name: str, output: str, *, everything: bool, details: bool) -> None:
     """Print a LUN as the agent or else the store has it. Raises StoreError, NotFound, BadRequest."""
-    agent = OwnAgent(current)
-    found = agent.get(("cluster", "multipath", "lun"), LunStatus, {"name": name}) or _look(current, name, agent)
+    asker = Asker(current)
+
+    async def of_store(store: Store) -> LunStatus:
+        from pathfleet.cli.peers import Peers  # noqa: PLC0415 - the answer of an agent needs neither
+        from pathfleet.cluster import luns  # noqa: PLC0415
+
+        try:
+            return await (await asker.view(store)).lun_status(name)
+        except NotFound as error:
+            if told := await luns.without_map(store, Peers(current).disks, name):
+                raise NotFound(told) from error
+            raise
+
+    found = asker.ask("lun", LunStatus, of_store, {"name": name})
     render.show(found, output, lambda: _print(found, everything=everything, details=details))
-
-
-def _look(current: Settings, name: str, agent: OwnAgent) -> LunStatus:
-    import asyncio  # noqa: PLC0415 - the answer of an agent needs none of these
-
-    from pathfleet import library  # noqa: PLC0415
-    from pathfleet.cli.peers import Peers  # noqa: PLC0415
-    from pathfleet.cluster import luns  # noqa: PLC0415
-    from pathfleet.store import open_store  # noqa: PLC0415
-
-    async def look() -> LunStatus:
-        async with open_store(current.store_url) as store:
-            try:
-                return await (await library.look(store, current, tried=agent)).lun_status(name)
-            except NotFound as error:
-                if told := await luns.without_map(store, Peers(current).disks, name):
-                    raise NotFound(told) from error
-                raise
-
-    return asyncio.run(look())
 
 
 def _print(found: LunStatus, *, everything: bool, details: bool) -> None:

@@ -10,7 +10,8 @@ from typing import Final, TypeVar
 import click
 from msgspec.structs import replace
 
-from pathfleet.api.own_agent import CURRENT_SECONDS, OwnAgent
+from pathfleet.api.ask import Asker
+from pathfleet.api.own_agent import CURRENT_SECONDS
 from pathfleet.cli import causes, confirm, impact, local, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.peers import Peers
@@ -27,7 +28,6 @@ F = TypeVar("F", bound=Callable[..., None])
 
 #: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
 _NODES: Final = 16
-_PROGRESS: Final = ("cluster", "multipath", "maintenance", "progress")
 
 _for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
 _window_argument = click.argument("window", required=False, shell_complete=impact.complete_component)
@@ -46,14 +46,24 @@ class _Waiting:
         """Whether it has begun, and has time left."""
         return self._last is not None and time.monotonic() < self._deadline
 
-    def with_agent(self, agent: OwnAgent) -> WindowProgress | None:
-        """Return the progress at the end of the wait, None as soon as the agent gives no answer."""
+    def result(self, asker: Asker) -> WindowProgress:
+        """Return the progress at the end of the wait. Once the agent gives no answer, the store tells the rest."""
+
+        async def of_store(store: Store) -> WindowProgress:
+            return await self.with_store(await live.look(store))
+
         while True:
             query: dict[str, int | Sequence[str]] = {"steady": self._steady, "expect-outage": int(self._expect_outage)}
             query |= {"down": self._down} if self._window is None else {"down": self._down, "window": self._window}
-            found = agent.get(_PROGRESS, WindowProgress, query, more_seconds=CURRENT_SECONDS)
-            if found is None or self._ends_with(found):
-                return found
+            try:
+                found = asker.ask(
+                    "maintenance/progress", WindowProgress, of_store, query, more_seconds=CURRENT_SECONDS
+                )
+                if self._ends_with(found):
+                    return found
+            except StoreError:  # the work may include a member of the store
+                if not self.goes_on:
+                    raise
             time.sleep(1)
 
     async def with_store(self, seen: Live) -> WindowProgress:
@@ -211,7 +221,7 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
 
 def _paths(found: MaintenanceWindow) -> str:
     text = "missing" if found.abandoned else "back" if found.ended else f"{found.paths_back}/{found.paths}"
-    return text + ", no outage" * bool(found.never_down and not found.missing and not found.abandoned)
+    return f"{text}, no outage" if found.never_down and not (found.missing or found.abandoned) else text
 
 
 @maintenance.command()
@@ -245,20 +255,10 @@ def wait(
 
     Exit code: 0 all paths are back; 2 some are not; 3 a node does not report.
     """
-    waiting = _Waiting(window, timeout, steady, expect_outage=expect_outage)
-
-    async def work(store: Store) -> WindowProgress:
-        return await waiting.with_store(await live.look(store))
-
-    found = waiting.with_agent(OwnAgent(local.settings(ctx)))
-    while found is None:
-        try:
-            found = local.in_store(ctx, work, writing=False)
-        except StoreError:  # the agent may have given up because the work includes a member of the store
-            if not waiting.goes_on:
-                raise
-            time.sleep(1)
-    _conclude(ctx, found.window, found.why, output)
+    current = local.settings(ctx)
+    asker = Asker(current, lambda: local.patient_store(current, writing=False))
+    found = _Waiting(window, timeout, steady, expect_outage=expect_outage).result(asker)
+    _conclude(ctx, found.window, found.why, output, expect_outage=expect_outage)
 
 
 @maintenance.command()
@@ -315,7 +315,7 @@ def end(
             else:
                 return ended, None
 
-    _conclude(ctx, *local.in_store(ctx, work), output)
+    _conclude(ctx, *local.in_store(ctx, work), output, expect_outage=expect_outage)
 
 
 async def _read_again(seen: Live, deadline: float) -> None:
@@ -329,14 +329,16 @@ async def _read_again(seen: Live, deadline: float) -> None:
                 raise
 
 
-def _conclude(ctx: click.Context, found: MaintenanceWindow, why: str | None, output: str) -> None:
+def _conclude(
+    ctx: click.Context, found: MaintenanceWindow, why: str | None, output: str, *, expect_outage: bool
+) -> None:
     state = "is still open" if found.ended is None else "has ended"
     fine = f"all paths work, but {found.no_outage}" if found.never_down else "all paths are back"
     outcome = why or ("paths are missing" if found.abandoned else fine)
     texts = [
         f"window {found.id} for {found.subject} {state}: {outcome}",
         *(f"  {each.text}" for each in found.missing),
-        *([_way_out(found, why)] if why else []),
+        *([_way_out(found, expect_outage=expect_outage)] if why else []),
     ]
     if found.ended is not None and not (why or found.abandoned):
         texts += _of_ha(ctx, ha.after_work, found.components)
@@ -346,12 +348,12 @@ def _conclude(ctx: click.Context, found: MaintenanceWindow, why: str | None, out
     ctx.exit(0 if why is None else impact.EXIT["cannot-tell" if is_unknown else "no"])
 
 
-def _way_out(found: MaintenanceWindow, why: str) -> str:
+def _way_out(found: MaintenanceWindow, *, expect_outage: bool) -> str:
     command = f"pathfleet maintenance end {found.id}"
     if found.ended is not None:
         return "Check `pathfleet status`. For further work, start a new window."
     if found.missing:
         return f"See `pathfleet doctor` for the repair, then run this again. `{command} --force` ends it as it is."
-    if why == found.no_outage:
+    if expect_outage and not found.was_down:
         return f"If the work is done, and the hosts did not see an outage, run `{command}` without `--expect-outage`."
     return f"Run this again, with a `--timeout` that is longer than `--steady`. `{command} --force` ends it now."

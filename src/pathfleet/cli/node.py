@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet import library
-from pathfleet.api.own_agent import OwnAgent
+from pathfleet.api.ask import Asker
 from pathfleet.cli import connections, local, render
 from pathfleet.cli.causes import lines as cause_lines
 from pathfleet.cli.client import Client
@@ -28,7 +28,7 @@ from pathfleet.core.paths.health import Health
 from pathfleet.core.paths.listing import Answer, MapRow
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
-from pathfleet.store import open_store
+from pathfleet.store import Store, open_store
 
 _COMPLETION_SECONDS = 2.0
 #: The paths of more maps with problems are shown on request.
@@ -85,10 +85,13 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
         connections.show(local.settings(ctx), name, output)
         return
     current, known, trouble = local.settings(ctx), NodeKnown(), None
-    agent = OwnAgent(current)
+    asker = Asker(current)
+
+    async def of_store(store: Store) -> NodeKnown:
+        return known_of(await asker.view(store), name, current.node)
+
     try:
-        told = agent.get(("cluster", "multipath", "node"), NodeKnown, {"name": name})
-        known = told or asyncio.run(_known(current, name, agent))
+        known = asker.ask("node", NodeKnown, of_store, {"name": name})
     except StoreError as error:
         trouble = str(error)
     found = asyncio.run(_found(current, name, known, trouble))
@@ -122,11 +125,6 @@ async def _found(current: Settings, name: str, known: NodeKnown, trouble: str | 
         )
     answer = known.marked(Answer("maps", None, maps)) if maps else Answer("no-maps", "multipathd has no maps", [])
     return NodeAnswer(known.row, "agent", trouble, answer, known.without(answer), causes=known.causes)
-
-
-async def _known(current: Settings, name: str, agent: OwnAgent) -> NodeKnown:
-    async with open_store(current.store_url) as store:
-        return known_of(await library.look(store, current, tried=agent), name, current.node)
 
 
 def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:

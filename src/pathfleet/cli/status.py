@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import click
 from click.shell_completion import CompletionItem
 
-from pathfleet.api.own_agent import OwnAgent
+from pathfleet.api.ask import Asker
 from pathfleet.cli import local, one_line, render
 from pathfleet.core.answers import Summary
 from pathfleet.errors import PathfleetError
@@ -26,7 +26,7 @@ def _complete_lun(ctx: click.Context, _: click.Parameter, incomplete: str) -> li
     from pathfleet.core.view import Status
 
     try:
-        found = OwnAgent(local.settings(ctx)).get(("cluster", "multipath", "status"), Status)
+        found = Asker(local.settings(ctx)).of_agent("status", Status)
     except PathfleetError:
         return []
     luns = found.luns if found else ()
@@ -92,8 +92,8 @@ def status(
     from pathfleet.core.view import Status
 
     current = local.settings(ctx)
-    choice, agent = Choice(everything, problems, details=details), OwnAgent(current)
-    found = agent.get(("cluster", "multipath", "status"), Status) or _look(current, agent)
+    choice, asker = Choice(everything, problems, details=details), Asker(current)
+    found = asker.ask("status", Status, asker.status)
     if watching:
         _watch(current, choice, found)
     else:
@@ -108,24 +108,15 @@ def _watch(current: Settings, choice: Choice, first: Status) -> None:
     until_interrupted(watch(open_store(current.store_url), choice, first.problems))
 
 
-def _look(current: Settings, agent: OwnAgent) -> Status:
-    """Return the status after the agent gave no quick answer."""
-    import asyncio
-
-    from pathfleet import library
-    from pathfleet.cluster.live import Live
-    from pathfleet.core.view import Status
-
-    return asyncio.run(library.seen(current, "status", Status, Live.document, tried=agent))
-
-
 def _answer_monitoring(ctx: click.Context, *, skip_known: bool) -> None:
     """Print the line and exit. An error is UNKNOWN, so that monitoring always gets a valid result."""
     try:
-        current = local.settings(ctx)
-        agent = OwnAgent(current)
-        told = agent.get(("cluster", "multipath", "summary"), Summary, {"skip-known": int(skip_known)})
-        verdict = one_line.worded(told) if told else one_line.verdict(_look(current, agent), skip_known=skip_known)
+        asker = Asker(local.settings(ctx))
+        found = asker.ask("summary", Summary, asker.status, {"skip-known": int(skip_known)})
+        if isinstance(found, Summary):
+            verdict = one_line.worded(found)
+        else:
+            verdict = one_line.verdict(found, skip_known=skip_known)
     except PathfleetError as error:
         verdict = one_line.unreadable(str(error))
     render.print_line(verdict.line)

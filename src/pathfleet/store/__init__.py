@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar
 import msgspec
 from msgspec import Struct
 
+from pathfleet._released import names_of
 from pathfleet.errors import Busy, Conflict, NotFound, SettingsError, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.stored import Form
 
@@ -198,11 +199,6 @@ async def change_file(
             return
 
 
-def is_broken_json(name: str, content: bytes) -> bool:
-    """Return whether a file is JSON by its name, but not by its content."""
-    return _any_json(name).is_damaged(content)
-
-
 def _any_json(name: str) -> Form[object]:
     return Form(name, (lambda content: [msgspec.json.decode(content)]) if name.endswith(".json") else bytes)
 
@@ -321,3 +317,7 @@ def open_store(
             raise SettingsError(  # without the URL, which may contain a password
                 f"store: unknown engine {scheme!r}; use sqlite:///PATH, etcd://HOST:PORT,…/PREFIX or pmxcfs:///etc/pve"
             )
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

@@ -22,9 +22,11 @@ from collections.abc import AsyncIterator
 from contextlib import ExitStack, asynccontextmanager, suppress
 from itertools import islice
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from pathfleet._released import names_of
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NeedsRoot, NotInstalled, NotRunning
@@ -321,11 +323,6 @@ async def _read(connection: socket.socket, length: int, reached: _Progress | Non
     return buffer.getvalue()
 
 
-def daemon_alive(pid_file: Path = PID_FILE, proc: Path = PROC) -> bool:
-    """Check whether a multipathd process exists, without a connection."""
-    return _daemon(pid_file, proc) is not None
-
-
 def _daemon(pid_file: Path, proc: Path) -> Path | None:
     """Return the directory of a multipathd process in /proc."""
     pid = _pid_in(pid_file)
@@ -376,3 +373,7 @@ def _is_multipathd(process: Path, *, unseen: bool = False) -> bool:
         return (process / "comm").read_text("utf-8").strip() == "multipathd"
     except OSError:
         return unseen
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)
