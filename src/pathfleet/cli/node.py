@@ -26,6 +26,7 @@ from pathfleet.core.matrix.matrix import NodeRow, State
 from pathfleet.core.path_names import named_map
 from pathfleet.core.paths.health import Health
 from pathfleet.core.paths.listing import Answer, MapRow
+from pathfleet.core.problems import older
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
@@ -184,7 +185,7 @@ def _why(row: ReportedMap, node: NodeRow | None) -> str:
     """Return the reason of a missing or unknown LUN, without the reason of the node, which is printed above."""
     if row.state not in (State.UNKNOWN, State.MISSING):
         return ""
-    reason = row.reason.removeprefix(f"{node.reason}; ") if node else row.reason
+    reason = older.own_reason(row.reason, node.reason if node else None) if row.own_reason is None else row.own_reason
     return reason if row.since is None else f"{reason}; since {render.moment(row.since)}"
 
 

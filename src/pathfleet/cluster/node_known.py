@@ -9,6 +9,7 @@ from pathfleet.core import typed
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.report import ReportedConnection, connections_of
+from pathfleet.core.matrix.cells import own_reason
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell, NodeRow
 from pathfleet.core.paths.listing import Answer, with_other_luns
@@ -16,13 +17,14 @@ from pathfleet.core.report.examination import mark
 
 
 class ReportedMap(Cell, frozen=True, kw_only=True, rename="kebab"):
-    """A LUN as the node reported it last, with its current `state`."""
+    """A LUN as the node reported it last, with its current `state`. `own-reason` omits the reason of the node."""
 
     wwid: str
     alias: str | None
     size: int | None
     transport: str | None
     name: str | None = None
+    own_reason: str | None = None
 
 
 class NodeKnown(Struct, frozen=True, rename="kebab"):
@@ -68,6 +70,7 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
             name=lun.name,
             size=lun.size,
             transport=lun.transport,
+            own_reason=own_reason(cell, lun.wwid, found.columns[name], found.expectations),
         )
         for lun in document.luns
         if (cell := lun.nodes.get(name))
