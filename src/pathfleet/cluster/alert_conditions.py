@@ -8,8 +8,10 @@ from collections.abc import Callable, Collection
 from msgspec.structs import replace
 
 from pathfleet.cluster.live import Live
+from pathfleet.core.alerts import mixed
 from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems
-from pathfleet.core.alerts.record import Expected, Item
+from pathfleet.core.alerts.former import RELEASES, Former
+from pathfleet.core.alerts.record import Expected, Item, Record
 from pathfleet.core.doctor.harm import Harm
 from pathfleet.store import Store
 
@@ -31,6 +33,17 @@ class Conditions:
         self._live.review()
         view, now = self._live.view, self._wall_clock()
         return of_problems(view.problems(now), replace(view.examined(now), noticed=view.noticed))
+
+    def agreed(self, known: Record) -> mixed.Agreed:
+        """Return the `current` problems with the ids that they have beside an older release, or had there."""
+        found, view = self.current(), self._live.view
+        member = mixed.older_release(view.matrix.columns.values())
+        if not (member or mixed.inherited(known)):
+            return mixed.Agreed(found)
+        examined = replace(view.examined(self._wall_clock()), noticed=view.noticed)
+        return mixed.agreed(
+            found, [Former(release, found, examined, view.fabric) for release in RELEASES], member, known
+        )
 
     def harm(self, conditions: Collection[Condition]) -> tuple[Harm, ...]:
         """Return the harm of some of the `current` problems."""

@@ -19,7 +19,7 @@ from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.cluster.alert_outage import Ask, Elsewhere, Outage
 from pathfleet.cluster.alert_routes import Deliver
 from pathfleet.cluster.live import Live
-from pathfleet.core.alerts import record, routes
+from pathfleet.core.alerts import mixed, record, routes
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
@@ -132,7 +132,7 @@ class Alerts:
     def reported(self) -> Mapping[str, Alert]:
         """Return by id the alerts that were announced and have not ended, or that would be if there were a route."""
         self._unsent = self._unsent or Record()
-        known = self._unsent if self._is_unused() else self.record
+        known = self._unsent if self._is_unused() else mixed.own_part(self.record)
         return {name: each for name, each in known.alerts.items() if each.message and not each.muted}
 
     def _is_unused(self) -> bool:
@@ -140,13 +140,13 @@ class Alerts:
 
     def _overview(self, known: Record, chosen: Mapping[str, Route]) -> Overview:
         unread = None if self._live.ready else "the agent has not read the store yet"
-        trouble, conditions = self._trouble or unread, self.conditions.current()
+        trouble, conditions = self._trouble or unread, self.conditions.agreed(known).conditions
         if why := self._live.outage:
             trouble = "the cluster store does not work"
             conditions = (self.outage.condition(why), *conditions)
             known = self.outage.into(known) if self.outage.accepted else self.outage.with_results(known)
         rollout = (each.seen for each in self._live.view.problems(self._wall_clock()) if each.code == "rollout")
-        return replace(overview(conditions, known, chosen, trouble), rollout=next(rollout, None))
+        return replace(overview(conditions, mixed.own_part(known), chosen, trouble), rollout=next(rollout, None))
 
     async def current(self) -> Overview:
         """Return the overview with the routes that the store has now. `step` can be 5 s behind."""
@@ -167,7 +167,8 @@ class Alerts:
             self._read_at = changes
         await self.outage.back(self.record)
         if self._unsent is not None:
-            self._unsent = follow(self._unsent, self._present()) if self._is_unused() else Record()
+            is_unused = self._is_unused()
+            self._unsent = follow(self._unsent, self._present(self.conditions.current())) if is_unused else Record()
         if self._is_unused() or (self._is_later and self._place()):
             return
         following = self._next()
@@ -178,6 +179,8 @@ class Alerts:
         self._due_since = self._due_since or now
         # if another node thinks that a current problem is over, it would soon say so
         is_urgent = any(each.over and name in self._began for name, each in self.record.alerts.items())
+        # an older one would soon send what has no stand-in
+        is_urgent = is_urgent or not mixed.stand_ins(following) <= mixed.stand_ins(self.record)
         if is_urgent or now - self._due_since >= self._place() * TURN_SECONDS:
             self._due_since = None
             async with self._store.lock(record.FILE, wait_seconds=1.0):
@@ -199,19 +202,21 @@ class Alerts:
             self.record = record.decode(kept.content if kept else None)
         self._revision = kept.revision if kept else None
 
-    def _present(self) -> Now:
+    def _present(self, found: tuple[Condition, ...]) -> Now:
         """Return the current conditions, each with its start."""
-        found, time_ = self.conditions.current(), int(self._wall_clock())
+        time_ = int(self._wall_clock())
         self._began = {each.id: self._began.get(each.id, time_) for each in found if not each.muted}
         return self._now(tuple(replace(each, since=each.since or self._began.get(each.id)) for each in found))
 
     def _next(self) -> Record:
         """Return the record with all messages that are due now."""
-        now = self._present()
+        agreed = self.conditions.agreed(self.record)
+        is_mixed = mixed.older_release(self._live.view.matrix.columns.values()) is not None
+        now = replace(self._present(agreed.conditions), is_mixed=is_mixed)
         known = record.of_routes(self.outage.into(self.record), self.routes)
         for route, message in self._accepted:
             known = record.accepted(known, route, message, now.time)
-        return follow(known, now)
+        return mixed.follow_shared(known, now, agreed.withheld)
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
         columns, nodes = self._live.columns, {name: each.nodes for name, each in self.record.alerts.items()}

@@ -31,6 +31,8 @@ _EARLIER = {"local-config-conflict": "local-config-fights", "duplicate-wwid": "t
 _RENAMED = {earlier: code for code, earlier in _EARLIER.items()}
 #: Findings of 0.1 that are now part of a wider one. Their mutes keep their code, and cover what they covered then.
 _MERGED = {"stale-map": "luns-failed", "storage-expects-missing": "luns-missing"}
+#: Subjects that 0.4 counted as another one.
+_WIDER = {("nvme-controller-gone", "cluster-fc"): "cluster"}
 #: The current finding for each code of an earlier release.
 FORMER_CODES = _RENAMED | _MERGED
 
@@ -100,12 +102,14 @@ class Mute(Struct, frozen=True, rename="kebab"):
 
     def is_about(self, subject: str) -> bool:
         """Return whether an acceptance is meant for the problem with this subject."""
-        return self.subject in (subject, LOWERED)
+        return self.subject in (subject, LOWERED, _WIDER.get((self.code, subject), subject))
 
     def covers(self, code: str, subject: str, nodes: tuple[str, ...]) -> bool:
         """Return whether a finding is muted. A node is also the subject of findings that only it has."""
         if code != self.code or is_of_luns(code):
             return False
+        if (code, self.subject) == ("queues-for-ever", "cluster"):  # what 0.3 called all LUNs
+            return True
         return self.subject in (None, subject) or nodes == (self.subject,)
 
     def accepts(self, severity: str, nodes: Collection[str], luns: Collection[str]) -> bool:

@@ -1,0 +1,104 @@
+"""The ids and mutes that releases 0.3 and 0.4 have for the problems that this one names in another way."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from typing import Final
+
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.config.releases import Release
+from pathfleet.core.doctor.findings import Examined, code_of, subject_of
+from pathfleet.core.doctor.problems import title
+from pathfleet.core.fabric.causes import LOGIN, STALLED, causes
+from pathfleet.core.fabric.document import CauseEntry, entries
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.fabric.watch import Seen
+from pathfleet.core.paths.maps import Daemon
+
+RELEASES: Final = ((0, 3), (0, 4))
+_CONTROLLER: Final = "nvme-controller-gone"
+#: 0.3 has one alert for more LUNs with the same problem.
+_LUNS_ALONE: Final = 50
+#: 0.3 does not understand the acceptance of these problems.
+_NEVER_ACCEPTED: Final = (
+    *("duplicate-wwid", "unmanaged-map", "size-differs", "alias-differs", "alias-conflict"),
+    *("storage-lun-not-configured", "lun-names-unknown-node"),
+)
+
+
+class Former:
+    """How one of the `RELEASES` sees the current conditions."""
+
+    def __init__(self, release: Release, conditions: Sequence[Condition], examined: Examined, fabric: Fabric) -> None:
+        self.release = release
+        self._is_first = release == RELEASES[0]
+        self._conditions, self._examined, self._fabric = conditions, examined, fabric
+
+    def twins(self, condition: Condition) -> Iterator[Condition]:
+        """Yield a condition with each id, severity and mute that the release has for it. None if it has no other."""
+        if condition.cause:
+            yield from (self._of_cause(condition, cause) for cause in self._causes.get(condition.id, ()))
+        elif self._is_first:
+            yield from self._of_finding(condition)
+        elif condition.kind == _CONTROLLER:  # 0.4 does not tell NVMe/FC from other transports
+            nodes = tuple(node for alike in self._conditions if alike.kind == _CONTROLLER for node in alike.nodes)
+            if nodes[1:] and condition.id != f"{_CONTROLLER}:cluster":
+                yield replace(condition, id=f"{_CONTROLLER}:cluster", nodes=nodes)
+
+    def _of_finding(self, condition: Condition) -> Iterator[Condition]:
+        """Yield the twins in 0.3."""
+        code, columns = condition.kind, self._examined.columns
+        if code == _CONTROLLER:
+            for node in condition.nodes:
+                own = replace(condition, title=title(code, (), [node])) if condition.nodes[1:] else condition
+                yield self._of_node(own, f"{code}:{node}", code, node)
+        elif code == "luns-non-optimal" and len(condition.luns) <= _LUNS_ALONE:
+            for wwid in condition.luns:
+                nodes = tuple(cell.node for cell in self._examined.broken if (cell.code, cell.wwid) == (code, wwid))
+                text = title(code, [self._examined.labels.get(wwid, wwid)], nodes)
+                yield replace(condition, id=f"{code}:{wwid}", title=text, nodes=nodes, luns=(wwid,))
+        elif code in ("luns-without-map", "daemon-not-running"):  # without multipathd, it knows nothing of LUNs
+            stopped = [node for node in condition.nodes if node in columns and columns[node].daemon != Daemon.RUNNING]
+            for node in (node for node in stopped if columns[node].had):
+                warning = replace(condition, severity="warning")
+                yield self._of_node(warning, f"daemon:{node}", "daemon-not-running", node)
+            if cells := [(wwid, node) for wwid in condition.luns for node in condition.nodes if node not in stopped]:
+                mutes = [mute for mute in self._examined.mutes if mute.finding == "luns-missing"]
+                is_muted = all(any(mute.covers_lun(*cell) for mute in mutes) for cell in cells)
+                yield replace(condition, id=f"luns-missing:{condition.id.partition(':')[2]}", muted=is_muted)
+        elif code in _NEVER_ACCEPTED:
+            yield condition
+
+    def _of_node(self, condition: Condition, name: str, code: str, node: str) -> Condition:
+        covering = (mute for mute in self._examined.mutes if mute.covers(code, node, (node,)))
+        is_muted = any(mute.accepts(condition.severity, [node], ()) for mute in covering)
+        return replace(condition, id=name, nodes=(node,), muted=is_muted)
+
+    def _of_cause(self, condition: Condition, cause: CauseEntry) -> Condition:
+        about = code_of(cause), subject_of(cause), cause.luns, cause.nodes
+        covering = (mute for mute in self._examined.mutes if mute.covers_cause(*about))
+        is_muted = any(mute.accepts(cause.severity, cause.nodes, cause.luns) for mute in covering)
+        return replace(condition, id=cause.id, severity=cause.severity, nodes=cause.nodes, muted=is_muted)
+
+    @cached_property
+    def _causes(self) -> dict[str, list[CauseEntry]]:
+        """By id, the causes that it finds instead. Neither release knows stalls, and 0.3 no missing logins."""
+        if not any(own.id.startswith(STALLED) or (self._is_first and own.kind == LOGIN) for own in self._conditions):
+            return {}
+        graph, now = self._fabric.graph(self._fabric.stored_notes), self._examined.now
+        seen = replace(graph, stalled=0, silent=0, waiting={})
+        if self._is_first:
+            seen = replace(seen, left_out={}, luns=tuple(replace(group, untried=0) for group in graph.luns))
+        ours, theirs = (
+            {cause.id: cause for cause in causes(of, now) if cause.state != "unsteady"} for of in (graph, seen)
+        )
+        told = {entry.id: entry for entry in entries(Seen(tuple(theirs.values())), seen, self._fabric.names, now)}
+        others = [cause for name, cause in theirs.items() if name not in ours and told[name].severity != "info"]
+        found = {}
+        for name, own in ours.items():
+            through = graph.held_up_by(own.through) if own.hangs else own.through
+            found[name] = [told[name]] if name in told else [told[old.id] for old in others if old.through & through]
+        return found

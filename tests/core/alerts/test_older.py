@@ -1,0 +1,71 @@
+"""Messages come from values, and what older releases stored means the same."""
+
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.core.alerts import mixed, older
+from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.follow import OVER_SECONDS
+from pathfleet.core.alerts.former import Former
+from pathfleet.core.alerts.record import Record
+from pathfleet.core.alerts.routes import Route
+from pathfleet.core.config import configuration
+from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.rules import BY_CODE
+from pathfleet.core.fabric.san import Fabric
+from tests.core.alerts.test_follow import PORT, ROUTES, SWITCH, Story
+
+ERROR = replace(PORT, severity="error", delay=0, cause=PORT.id, down="", lost="", action="check it")
+
+
+@pytest.mark.parametrize("title", ["x is down", "x is slow"])
+def test_words_in_a_name_decide_nothing(title):
+    story = Story()
+    assert story.at(0, replace(ERROR, title=title, effect="VM no path waits.")) == [title]
+    story.at(1)
+    assert story.at(OVER_SECONDS, is_unmeasured=lambda _: True) == [f"Resolved: {title}"]
+    assert story.messages[-1].text.startswith("This is over")
+
+
+def test_the_values_that_an_older_release_drops_are_derived_again():
+    story = Story()
+    story.at(0, ERROR, replace(SWITCH, delay=0, down=""), cluster="c")
+    story.at(1)
+    story.at(OVER_SECONDS, cluster="c")
+    assert len(story.messages) == 2
+    for message in story.messages:
+        rewritten = replace(message, topic="", is_resolved=False, outline=None)
+        assert older.with_topic(rewritten) == replace(message, outline=None)
+        assert older.places(rewritten) == message.outline.places
+        assert older.outline(message.text) == (message.outline.summary, ())
+
+
+def test_an_error_that_eased_while_it_was_muted_ends_on_a_pager():
+    story, warning = (
+        Story({**ROUTES, "pager": Route("json://p", only_errors=True)}),
+        replace(ERROR, severity="warning"),
+    )
+    story.at(0, ERROR)
+    story.at(1, replace(warning, muted=True))
+    story.at(600, warning)
+    assert [(message.event, message.to) for message in story.messages[1:]] == [
+        ("end", ("pager",)),
+        ("begin", ("mail",)),
+    ]
+
+
+def test_lost_controllers_of_all_transports_are_one_alert_and_one_acceptance_of_0_4():
+    code = "nvme-controller-gone"
+    on_fc = Condition(f"{code}:cluster-fc", code, "warning", "", "", "", nodes=("a", "b"))
+    found = on_fc, replace(on_fc, id=f"{code}:c", nodes=("c",))
+    (one,) = mixed.agreed(found, [Former((0, 4), found, Examined(0), Fabric())], (0, 4), Record()).conditions
+    assert (one.id, one.nodes) == (f"{code}:cluster", ("a", "b", "c"))
+    assert Mute(code, 9, "", "cluster", accepted="warning").is_about("cluster-fc")
+
+
+def test_a_mute_of_0_3_for_queueing_in_the_cluster_covers_the_luns():
+    mute = Mute("queues-for-ever", 9, "", "cluster")
+    queue = configuration.parse("wwid: 36001405aaaaaaaaaaaaaaaaaaaaaaaaa\n\tno-path-retry queue\n")
+    (match,) = BY_CODE[mute.code].matches(Examined(0, configuration=queue, mutes=(mute,)))
+    assert (match.kind, match.mute) == ("lun", mute)
