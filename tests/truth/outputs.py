@@ -17,9 +17,11 @@ from random import Random
 
 import msgspec
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.api.metrics import Cluster, Scrape
 from pathfleet.capture import bundle
+from pathfleet.capture.model import Doubt
 from pathfleet.cli.client import Client
 from pathfleet.cli.peers import Peers
 from pathfleet.core.alerts.conditions import of_problems
@@ -49,6 +51,8 @@ _COMMANDS = (
     "audit {now} --compare {first} -o json",
     "alerts list",
     "causes",
+    "audit {partial} -o json",
+    "audit {partial} --compare {partial}",
 )
 _COMMANDS_PER_STEP = 3
 
@@ -94,8 +98,10 @@ class Recorded(WatchedHistory):
         return await self._desk._facts(node)
 
     async def _run_commands(self):
-        now, first = self._directory / "now.bundle", self._directory / "first.bundle"
-        now.write_bytes(b"".join(bundle.lines(captures_of(self._san))))
+        now, first, partial = (self._directory / f"{name}.bundle" for name in ("now", "first", "partial"))
+        captures = captures_of(self._san)
+        now.write_bytes(b"".join(bundle.lines(captures)))
+        partial.write_bytes(b"".join(bundle.lines([*map(_partly_read, captures)])))
         if not first.exists():
             first.write_bytes(now.read_bytes())
         with pytest.MonkeyPatch.context() as patch, without_threads():
@@ -103,22 +109,29 @@ class Recorded(WatchedHistory):
             patch.setattr(Client, "post", staticmethod(self._post))
             async with Shell(self._cluster, self._directory).running() as shell:
                 for command in islice(self._commands, _COMMANDS_PER_STEP):
-                    line = command.format(now=now, first=first, lun=self._san.topology.luns[0].wwid)
+                    line = command.format(now=now, first=first, partial=partial, lun=self._san.topology.luns[0].wwid)
                     code, text = await shell.types(*line.split())
                     self._keep(command, {"exit": code, "output": json.loads(text) if text[:1] == "{" else text})
 
 
-def outputs_of(seed):
-    """Return the outputs of the history with this number."""
+def _partly_read(capture):
+    """Return a capture as if the lines of its first map were damaged."""
+    why = "line 3 cannot be read"
+    doubts = tuple(Doubt(why, map_.uuid, map_.name) for map_ in capture.maps[:1]) or (Doubt(why),)
+    return replace(capture, maps=capture.maps[1:], doubts=doubts, trouble=why)
+
+
+def outputs_of(seed, kind=Recorded, edited=lambda content: content):
+    """Return the outputs of the history with this number. `edited` changes its SAN file."""
     random = Random(seed)
     content = with_quirks(drawn([*SHAPES][seed % len(SHAPES)], random), Random(f"quirks {seed}"))
-    topology = san_file.expand(msgspec.convert(content, san_file.TopologyFile))
+    topology = san_file.expand(msgspec.convert(edited(content), san_file.TopologyFile))
 
     async def run(directory):
         loop = asyncio.get_running_loop()
         loop.now, loop.ahead = 1000.0, _BEGIN
         async with stepped(topology, directory, has_files=True) as cluster:
-            history = Recorded(cluster, random, directory)
+            history = kind(cluster, random, directory)
             await history.run()
             return history.outputs
 
