@@ -3,6 +3,7 @@
 Guests use the LUNs, and routes record the alerts. At the end a LUN leaves, and an admin follows the printed remedies.
 In a second chapter, two admins follow the procedures of the manual on a new cluster with the same SAN.
 In a third, admins remove disks and nodes, and are interrupted.
+Some histories have a chapter in which the store fails and multipathd hangs.
 
 `python -m tests.truth.histories 2000` runs the first 2,000, and `--seed N` shows one step by step.
 """
@@ -35,7 +36,10 @@ from tests.truth.remedies import Desk
 from tests.truth.shapes import SHAPES, drawn, with_quirks
 from tests.truth.stepped import stepped
 
-CHAPTERS = ("faults", "admins", "removals")
+#: A history has a chapter if its number is a multiple of this. None shares a factor with the number of shapes.
+CHAPTERS = {"faults": 1, "admins": 1, "removals": 1, "outages": 7}
+#: The share of histories whose view is updated in batches.
+_BATCHED = 0.25
 _STEPS = 10
 #: Pauses between the readings after a step: at once, after the path checkers, and after all grace periods.
 _SETTLE = (1, 25, 35)
@@ -46,6 +50,8 @@ _SHORT = ((1, 1), (1, 1, 6), (1, 1, 10, 8), (1, 1, 10, 10, 10, 6))
 _WAITS = (120, 700, 3600, 86400, 4 * 86400)
 #: A part that came and went is forgotten after two quiet days.
 _QUIET_SECONDS = 2 * 86400 + 60
+#: As in docs/reference/alerts.md: a failed store is reported after the first time. Each silent node adds the second.
+_STORE_SECONDS, _TURN_SECONDS = 120, 30
 _MEMORY = Path("/dev/shm")
 
 
@@ -306,31 +312,85 @@ class WatchedHistory(History):
         await self._cluster.after(30, examines=False)
 
 
+class Outages(WatchedHistory):
+    """A history in which the store fails and multipathd hangs, while parts break and return."""
+
+    def _steps(self):
+        return super()._steps() | {self._store_fails: 12, self._hang: 4, self._hang_for_a_while: 6}
+
+    async def run(self):
+        await self._reader.start()
+        await self._faults()
+        await self._quiet_days()
+        await self._cluster.after(30, 400, examines=False)
+        self._reader.look()
+
+    async def _hang(self):
+        self._begin("hung", host := self._host())
+        await self._settled(f"hung {host}")
+        return host
+
+    async def _hang_for_a_while(self):
+        host = await self._hang()
+        await self._random.choice((self._break, self._outage, self._short_outage, self._restart, self._wait))()
+        self._end("hung", host)
+        await self._settled(f"repair hung {host}", is_repair=True)
+
+    async def _store_fails(self):
+        """Take the store away. Meanwhile a part may break, and may return before anyone could be told."""
+        cluster, told, part = self._cluster, self._reader.mail.told, self._part()
+        is_long, changes = self._random.random() < 0.6, self._random.randint(0, 2)
+        await cluster.after(65, examines=False)  # the alert about an earlier failure ends
+        await self._reader.follow_files()
+        cluster.store.memory.lost, before = True, len(told)
+        await cluster.after(1, 20)
+        self.watcher.look_without_store("the store fails")
+        for word, change in (("break", self._begin), ("repair", self._end))[:changes]:
+            self.watcher.outcome.log.append(f"{word} {part} without a store")
+            change("break", part)
+            await cluster.after(1, 9, 10, 10)
+        if is_long:
+            turns = _STORE_SECONDS // _TURN_SECONDS + len(self._san.nodes)
+            await cluster.after(*[_TURN_SECONDS] * turns, self._random.choice((1, 1, 1200)))
+        self.watcher.look_without_store("the store still fails")
+        sent = [(message.event, item.id) for message in told[before:] for item in message.alerts]
+        if sent != ([("begin", "store")] if is_long and cluster.agents else []):
+            self.watcher.violated("wrong alerts without a store", str(sent))
+        cluster.store.memory.regain()
+        await self._settled("the store returns", is_repair=changes == 2)
+
+
 def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS):
-    """Run the history with this number. Its quirks and its admins are drawn apart, so that it can run without them.
+    """Run the history with this number. Its quirks and its chapters are drawn apart, so that it can run without them.
 
     Unless it `is_watched`, it has no guests, alerts and remedies, and other steps.
     """
     random, shape = Random(seed), [*SHAPES][seed % len(SHAPES)]
     content = drawn(shape, random)
     content = with_quirks(content, Random(f"quirks {seed}")) if has_quirks else content
-    found = Outcome(log=[f"history {seed}, {shape}: {content}"])
+    is_batched = Random(f"pace {seed}").random() < _BATCHED
+    found = Outcome(log=[f"history {seed}, {shape}{', in batches' if is_batched else ''}: {content}"])
 
     async def run(chapter, directory):
         san = removals.with_luns(content) if chapter == "removals" else content
         topology = san_file.expand(msgspec.convert(san, san_file.TopologyFile))
-        async with stepped(topology, directory, has_files=is_watched and chapter != "admins") as cluster:
+        has_files = is_watched and chapter != "admins"
+        async with stepped(topology, directory, has_files=has_files, is_batched=is_batched) as cluster:
             if chapter == "admins":
                 await procedures.follow(cluster, directory, f"admins {seed}", found)
             elif chapter == "removals":
                 await removals.Removals(cluster, directory, Random(f"removals {seed}"), found).run()
+            elif chapter == "outages":
+                await follow(Outages(cluster, Random(f"outages {seed}"), directory))
             else:
                 kind = partial(WatchedHistory, directory=directory) if is_watched else History
-                history = kind(cluster, random, has_quirks=has_quirks)
-                history.watcher.outcome = found
-                await history.run()
+                await follow(kind(cluster, random, has_quirks=has_quirks))
 
-    for chapter in chapters:
+    async def follow(history):
+        history.watcher.outcome = found
+        await history.run()
+
+    for chapter in (name for name in chapters if seed % CHAPTERS[name] == 0):
         with tempfile.TemporaryDirectory(dir=_MEMORY if _MEMORY.is_dir() else None) as directory:
             try:
                 timelapse.run(run(chapter, Path(directory)))
@@ -354,20 +414,31 @@ def main():
     run = partial(outcome, chapters=[options.only] if options.only else CHAPTERS)
     if options.seed is not None:
         found = run(options.seed)
-        print("\n".join(found.log))
+        print(*found.log, *sorted(f"excused: {excuse}" for excuse in found.excuses), sep="\n")
         return bool(found.violations)
-    seeds, rules, total = range(options.first, options.first + options.count), Counter(), Outcome()
+    seeds = range(options.first, options.first + options.count)
     with ProcessPoolExecutor(options.jobs, get_context("fork")) as pool:
-        for seed, found in zip(seeds, pool.map(run, seeds), strict=True):
-            total.answers += found.answers
-            total.procedures += found.procedures
-            total.removals += found.removals
-            total.excuses += found.excuses
-            rules.update(found.violations.keys())
-            for rule, text in found.violations.items():
-                print(f"{seed} ({[*SHAPES][seed % len(SHAPES)]}): {rule}: {text}", flush=True)
-            if (done := seeds.index(seed) + 1) % 100 == 0:
-                print(f"{time.strftime('%X')}: {done} of {len(seeds)}", file=sys.stderr)
+        return summarize(seeds, pool.map(run, seeds))
+
+
+def summarize(seeds, outcomes):
+    """Print the violations and the totals. Return whether there is one. An excuse above its ceiling is one too."""
+    rules, excuses, total = Counter(), Counter(), Outcome()
+    for seed, found in zip(seeds, outcomes, strict=True):
+        total.answers += found.answers
+        total.procedures += found.procedures
+        total.removals += found.removals
+        excuses.update(found.excuses)
+        rules.update(found.violations.keys())
+        for rule, text in found.violations.items():
+            print(f"{seed} ({[*SHAPES][seed % len(SHAPES)]}): {rule}: {text}", flush=True)
+        if (done := seeds.index(seed) + 1) % 100 == 0:
+            print(f"{time.strftime('%X')}: {done} of {len(seeds)}", file=sys.stderr)
+    for excuse, count in excuses.most_common():
+        ceiling = excuse.allowed_in(len(seeds))
+        print(f"{count} histories (at most {ceiling}) have the excuse {excuse.name}: {excuse}")
+        if count > ceiling:
+            rules[f"{excuse.name} above its ceiling"] += 1
     print(
         f"{len(seeds)} histories, {rules.total()} violations", *(f"{n} {rule}" for rule, n in rules.items()), sep="; "
     )
@@ -380,8 +451,6 @@ def main():
         print("procedures:", ", ".join(f"{total.procedures[each]} {each}" for each in procedures.COUNTED))
     if total.removals:
         print("removals:", ", ".join(f"{total.removals[name]} {name}" for name in removals.COUNTED))
-    for excuse, count in total.excuses.most_common():
-        print(f"excused {count} times: {excuse}")
     return bool(rules)
 
 

@@ -13,6 +13,7 @@ from pathfleet.lab.fabric import Access
 from tests.truth import hardware
 from tests.truth.agreement import audit_disagreements, cells_of, disagreements
 from tests.truth.captured import audit_of, captures_of
+from tests.truth.excuses import Excuse
 
 #: As in docs/development/causes.md: so many losses make a part come and go, for at least this time.
 _LOSSES, _UNSTEADY_SECONDS = 3, 500
@@ -24,14 +25,14 @@ _OF_THE_PAST = ("io-failed", "alert-route-failing")
 class Outcome:
     """`violations`: the first of each rule. `answers`: those of `impact` while all nodes reported.
 
-    `procedures`: how those of the admins went. `excuses`: how often their judge made each exception.
+    `procedures`: how those of the admins went. `excuses`: each `Excuse` that a judge needed.
     `removals`: how the commands that destroy something went.
     """
 
     violations: dict = field(default_factory=dict)
     answers: Counter = field(default_factory=Counter)
     procedures: Counter = field(default_factory=Counter)
-    excuses: Counter = field(default_factory=Counter)
+    excuses: set = field(default_factory=set)
     removals: Counter = field(default_factory=Counter)
     log: list = field(default_factory=list)
 
@@ -90,6 +91,24 @@ class Watcher:
         for check in checks:
             for rule, text in check:
                 self.violated(rule, text)
+
+    def look_without_store(self, step):
+        """Check that nothing counts as known, once the store has failed for longer than a heartbeat lasts."""
+        live, self.step = self._cluster.live, step
+        status, fabric = live.document(), live.fabric.document(with_answers=True)
+        line = verdict(status)
+        self.outcome.log.append(f"{step}: {line.line.partition('|')[0]}")
+        if line.code == OK or "store-unavailable" not in {found.code for found in status.problems}:
+            self.violated("store failure hidden", line.line)
+        if known := {cell.state.value for lun in status.luns for cell in lun.nodes.values()} - {"unknown"}:
+            self.violated("wrong state", f"LUNs are {known}")
+        if allowed := [part for part, answer in fabric.answers.items() if answer in ("yes", "without-spare")]:
+            self.violated("unsafe answer", f"{allowed} can go")
+        silent = {node for found in status.problems if found.code == "node-not-reporting" for node in found.nodes}
+        if blamed := silent & self._cluster.agents.keys():
+            self.violated("wrong blame", f"the agents of {blamed} run")
+        for rule, text in self._errors_stay(line.code, is_repair=False):
+            self.violated(rule, text)
 
     def violated(self, rule, text):
         self.outcome.violations.setdefault(rule, f"after '{self.step}': {text}")
@@ -210,6 +229,7 @@ class Watcher:
         # nodes forget a dead connection without LUNs
         listed = {hardware.plain(each.id) for each in fabric.connections}
         seen = [(before & listed, after & listed) for before, after in self.losses]
+        found = {cause.id: cause for cause in self._cluster.live.fabric._seen.causes}
         for cause in causes:
             part = self._cluster.live.fabric.parts.get(cause.id.removeprefix("unsteady:"))
             if part is None:
@@ -220,14 +240,15 @@ class Watcher:
                     (name,) = hardware.components(self._san, fabric)[part.id]
                     own |= {*map(hardware.connection_of, self._san.fabric.through(name))}
                 losses = sum(before > after and before - after == before & own for before, after in seen)
-                if cause.title.startswith("Several connections of"):  # blames something unseen within the part
+                flapping = found[cause.id].flapping
+                if flapping and flapping.blame.partly:  # blames something unseen within the part
                     losses = sum(len(before - after) > 1 and before - after <= own for before, after in seen)
                 if losses < _LOSSES and not self._is_marginal(own):
                     yield "wrong blame", f"{cause.id} after {losses} losses of its own"
             elif cause.kind != "scattered" and own & hardware.connected(self._san):
                 yield "working part named", cause.id
-            elif "eplace" in cause.remedy and not cause.also_possible and not self._has_fault(own):
-                yield "wrong blame", f"{cause.id}: {cause.remedy}"
+            elif cause.kind == "adapter" and not cause.also_possible and not self._has_fault(own):
+                yield "wrong blame", f"{cause.id}: {cause.remedy}"  # the admin would replace it
 
     def _is_marginal(self, connections):
         nexuses = (nexus for name in self._san.fabric.marginal for nexus in self._san.fabric.through(name))
@@ -243,6 +264,8 @@ class Watcher:
             broken = self._san.applied[0].component
             if {*named} - self._unseen_controller(broken):
                 yield "split cause", f"{broken} is {named}"
+            else:
+                self.outcome.excuses.add(Excuse.UNSEEN_CONTROLLER)
 
     def _unseen_controller(self, name):
         """Return the ports of a controller that no host can recognize.

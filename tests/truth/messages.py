@@ -12,11 +12,13 @@ import time
 from dataclasses import dataclass, field
 
 from pathfleet.cluster import alert_routes
+from pathfleet.cluster.alert_outage import Elsewhere
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.core.alerts.routes import Route
 from pathfleet.system.deliver import NotDelivered
 from tests.fakes import MemoryStore
 from tests.truth import hardware
+from tests.truth.excuses import Excuse
 
 _DELAYS = {"error": 60, "warning": 120}
 _OF_CODES = {
@@ -33,7 +35,6 @@ FAILED_SECONDS, _REPEATED_SECONDS = 900, 300
 _FAILING_SECONDS = 180
 #: A message is tried for this time.
 _KEPT_SECONDS = 86400
-_REFUSED = "the service refuses that very message"
 #: The first and the longest pause before a route that failed is tried again. Each is twice the one before.
 _RETRY_SECONDS = 30, 1800
 
@@ -120,10 +121,14 @@ def _names(message, user):
     return re.search(rf"{re.escape(user)}\b", message.text)
 
 
-def _listed(outages):
-    """Return the hosts and LUNs of recent outages. Each further one on a host keeps its earlier ones listed."""
+def _listed(outages, renewed=()):
+    """Return the hosts and LUNs of recent outages. Each further one on a host keeps its earlier ones listed.
+
+    `renewed`: hosts, each with a time from which its outages count as recent again.
+    """
     ago = time.time() - FAILED_SECONDS - _OVER_SECONDS
     hosts = {each.host for each in outages if ((each.noticed if each.failed else each.over) or math.inf) > ago}
+    hosts |= {host for host, since in renewed if since > ago}
     return {(each.host, each.wwid) for each in outages if each.host in hosts}
 
 
@@ -152,12 +157,14 @@ class Reader:
     def __init__(self, cluster, guests, watcher, random):
         self._cluster, self._san, self._guests, self._watcher = cluster, cluster.san, guests, watcher
         kind = random.choice([{}, {"limit": random.choice((600, 900))}, {"picky": random.randrange(4)}])
-        self.chat = Service("chat", **kind)
-        self._services = [Service("mail"), Service("pager", only_errors=True), self.chat]
+        self.mail, self.chat = Service("mail"), Service("chat", **kind)
+        self._services = [self.mail, Service("pager", only_errors=True), self.chat]
         self._senders, self._connections = {}, {}
         self._lasting = {each.name: _Lasting() for each in self._services}
-        self._wrong, self._named, self._excused = {}, set(), set()
+        self._wrong, self._named = {}, set()
         self._began = time.time()
+        #: When each host last missed the store while its failed I/O was shown, and those that still miss it.
+        self._renewed, self._unheard = {}, set()
         #: The causes at the last two readings.
         self._causes = set(), set()
 
@@ -176,12 +183,12 @@ class Reader:
         named = {(node, wwid) for each in problem.cells for node in each.nodes for wwid in each.luns}
         if named <= _listed(self._guests.failures):
             return True
-        self._excuse(str(sorted(named)), "the last path returned between two readings, as the queueing ran out")
-        return named <= _listed([*self._guests.failures, *self._guests.narrow])
-
-    def _excuse(self, text, reason):
-        self._watcher.outcome.excuses[reason] += text not in self._excused
-        self._excused.add(text)
+        possible = [*self._guests.failures, *self._guests.narrow]
+        for excuse, renewed in (Excuse.NARROW_ESCAPE, ()), (Excuse.SHOWN_AGAIN, self._renewed.items()):
+            if named <= _listed(possible, renewed):
+                self._watcher.outcome.excuses.add(excuse)
+                return True
+        return False
 
     async def overview(self):
         store, alerts = next(iter(self._senders.values()))
@@ -207,23 +214,43 @@ class Reader:
 
     async def _read(self):
         self._guests.look(is_reading=True)
+        self._note_unheard()
+        await self._send()
+        self._compare()
+
+    def _note_unheard(self):
+        if self._cluster.store.memory.lost:
+            shown = _listed([*self._guests.failures, *self._guests.narrow], self._renewed.items())
+            self._unheard |= {host for host, _ in shown}
+            self._renewed |= dict.fromkeys(self._unheard, time.time())
+        else:
+            self._unheard = set()
+
+    async def _send(self):
         agents = {agent: name for name, agent in sorted(self._cluster.agents.items())}
         self._senders = {agent: self._senders.get(agent) or self._sender(name) for agent, name in agents.items()}
+        if self._cluster.store.memory.lost:
+            for _, alerts in self._senders.values():
+                await alerts.step()
+            return
         was_waiting = bool(self.chat.waiting)
         for store, alerts in self._senders.values():
             async with store:
                 await alerts.step()
-            if not alerts.record.messages:  # the others would find nothing to do
+            has_outage = any(other.outage._since for _, other in self._senders.values())
+            if not (alerts.record.messages or has_outage):  # the others would find nothing to do
                 break
         if was_waiting and not self.chat.waiting:  # the state of the route is a problem itself
             await self._cluster.live.read()
+
+    def _compare(self):
         now = time.time()
         problems = [each for each in self._cluster.live.view.problems(now) if each.severity != "info"]
         problems = [each for each in problems if not each.advice]
         self._note_connections(problems)
         self._causes = self._causes[1], {each.cause for each in problems if each.cause}
         for service in self._services:
-            can_send = agents and now >= service.retried_at
+            can_send = self._cluster.agents and not self._cluster.store.memory.lost and now >= service.retried_at
             found = {text: rest for text, *rest in self._differences(service, problems)} if can_send else {}
             seconds = self._lasting[service.name].take(found, now)
             self._wrong[service.name] = [
@@ -232,14 +259,25 @@ class Reader:
 
     def _sender(self, node):
         store = MemoryStore(node, self._cluster.store.memory)
-        return store, Alerts(store, self._cluster.live, self._deliver)
+        return store, Alerts(store, self._cluster.live, self._deliver, ask=self._elsewhere)
+
+    async def _elsewhere(self):
+        """Reply as the APIs of the agents do."""
+        works = self._cluster.live.outage is None
+        return Elsewhere.of([Elsewhere(works, alerts.outage.accepted) for _, alerts in self._senders.values()])
+
+    async def follow_files(self):
+        """Let all nodes read the routes and the record. Real ones do so at each change."""
+        for store, alerts in self._senders.values():
+            async with store:
+                await alerts._read()
 
     def look(self):
         """Judge the routes after a step has settled."""
         for name, found in self._wrong.items():
             for rule, text, excuse in found:
                 if excuse:
-                    self._excuse(text, excuse)
+                    self._watcher.outcome.excuses.add(excuse)
                 else:
                     self._watcher.violated(rule if name != "chat" else f"{rule} after a refusal", f"{name}: {text}")
 
@@ -252,7 +290,7 @@ class Reader:
                 self._connections[name] = {hardware.plain(each.id) for n, each in enumerate(known) if through >> n & 1}
 
     def _differences(self, service, problems):
-        """Yield a text, its rule, the seconds for which it may be so, and a physical reason that excuses it."""
+        """Yield a text, its rule, the seconds for which it may be so, and its `Excuse` if it has one."""
         wanted = [each for each in problems if each.severity == "error" or not service.only_errors]
         yield from self._unsent(service, wanted)
         yield from self._unended(service, problems)
@@ -266,9 +304,9 @@ class Reader:
             for wwid in [None] if problem.cause else problem.luns or [None]:
                 told = [item for item in service.opened.values() if _is_about(item, problem, wwid)]
                 is_refused = not service.refused.keys().isdisjoint((problem.id, f"{problem.code}:{wwid}"))
-                excuse = (is_refused and _REFUSED) or self._is_told_as_down(service, problem)
+                excuse = (is_refused and Excuse.REFUSED) or self._is_told_as_down(service, problem)
                 if problem.cause and not problem.settled and self._causes[0] != self._causes[1]:
-                    excuse = "another cause began or ended at this very reading, so all settle again"
+                    excuse = Excuse.SETTLES_AGAIN
                 text = f"{problem.severity} {problem.id} {wwid or ''}".strip()
                 if not any(problem.severity in (item.severity, "warning") for item in told):
                     yield f"no alert is open for {text}", "alert missing", delay, excuse
@@ -281,15 +319,17 @@ class Reader:
         own = {each for each in all_ if each.startswith(reporting)}
         is_down = own and own.isdisjoint(hardware.connected(self._san))
         if is_down and any(own <= self._connections.get(item.id, set()) for item in service.opened.values()):
-            return "a part that came and went now stays down, and the alert about that is open"
-        return is_down and any(own <= self._connections.get(name, set()) for name in service.refused) and _REFUSED
+            return Excuse.STAYS_DOWN
+        return (
+            is_down and any(own <= self._connections.get(name, set()) for name in service.refused) and Excuse.REFUSED
+        )
 
     def _unended(self, service, problems):
         for item in service.opened.values():
             own = [each for each in problems if _is_about(item, each) or _is_left_of(item, each)]
             if any(item.severity in (each.severity, "warning") for each in own):
                 continue
-            excuse = self._why_open(item, problems) or (item.id in service.refused and _REFUSED)
+            excuse = self._why_open(item, problems) or (item.id in service.refused and Excuse.REFUSED)
             rule = "error outlasts its harm" if own else "alert never ends"
             yield f"{item.severity} {item.id} is open{f' ({excuse})' if excuse else ''}", rule, _OVER_SECONDS, excuse
 
@@ -297,7 +337,7 @@ class Reader:
         """Return why an alert may be open although its problem is not listed."""
         nodes = {*item.nodes} or {*self._san.nodes}
         if not all(hardware.reports(self._san.nodes[name]) for name in nodes):
-            return "a node of the alert does not report, so its end is unknown"
+            return Excuse.END_UNKNOWN
         if item.severity == "error":
             cells = hardware.serving(self._san).items()
             lost = [lun for (host, lun), left in cells if not left and host in nodes]
@@ -314,7 +354,7 @@ class Reader:
                 if host in nodes and lun.wwid in item.luns
             )
         is_included = any(nodes & {*each.nodes} for each in problems if item.severity in (each.severity, "warning"))
-        return is_so and is_included and "the paths of the alert still fail, as part of another failure"
+        return is_so and is_included and Excuse.STILL_FAILS
 
     def _unnamed(self, service):
         """While a LUN has no path, its error may count the users. After that, each must have been named."""
@@ -327,9 +367,7 @@ class Reader:
             is_refused = any(
                 _names(message, each.user) for message in service.never if message.time >= int(each.since)
             )
-            excuse = (not each.is_seen and "no agent could read the LUN while its I/O failed") or (
-                is_refused and _REFUSED
-            )
+            excuse = (not each.is_seen and Excuse.UNSEEN_HARM) or (is_refused and Excuse.REFUSED)
             text = f"{each.user} on {each.host} lost I/O to {each.lun} at {each.failed - self._began:.0f} s"
             yield (
                 text + (f" ({excuse})" if excuse else ""),

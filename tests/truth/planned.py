@@ -7,6 +7,7 @@ import time
 from dataclasses import dataclass
 
 from tests.truth import hardware
+from tests.truth.excuses import Excuse
 
 #: A fault that changes no link or session shows after the path checkers have run, and a silent node after its lease.
 _NOTICE_SECONDS = 25
@@ -117,7 +118,7 @@ class Judge:
             self.look()
         elif not others and self._is_calm(work) and self._can_go(work):
             if code == 3 and work.asked - self.jumped <= _REFRESH_SECONDS:
-                self._outcome.excuses["start cannot tell right after a jump of the clocks"] += 1
+                self._outcome.excuses.add(Excuse.CLOCKS_JUMPED)
             else:
                 self._violated("sound work refused", f"start for {work} exits with {code}")
 
@@ -151,7 +152,7 @@ class Judge:
                 if not lun.mount:
                     self._violated("guests stopped", f"{host} is shut down while a guest uses {lun.name}")
             elif excuse := self._excuse(work, host, lun):
-                self._outcome.excuses[excuse] += 1
+                self._outcome.excuses.add(excuse)
             else:
                 down = [str(each) for each in self._works if each.is_down and each is not work]
                 beside = f", while {' and '.join(down)} is down as planned" if down else ""
@@ -166,11 +167,11 @@ class Judge:
             faults = [each for each in self.troubles if each.stops(nexus, lun) and each.end > work.asked]
             if any(each.end == math.inf for each in faults) and not any(each.takes(nexus) for each in down):
                 if all(each.begin > work.asked for each in faults):
-                    return "a fault began after start"
+                    return Excuse.LATER_FAULT
                 if all(each.begin > work.asked or self._is_unnoticed(each, nexus, work.asked) for each in faults):
-                    return "a fault could not be seen yet at start"
+                    return Excuse.UNNOTICED_AT_START
         if any(each.is_mimicked and not each.is_open for each in down):
-            return "a fault took all connections of a part before its restart"
+            return Excuse.MIMICKED_OUTAGE
         return None
 
     def _is_unnoticed(self, trouble, nexus, when):
@@ -184,9 +185,9 @@ class Judge:
         """Judge the exit code of `end`."""
         if code:
             if self._is_calm(work) and not work.was_seen:
-                self._outcome.excuses["the other window hid the whole outage"] += 1
+                self._outcome.excuses.add(Excuse.HIDDEN_OUTAGE)
             elif self._is_calm(work) and self._awaits_hidden(work):
-                self._outcome.excuses["a node needs a part whose outage no host could see"] += 1
+                self._outcome.excuses.add(Excuse.AWAITS_HIDDEN_OUTAGE)
             elif self._is_calm(work):
                 self._violated("sound work unfinished", f"end for {work} exits with {code}")
             return
@@ -196,7 +197,7 @@ class Judge:
         for nexus, lun in self._dead(work):
             faults = [each for each in self.troubles if each.end == math.inf and each.stops(nexus, lun)]
             if faults and all(self._is_unnoticed(each, nexus, time.monotonic()) for each in faults):
-                self._outcome.excuses["a fault could not be seen yet at end"] += 1
+                self._outcome.excuses.add(Excuse.UNNOTICED_AT_END)
             else:
                 self._violated("ended with a dead path", f"{work} lacks {nexus.name} for {lun.name}")
                 return

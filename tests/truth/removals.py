@@ -28,6 +28,7 @@ from pathfleet.store.sqlite import SQLiteStore
 from tests.fakes import MemoryStore
 from tests.truth import hardware
 from tests.truth.admin import without_threads
+from tests.truth.excuses import Excuse
 from tests.truth.remedies import follower_of
 from tests.truth.shell import Shell
 
@@ -43,7 +44,6 @@ _STEPS = 24
 _STORAGES, _WHOLE = ("plain", "wiped"), ("first", "second", "narrowed", "blank")
 #: As in docs/troubleshooting.md: killed work is a problem within this time.
 _KILLED_SECONDS = 181
-_NEVER_REPORTED = "the guest began on a node whose agent has not reported since, and the admin left that node out"
 
 
 def with_luns(content):
@@ -72,6 +72,10 @@ class _Guest:
         if self.volume:
             return f"{self.lun.name}:vm-{self.number}-disk-0"
         return "newgroup" if self.lun.name == "blank" else self.lun.wwid
+
+
+def _disk_of(work):
+    return {"free": "{STORAGE}:{NAME}", "add": "{GROUP}", "retire": "{WWID}"}[work.kind].format_map(work.names)
 
 
 class _Process:
@@ -377,7 +381,7 @@ class Removals:
             if "--force" in line:
                 self._counts["harmed by force"] += 1
             elif not vm.is_reported and (f"--without {host}" in line or host not in self._cluster.live.columns):
-                self._outcome.excuses[_NEVER_REPORTED] += 1
+                self._outcome.excuses.add(Excuse.NEVER_REPORTED)
             else:
                 self._violated("destroyed in use", f"`{line}` took from VM {vm.number} on {host}: {sorted(gone)}")
             self._place(vm, None)
@@ -404,8 +408,10 @@ class Removals:
 
     def _shown(self):
         """Return the problems about unfinished work, by the guest whose disk they name."""
-        problems = (problem for problem in self._cluster.live.document().problems if problem.code == "work-unfinished")
-        return {next(vm for vm in self._guests if vm.disk in problem.title): problem for problem in problems}
+        live, guests = self._cluster.live, {vm.disk: vm for vm in self._guests}
+        problems = [problem for problem in live.document().problems if problem.code == "work-unfinished"]
+        works = {f"work-unfinished:{run.work.key}": run.work for run in live.files.runs}
+        return {guests[_disk_of(works[problem.id])]: problem for problem in problems}
 
     async def _after(self, step, seconds=30):
         self._outcome.log += [step] if step else []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 
 from pathfleet.agent import users
@@ -12,12 +12,18 @@ from pathfleet.agent.examination import Examiner, context
 from pathfleet.agent.loop import Agent
 from pathfleet.agent.on_demand import OnDemand
 from pathfleet.cluster.live import Live
+from pathfleet.cluster.scaled_live import Pace, ScaledLive
+from pathfleet.errors import StoreError
 from pathfleet.lab.demo import collector_of
 from pathfleet.lab.node import facts_of
 from pathfleet.lab.san import San
+from pathfleet.system.multipathd import DEADLINE_SECONDS
 from pathfleet.system.notify import Notifier
 from pathfleet.system.uevents import LOST
 from tests.fakes import Memory, MemoryStore
+
+#: Agents read one after the other here, so one that waits for its hung multipathd would delay all.
+_HUNG_SECONDS = 0.01
 
 
 class Stepped:
@@ -27,10 +33,10 @@ class Stepped:
     `on_reading` is awaited whenever `live` has the new reports.
     """
 
-    def __init__(self, san, directory, store):
+    def __init__(self, san, directory, store, live):
         self.san = san
         self.store = store
-        self.live = Live(store)
+        self.live = live
         self.users = None
         self.on_reading = None
         self._directory = directory
@@ -55,18 +61,42 @@ class Stepped:
             self._follow_power()
             await asyncio.sleep(seconds)
             self.san.clock.catch_up()
-            for agent, collector, store, examiner in self._agents.values():
-                await collector.connections_changed()
-                snapshot, _ = await agent.once()
-                if self.users:
-                    async with store:
-                        await users._publish(store, self.users(store.node, snapshot.devices))
-                if examines and place == len(pauses):
-                    async with store:
-                        await examiner.once()
-            await self.live.read()
+            for name in self._agents:
+                await self._publish(name, examines=examines and place == len(pauses))
+            if self.store.memory.lost:
+                await self._miss_the_store()
+            else:
+                await self.live.read()
             if self.on_reading:
                 await self.on_reading()
+
+    async def _miss_the_store(self):
+        """Let `live` meet the error, as its task does."""
+        try:
+            await self.live.read()
+        except StoreError as error:
+            with suppress(StoreError):
+                self.live._troubled(ExceptionGroup("store", [error]))
+        if isinstance(self.live, ScaledLive):
+            await self.live._update()
+        self.live.review()
+
+    async def _publish(self, name, *, examines):
+        agent, collector, store, examiner = self._agents[name]
+        is_hung = self.san.nodes[name].daemon.hung
+        collector._multipathd.deadline_seconds = _HUNG_SECONDS if is_hung else DEADLINE_SECONDS
+        await collector.connections_changed()
+        if store.memory.lost:  # a running agent goes on reading
+            snapshot, _ = await agent._cycle()
+            await collector.keep(snapshot)
+            return
+        snapshot, _ = await agent.once()
+        if self.users:
+            async with store:
+                await users._publish(store, self.users(name, snapshot.devices))
+        if examines:
+            async with store:
+                await examiner.once()
 
     def _follow_power(self):
         for name, node in self.san.nodes.items():
@@ -91,9 +121,15 @@ async def _facts(node):
 
 
 @asynccontextmanager
-async def stepped(topology, directory, *, has_files=False):
-    """Run a cluster on this SAN. It needs the loop of `timelapse`. Executors need hosts that have files."""
+async def stepped(topology, directory, *, has_files=False, is_batched=False):
+    """Run a cluster on this SAN. It needs the loop of `timelapse`. Executors need hosts that have files.
+
+    If it `is_batched`, the view is updated as in a large cluster.
+    """
     files = directory / "etc" if has_files else None
     san = San(topology, sockets=lambda host: str(directory / f"{host}.socket"), files=files)
     async with san.running(), MemoryStore(None, Memory()) as store:
-        yield Stepped(san, directory, store)
+        live = ScaledLive(store) if is_batched else Live(store)
+        if is_batched:
+            live.pace = Pace.BATCHES
+        yield Stepped(san, directory, store, live)

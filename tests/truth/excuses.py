@@ -1,0 +1,48 @@
+"""All exceptions that the judges of the generated histories make.
+
+`test_excuses.py` fails for an excuse that has no case there in which it must not apply.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, unique
+
+#: The ceilings are for this many histories.
+_HISTORIES = 2000
+
+
+@unique
+class Excuse(Enum):
+    """Why no program could do better. `ceiling`: how many histories may need it."""
+
+    # causes
+    UNSEEN_CONTROLLER = 40, "no host can tell that the failed ports share a controller"
+    # alerts
+    REFUSED = 40, "the service refuses that very message"
+    SETTLES_AGAIN = 40, "another cause began or ended at this very reading, so all settle again"
+    STAYS_DOWN = 40, "a part that came and went now stays down, and the alert about that is open"
+    END_UNKNOWN = 40, "a node of the alert does not report, so its end is unknown"
+    STILL_FAILS = 40, "the paths of the alert still fail, as part of another failure"
+    UNSEEN_HARM = 40, "no agent could read the LUN while its I/O failed"
+    NARROW_ESCAPE = 40, "the last path returned between two readings, as the queueing ran out"
+    SHOWN_AGAIN = 40, "the store failed while failed I/O was shown, so its agent cannot know who has read it"
+    # planned work
+    CLOCKS_JUMPED = 40, "start cannot tell right after a jump of the clocks"
+    LATER_FAULT = 40, "a fault began after start"
+    UNNOTICED_AT_START = 40, "a fault could not be seen yet at start"
+    UNNOTICED_AT_END = 40, "a fault could not be seen yet at end"
+    MIMICKED_OUTAGE = 40, "a fault took all connections of a part before its restart"
+    HIDDEN_OUTAGE = 40, "the other window hid the whole outage"
+    AWAITS_HIDDEN_OUTAGE = 40, "a node needs a part whose outage no host could see"
+    # removals
+    NEVER_REPORTED = 40, "the guest began on a node that has not reported since, and the admin left that node out"
+
+    def __init__(self, ceiling, reason):
+        self.ceiling, self._reason = ceiling, reason
+
+    def __str__(self):
+        return self._reason
+
+    def allowed_in(self, histories):
+        """Return the ceiling for a run. A short one has the whole ceiling, since it can have all the rare cases."""
+        return self.ceiling * max(histories, _HISTORIES) // _HISTORIES
