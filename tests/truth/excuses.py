@@ -24,6 +24,7 @@ class Excuse(Enum):
     END_UNKNOWN = 40, "a node of the alert does not report, so its end is unknown"
     STILL_FAILS = 40, "the paths of the alert still fail, as part of another failure"
     UNSEEN_HARM = 40, "no agent could read the LUN while its I/O failed"
+    UNNOTED_HARM = 40, "only an agent of release 0.3 read the LUN while its I/O failed"
     NARROW_ESCAPE = 40, "the last path returned between two readings, as the queueing ran out"
     SHOWN_AGAIN = 40, "the store failed while failed I/O was shown, so its agent cannot know who has read it"
     # planned work

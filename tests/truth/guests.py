@@ -18,6 +18,7 @@ class Outage:
 
     `is_seen`: the agent of the host could read that. `over`: when a path returned, or the user was gone.
     `noticed`: the first time from then on at which the agent could read that.
+    `is_noted`: it was seen by a release that notes failed I/O.
     """
 
     host: str
@@ -27,6 +28,7 @@ class Outage:
     since: float
     failed: float | None = None
     is_seen: bool = False
+    is_noted: bool = False
     over: float | None = None
     noticed: float | None = None
     queued_until: float | None = None
@@ -36,10 +38,11 @@ class Guests:
     """One guest for each LUN in use on each host. `outages`: the present ones. `failures`: all with errors.
 
     `narrow`: those whose path returned in time, but whose queueing would have run out before the next reading.
+    `versions`: the release of each host that has an earlier one.
     """
 
     def __init__(self, san):
-        self.failures, self.narrow = [], []
+        self.failures, self.narrow, self.versions = [], [], {}
         self._san, self.groups, self.outages = san, Groups(), {}
         self._numbers, self._had = {}, set()
         #: The hosts whose agent has not read since it stopped.
@@ -99,7 +102,9 @@ class Guests:
             if self._fails(node, lun, now - outage.since):
                 self.failures += [] if outage.failed else [outage]
                 outage.failed = outage.failed or now
-                outage.is_seen |= hardware.reports(node, lun) and host not in self._unwatched
+                is_seen = hardware.reports(node, lun) and host not in self._unwatched
+                outage.is_seen |= is_seen
+                outage.is_noted |= is_seen and self.versions.get(host) != "0.3"
         for key in before.keys() - self.outages.keys():
             outage = before[key]
             outage.over = now

@@ -3,7 +3,7 @@
 Guests use the LUNs, and routes record the alerts. At the end a LUN leaves, and an admin follows the printed remedies.
 In a second chapter, two admins follow the procedures of the manual on a new cluster with the same SAN.
 In a third, admins remove disks and nodes, and are interrupted.
-Some histories have a chapter in which the store fails and multipathd hangs.
+Some histories have a chapter in which the store fails and multipathd hangs, or one in which nodes are upgraded.
 
 `python -m tests.truth.histories 2000` runs the first 2,000, and `--seed N` shows one step by step.
 """
@@ -32,12 +32,14 @@ from tests.truth import hardware, procedures, removals, timelapse
 from tests.truth.guests import Guests
 from tests.truth.invariants import Outcome, Watcher
 from tests.truth.messages import Reader
+from tests.truth.releases import ReaderOfReleases, Releases
 from tests.truth.remedies import Desk
 from tests.truth.shapes import SHAPES, drawn, with_quirks
-from tests.truth.stepped import stepped
+from tests.truth.stepped import Stepped, stepped
+from tests.upgrade import released
 
 #: A history has a chapter if its number is a multiple of this. None shares a factor with the number of shapes.
-CHAPTERS = {"faults": 1, "admins": 1, "removals": 1, "outages": 7}
+CHAPTERS = {"faults": 1, "admins": 1, "removals": 1, "outages": 7, "upgrades": 31}
 #: The share of histories whose view is updated in batches.
 _BATCHED = 0.25
 _STEPS = 10
@@ -52,6 +54,8 @@ _WAITS = (120, 700, 3600, 86400, 4 * 86400)
 _QUIET_SECONDS = 2 * 86400 + 60
 #: As in docs/reference/alerts.md: a failed store is reported after the first time. Each silent node adds the second.
 _STORE_SECONDS, _TURN_SECONDS = 120, 30
+#: In each of these pauses, the turn to send comes to every node.
+_TURNS = (50,) * 5
 _MEMORY = Path("/dev/shm")
 
 
@@ -77,10 +81,16 @@ class History:
 
     async def _faults(self):
         await self._settled("start")
+        await self._take_steps(_STEPS)
+        await self._repair_everything()
+
+    async def _take_steps(self, count):
         steps = self._steps()
-        for _ in range(_STEPS):
+        for _ in range(count):
             (step,) = self._random.choices([*steps, self._repair], [*steps.values(), 5 * len(self._san.applied)])
             await step()
+
+    async def _repair_everything(self):
         for fault in self._san.applied[::-1]:
             self._end(fault.fault, fault.component, fault.value)
         await self._settled("repair everything", is_repair=True)
@@ -188,10 +198,10 @@ class History:
 class WatchedHistory(History):
     """A history with guests and with routes for alerts. At its end, an admin follows the remedies."""
 
-    def __init__(self, cluster, random, directory, *, has_quirks=True):
+    def __init__(self, cluster, random, directory, *, has_quirks=True, reader=Reader):
         super().__init__(cluster, random, has_quirks=has_quirks)
         self._guests = Guests(self._san)
-        self._reader = Reader(cluster, self._guests, self.watcher, random)
+        self._reader = reader(cluster, self._guests, self.watcher, random)
         self._desk = Desk(cluster, directory, self._guests, self._reader, self.watcher)
         cluster.users = self._guests.users
 
@@ -312,18 +322,23 @@ class WatchedHistory(History):
         await self._cluster.after(30, examines=False)
 
 
-class Outages(WatchedHistory):
-    """A history in which the store fails and multipathd hangs, while parts break and return."""
-
-    def _steps(self):
-        return super()._steps() | {self._store_fails: 12, self._hang: 4, self._hang_for_a_while: 6}
+class _Chapter(WatchedHistory):
+    """A watched history that ends with the repairs."""
 
     async def run(self):
+        asyncio.get_running_loop().ahead -= time.time() % 1  # the same seed rounds times in the same way
         await self._reader.start()
         await self._faults()
         await self._quiet_days()
         await self._cluster.after(30, 400, examines=False)
         self._reader.look()
+
+
+class Outages(_Chapter):
+    """A history in which the store fails and multipathd hangs, while parts break and return."""
+
+    def _steps(self):
+        return super()._steps() | {self._store_fails: 12, self._hang: 4, self._hang_for_a_while: 6}
 
     async def _hang(self):
         self._begin("hung", host := self._host())
@@ -360,6 +375,41 @@ class Outages(WatchedHistory):
         await self._settled("the store returns", is_repair=changes == 2)
 
 
+class Upgrades(_Chapter):
+    """A history that begins with an earlier release. Between its faults, one node after the other gets this one."""
+
+    def __init__(self, cluster, random, directory, version, *, has_quirks):
+        has_quirks &= version != "0.3"  # only an examination finds a LUN number that was given away
+        super().__init__(cluster, random, directory, has_quirks=has_quirks, reader=ReaderOfReleases)
+        self._version, cluster.versions = version, dict.fromkeys(self._san.nodes, version)
+        self._guests.versions = cluster.versions
+
+    def _steps(self):
+        return {self._break: 6, self._other_fault: 4, self._reboot: 2, self._unseen_break: 1, self._restart: 1}
+
+    async def _faults(self):
+        await self._settled(f"start with {self._version}")
+        for host in self._random.sample([*self._san.nodes], len(self._san.nodes)):
+            await self._take_steps(self._random.randint(1, 2))
+            self._cluster.upgrade(host)
+            await self._settled(f"upgrade {host}")
+        await self._repair_everything()
+
+    async def _settled(self, step, *, is_repair=False):
+        self.watcher.is_examined = "0.3" not in self._cluster.versions.values()
+        await History._settled(self, step, is_repair=is_repair)
+        await self._cluster.after(*_TURNS, examines=False)
+        self._reader.look()
+
+    def _begin(self, fault, *names, value=""):
+        self._reader.begun.clear()
+        super()._begin(fault, *names, value=value)
+
+    def _end(self, fault, name, value=""):
+        self._reader.begun.clear()
+        super()._end(fault, name, value)
+
+
 def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS):
     """Run the history with this number. Its quirks and its chapters are drawn apart, so that it can run without them.
 
@@ -369,28 +419,32 @@ def outcome(seed, *, has_quirks=True, is_watched=True, chapters=CHAPTERS):
     content = drawn(shape, random)
     content = with_quirks(content, Random(f"quirks {seed}")) if has_quirks else content
     is_batched = Random(f"pace {seed}").random() < _BATCHED
+    version = Random(f"release {seed}").choice([*released.COMMITS])
     found = Outcome(log=[f"history {seed}, {shape}{', in batches' if is_batched else ''}: {content}"])
 
     async def run(chapter, directory):
         san = removals.with_luns(content) if chapter == "removals" else content
         topology = san_file.expand(msgspec.convert(san, san_file.TopologyFile))
         has_files = is_watched and chapter != "admins"
-        async with stepped(topology, directory, has_files=has_files, is_batched=is_batched) as cluster:
+        kind = Releases if chapter == "upgrades" else Stepped
+        async with stepped(topology, directory, has_files=has_files, is_batched=is_batched, kind=kind) as cluster:
             if chapter == "admins":
                 await procedures.follow(cluster, directory, f"admins {seed}", found)
             elif chapter == "removals":
                 await removals.Removals(cluster, directory, Random(f"removals {seed}"), found).run()
-            elif chapter == "outages":
-                await follow(Outages(cluster, Random(f"outages {seed}"), directory))
             else:
-                kind = partial(WatchedHistory, directory=directory) if is_watched else History
-                await follow(kind(cluster, random, has_quirks=has_quirks))
-
-    async def follow(history):
-        history.watcher.outcome = found
-        await history.run()
+                draws = random if chapter == "faults" else Random(f"{chapter} {seed}")
+                history = {
+                    "faults": partial(WatchedHistory, directory=directory) if is_watched else History,
+                    "outages": partial(Outages, directory=directory),
+                    "upgrades": partial(Upgrades, directory=directory, version=version),
+                }[chapter](cluster, draws, has_quirks=has_quirks)
+                history.watcher.outcome = found
+                await history.run()
 
     for chapter in (name for name in chapters if seed % CHAPTERS[name] == 0):
+        if chapter == "upgrades":
+            released.load(version)
         with tempfile.TemporaryDirectory(dir=_MEMORY if _MEMORY.is_dir() else None) as directory:
             try:
                 timelapse.run(run(chapter, Path(directory)))

@@ -41,12 +41,14 @@ class Watcher:
     """`losses`: the working connections before and after each fault. `allowed`: hardware that can go, by part.
 
     `is_remembered` confirms a problem that is about the past, not about the hardware.
+    `is_examined`: the agents of all nodes examine them, which those of release 0.3 do not.
     """
 
     def __init__(self, cluster):
         self.outcome = Outcome()
         self.losses = []
         self.allowed = {}
+        self.is_examined = True
         self.is_remembered = lambda _: False
         self._cluster, self._san = cluster, cluster.san
         self._wired = {cell: len(paths) for cell, paths in hardware.paths(self._san).items()}
@@ -86,7 +88,10 @@ class Watcher:
             self._blame(status.causes, fabric),
             self._one_cause(status.causes),
             self._recovery(present, fabric, line, is_quiet=is_quiet),
-            (("outputs disagree", text) for text in disagreements(live, status, fabric, line, self._san)),
+            (
+                ("outputs disagree", text)
+                for text in disagreements(live, status, fabric, line, self.is_examined and self._san)
+            ),
         )
         for check in checks:
             for rule, text in check:
@@ -162,7 +167,8 @@ class Watcher:
         is_cut_off = any(disk.node == host for cause in status.causes for disk in cause.disks)
         if is_named and (host, lun) not in self._on_one_disk:
             yield "false alarm", f"{lun.name} has only one disk on {host}"
-        if ((host, lun) in self._on_one_disk or not paths) and not (code == CRITICAL and (is_named or is_cut_off)):
+        is_error = not paths or (self.is_examined and (host, lun) in self._on_one_disk)
+        if is_error and not (code == CRITICAL and (is_named or is_cut_off)):
             yield "no error", f"{lun.name} is mounted on one path of {host}, exit code {code}"
 
     def _dangers(self, status):
@@ -191,10 +197,11 @@ class Watcher:
 
     def _audit(self, status):
         """Compare with an audit of bundles. It cannot know less than status only while all nodes report."""
-        if self._all_report:
+        if self._all_report and self.is_examined:
             audit = audit_of(self._san, self._earlier)
-            self._earlier = self._earlier or captures_of(self._san)
             yield from (("audit disagrees", text) for text in audit_disagreements(status, audit))
+        if self._all_report:
+            self._earlier = self._earlier or captures_of(self._san)
 
     def _errors_stay(self, code, *, is_repair):
         """While all LUNs that were unusable at an error still are, only a repair can end it."""

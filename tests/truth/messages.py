@@ -243,6 +243,10 @@ class Reader:
         if was_waiting and not self.chat.waiting:  # the state of the route is a problem itself
             await self._cluster.live.read()
 
+    @property
+    def _has_sender(self):
+        return self._cluster.agents and not self._cluster.store.memory.lost
+
     def _compare(self):
         now = time.time()
         problems = [each for each in self._cluster.live.view.problems(now) if each.severity != "info"]
@@ -250,7 +254,7 @@ class Reader:
         self._note_connections(problems)
         self._causes = self._causes[1], {each.cause for each in problems if each.cause}
         for service in self._services:
-            can_send = self._cluster.agents and not self._cluster.store.memory.lost and now >= service.retried_at
+            can_send = self._has_sender and now >= service.retried_at
             found = {text: rest for text, *rest in self._differences(service, problems)} if can_send else {}
             seconds = self._lasting[service.name].take(found, now)
             self._wrong[service.name] = [
@@ -367,7 +371,10 @@ class Reader:
             is_refused = any(
                 _names(message, each.user) for message in service.never if message.time >= int(each.since)
             )
-            excuse = (not each.is_seen and Excuse.UNSEEN_HARM) or (is_refused and Excuse.REFUSED)
+            if each.is_noted:
+                excuse = is_refused and Excuse.REFUSED
+            else:
+                excuse = Excuse.UNNOTED_HARM if each.is_seen else Excuse.UNSEEN_HARM
             text = f"{each.user} on {each.host} lost I/O to {each.lun} at {each.failed - self._began:.0f} s"
             yield (
                 text + (f" ({excuse})" if excuse else ""),

@@ -105,15 +105,18 @@ class Stepped:
                 node.channel.listeners.clear()
             elif name not in self._agents:
                 (self._directory / name).mkdir(exist_ok=True)
-                collector = collector_of(node, self._directory / name)
-                collector.hear(LOST)
-                node.channel.listeners.append(collector)
-                store = MemoryStore(name, self.store.memory)
-                examiner = Examiner(store, partial(_facts, node), lambda: context(self.live.files, {}))
-                on_demand = OnDemand(store, self.users and partial(self.users, name))
-                agent = Agent(store, collector, uevents=node.uevents, notifier=Notifier(None), on_demand=on_demand)
-                node.channel.listeners.append(agent._publisher.failures)
-                self._agents[name] = agent, collector, store, examiner
+                self._agents[name] = self._start(node, self._directory / name)
+
+    def _start(self, node, directory):
+        collector = collector_of(node, directory)
+        collector.hear(LOST)
+        node.channel.listeners.append(collector)
+        store = MemoryStore(node.name, self.store.memory)
+        examiner = Examiner(store, partial(_facts, node), lambda: context(self.live.files, {}))
+        on_demand = OnDemand(store, self.users and partial(self.users, node.name))
+        agent = Agent(store, collector, uevents=node.uevents, notifier=Notifier(None), on_demand=on_demand)
+        node.channel.listeners.append(agent._publisher.failures)
+        return agent, collector, store, examiner
 
 
 async def _facts(node):
@@ -121,7 +124,7 @@ async def _facts(node):
 
 
 @asynccontextmanager
-async def stepped(topology, directory, *, has_files=False, is_batched=False):
+async def stepped(topology, directory, *, has_files=False, is_batched=False, kind=Stepped):
     """Run a cluster on this SAN. It needs the loop of `timelapse`. Executors need hosts that have files.
 
     If it `is_batched`, the view is updated as in a large cluster.
@@ -132,4 +135,4 @@ async def stepped(topology, directory, *, has_files=False, is_batched=False):
         live = ScaledLive(store) if is_batched else Live(store)
         if is_batched:
             live.pace = Pace.BATCHES
-        yield Stepped(san, directory, store, live)
+        yield kind(san, directory, store, live)

@@ -173,6 +173,17 @@ class _Cases(_Site):
         await self.passes(30, 400)
         return "harm not sent.* on pve1 "
 
+    async def unnoted_harm(self, applies):
+        """Another node is upgraded before the paths return, or that of the guest."""
+        self.guests.versions, self.reader.is_served = {"pve1": "0.3", "pve2": "0.3"}, False
+        self.begin("break", "array1")
+        await self.passes(1, 60)
+        del self.guests.versions["pve2" if applies else "pve1"]
+        await self.passes(1)
+        self.repair("array1")
+        await self.passes(25, 30, 400)
+        return "harm not sent.* on pve1 "
+
     async def narrow_escape(self, applies):
         """The paths return in the last second of the queueing, or earlier."""
         self.begin("break", "array1")
