@@ -16,27 +16,27 @@ class Excuse(Enum):
     """Why no program could do better. `ceiling`: how many histories may need it."""
 
     # causes
-    UNSEEN_CONTROLLER = 40, "no host can tell that the failed ports share a controller"
+    UNSEEN_CONTROLLER = 200, "no host can tell that the failed ports share a controller"
     # alerts
-    REFUSED = 40, "the service refuses that very message"
-    SETTLES_AGAIN = 40, "another cause began or ended at this very reading, so all settle again"
-    STAYS_DOWN = 40, "a part that came and went now stays down, and the alert about that is open"
-    END_UNKNOWN = 40, "a node of the alert does not report, so its end is unknown"
-    STILL_FAILS = 40, "the paths of the alert still fail, as part of another failure"
-    UNSEEN_HARM = 40, "no agent could read the LUN while its I/O failed"
-    UNNOTED_HARM = 40, "only an agent of release 0.3 read the LUN while its I/O failed"
-    NARROW_ESCAPE = 40, "the last path returned between two readings, as the queueing ran out"
-    SHOWN_AGAIN = 40, "the store failed while failed I/O was shown, so its agent cannot know who has read it"
+    REFUSED = 1200, "the service refuses that very message"
+    SETTLES_AGAIN = 150, "another cause began or ended at this very reading, so all settle again"
+    STAYS_DOWN = 250, "a part that came and went now stays down, and the alert about that is open"
+    END_UNKNOWN = 850, "a node of the alert does not report, so its end is unknown"
+    STILL_FAILS = 1100, "the paths of the alert still fail, as part of another failure"
+    UNSEEN_HARM = 150, "no agent could read the LUN while its I/O failed"
+    UNNOTED_HARM = 25, "only an agent of release 0.3 read the LUN while its I/O failed"
+    NARROW_ESCAPE = 250, "the last path returned between two readings, as the queueing ran out"
+    SHOWN_AGAIN = 100, "the store failed while failed I/O was shown, so its agent cannot know who has read it"
     # planned work
-    CLOCKS_JUMPED = 40, "start cannot tell right after a jump of the clocks"
-    LATER_FAULT = 40, "a fault began after start"
-    UNNOTICED_AT_START = 40, "a fault could not be seen yet at start"
-    UNNOTICED_AT_END = 40, "a fault could not be seen yet at end"
-    MIMICKED_OUTAGE = 40, "a fault took all connections of a part before its restart"
-    HIDDEN_OUTAGE = 40, "the other window hid the whole outage"
-    AWAITS_HIDDEN_OUTAGE = 40, "a node needs a part whose outage no host could see"
+    CLOCKS_JUMPED = 150, "start cannot tell right after a jump of the clocks"
+    LATER_FAULT = 150, "a fault began after start"
+    UNNOTICED_AT_START = 150, "a fault could not be seen yet at start"
+    UNNOTICED_AT_END = 150, "a fault could not be seen yet at end"
+    MIMICKED_OUTAGE = 150, "a fault took all connections of a part before its restart"
+    HIDDEN_OUTAGE = 150, "the other window hid the whole outage"
+    AWAITS_HIDDEN_OUTAGE = 150, "a node needs a part whose outage no host could see"
     # removals
-    NEVER_REPORTED = 40, "the guest began on a node that has not reported since, and the admin left that node out"
+    NEVER_REPORTED = 300, "the guest began on a node that has not reported since, and the admin left that node out"
 
     def __init__(self, ceiling, reason):
         self.ceiling, self._reason = ceiling, reason

@@ -84,3 +84,19 @@ def test_the_last_lun_of_a_sas_array_has_a_way_out():
     found = outcome(884)
     assert any("$ pathfleet storage retire" in line and "--node n2: exit code 0" in line for line in found.log)
     assert not found.violations, "\n".join(found.log)
+
+
+@pytest.mark.parametrize(
+    ("chapter", "seed", "events"),
+    [
+        ("outages", 77, ("in batches", "break box1 without a store", "error store", "error io-failed", "hung n1")),
+        ("upgrades", 0, ("start with 0.3", "error array:", "upgrade n2", "upgrade n1", "error io-failed")),
+        ("upgrades", 62, ("start with 0.4", "upgrade n", "upgrade n", "upgrade n")),
+    ],
+    ids=["I/O fails for a moment without a store", "from 0.3", "from 0.4"],
+)
+def test_outputs_stay_true_through_outages_and_upgrades(chapter, seed, events):
+    found = histories.outcome(seed, chapters=[chapter])
+    assert not found.violations, "\n".join(found.log)
+    log = iter(found.log)
+    assert all(any(event in line for line in log) for event in events)
