@@ -9,6 +9,7 @@ OPEN_COMMAND = re.compile(r"`(pathfleet|multipathd?|dmsetup|wipefs|chmod|chown|m
 #: Words of pathfleet itself, and names that were checked or quoted before.
 PLAIN = {
     ("api/forward.py", "rule"),
+    ("cluster/maintenance.py", "number"),
     ("cluster/maintenance.py", "other.id"),
     ("core/fabric/maintenance.py", "number"),
     ("cli/overview.py", "option"),
