@@ -9,7 +9,7 @@ from tests.truth import wording
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed", [0, 1, 4])
+@pytest.mark.parametrize("seed", [0, 1, 3])
 def test_names_that_are_words_of_our_messages_change_no_output(seed, caplog):
     caplog.set_level(logging.CRITICAL)
     found = wording.changed_by_names(seed)

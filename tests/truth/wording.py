@@ -23,6 +23,7 @@ from tools.compare_outputs import differences
 from pathfleet.cluster import fabric_notes
 from pathfleet.core.fabric import edits
 from pathfleet.lab import storage
+from pathfleet.lab.san import San
 from tests.fakes import MemoryStore
 from tests.truth.markers import unmarked
 from tests.truth.outputs import Recorded, outputs_of
@@ -111,6 +112,7 @@ def _with_names(seed, spelled):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(storage, "_GUEST_NAMES", phrases)
+        patch.setattr(San, "components", lambda san: san.fabric.kinds)  # frees the name `store` for a host
         return recorded(seed, _untwinned, kind=partial(_Named, phrases), edited=renamed)
 
 
