@@ -1,6 +1,6 @@
 """Agents of earlier releases in this process, on hosts of the current lab and in simulated time.
 
-The source of a release is imported under another name, such as `pathfleet_0_3`. Only its imports are changed.
+The source of a release is imported under another name, such as `pathfleet_0_3`. Outside of its lab, only imports change.
 """
 
 import copy
@@ -18,7 +18,7 @@ from pathfleet.errors import PathfleetError
 from tests.upgrade.previous import REPOSITORY, source
 
 COMMITS = {"0.3": "bad5276", "0.4": "b36002b4"}
-_CACHE = REPOSITORY / ".pytest_cache" / "releases"
+_CACHE = REPOSITORY / ".pytest_cache" / "released"
 _IMPORT = re.compile(r'(^ *from |import_module\(f")pathfleet\b', re.MULTILINE)
 
 
@@ -46,6 +46,9 @@ def _package(version):
             (package / "fakes.py").write_bytes(fakes)
             for file in package.rglob("*.py"):
                 file.write_text(_IMPORT.sub(rf"\g<1>{name}", file.read_text()))
+            # its reader of the lab keeps a result, and does not know all that can change it now
+            reader = package / "lab/connections.py"
+            reader.write_text(reader.read_text().replace(".fabric.broken)", ".fabric.broken), object()"))
             try:
                 package.rename(_CACHE / name)
             except OSError:  # another test process was faster

@@ -92,6 +92,7 @@ def test_a_stall_is_sent_once(version, name, is_first):
         assert {*cluster.told("begin").values()} == {1}
         assert "stalled" in kinds(cluster.told("begin"))
         assert "path" not in kinds(cluster.told("begin"))
+        assert not [message.title for message in cluster.sent if "Resolved: " in message.title]
         relieve(cluster.san, *FAULTS[name][1])
         await cluster.after(180)
         assert not cluster.opened

@@ -179,8 +179,7 @@ class Alerts:
         self._due_since = self._due_since or now
         # if another node thinks that a current problem is over, it would soon say so
         is_urgent = any(each.over and name in self._began for name, each in self.record.alerts.items())
-        # an older one would soon send what has no stand-in
-        is_urgent = is_urgent or not mixed.stand_ins(following) <= mixed.stand_ins(self.record)
+        is_urgent = is_urgent or mixed.is_urgent(self.record, following)
         if is_urgent or now - self._due_since >= self._place() * TURN_SECONDS:
             self._due_since = None
             async with self._store.lock(record.FILE, wait_seconds=1.0):

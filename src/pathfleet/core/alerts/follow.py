@@ -33,6 +33,8 @@ _SOON_SECONDS: Final = 20
 _SPREAD_SECONDS: Final = 60
 #: Proxmox VE renews its report every 10 s. An alert that was left to it is sent if the report lacks it for this time.
 _UNSHOWN_SECONDS: Final = 25
+#: An error that goes on without harm ends this much earlier beside an older release, which would call it resolved.
+_LEAD_SECONDS: Final = 30
 _LUNS_SHOWN: Final = 50
 
 
@@ -67,8 +69,10 @@ def _sighted(known: Mapping[str, Alert], now: Now) -> Iterator[tuple[str, Alert]
         # a part that comes and goes keeps its start for a while, because another failure can hide it
         is_recent = state is State.WAITING or now.time - entered(before) < UNSTEADY_SECONDS
         is_kept = state not in UNANNOUNCED or (name.startswith(UNSTEADY) and is_recent)
-        if is_kept and (alert := moved(before, _absence(name, before, now), now.time)):
-            yield name, alert
+        if is_kept and (alert := moved(before, sighting := _absence(name, before, now), now.time)):
+            # an older release takes each alert that it does not know for over
+            is_misjudged = now.is_mixed and (state, sighting) == (State.ENDING, Sighting.UNKNOWN)
+            yield name, in_state(alert, State.OPEN, now.time) if is_misjudged else alert
 
 
 def _current(condition: Condition, alert: Alert | None, now: Now) -> Alert | None:
@@ -106,6 +110,8 @@ def _absence(name: str, alert: Alert, now: Now) -> Sighting:
 def _lasted(alerts: Mapping[str, Alert], states: Collection[State], now: Now) -> set[str]:
     """Return the alerts that have had one of these states for so long that it is no brief change."""
     times = {name: entered(alert) + OVER_SECONDS for name, alert in alerts.items() if state_of(alert) in states}
+    if now.is_mixed:
+        times |= {name: time - _LEAD_SECONDS for name, time in times.items() if state_of(alerts[name]) is State.FADING}
     return _due(times, alerts, now.time)
 
 

@@ -16,6 +16,7 @@ from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.alerts.follow import Now, follow, message_id
 from pathfleet.core.alerts.former import RELEASES, Former
 from pathfleet.core.alerts.record import Alert, Record
+from pathfleet.core.alerts.state import CLOSING, state_of
 from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.matrix.column import Column
 
@@ -68,8 +69,15 @@ def agreed(
     )
 
 
-def stand_ins(record: Record) -> set[str]:
-    """Return the ids of the stand-ins."""
+def is_urgent(stored: Record, following: Record) -> bool:
+    """Return whether an older release may soon send a wrong message, unless the store gets the `following` record."""
+    ending, still = (
+        {name for name, alert in of.alerts.items() if state_of(alert) in CLOSING} for of in (stored, following)
+    )
+    return bool(_stand_ins(following) - _stand_ins(stored) or (ending - still) & inherited(stored))
+
+
+def _stand_ins(record: Record) -> set[str]:
     return {name for name, alert in record.alerts.items() if alert.message == _STAND_IN and not alert.to}
 
 
@@ -78,7 +86,7 @@ def own_part(record: Record) -> Record:
 
     Each release announces a `muted` alert again if it sees no mute. Two that disagree would do that without end.
     """
-    hidden = stand_ins(record)
+    hidden = _stand_ins(record)
     alerts = {
         name: replace(alert, muted=alert.silenced) for name, alert in record.alerts.items() if name not in hidden
     }
@@ -92,7 +100,7 @@ def follow_shared(record: Record, now: Now, withheld: Iterable[Condition]) -> Re
     alerts |= {name: replace(alerts[name], down=None) for name in inherited(record) & alerts.keys()}
     if now.is_mixed:
         alerts = {name: _shared(alert, record.alerts.get(name, alert)) for name, alert in alerts.items()}
-    known = {name: record.alerts[name] for name in stand_ins(record)}
+    known = {name: record.alerts[name] for name in _stand_ins(record)}
     return replace(after, alerts={twin.id: _stand_in(twin, known, now) for twin in withheld} | alerts)
 
 
