@@ -60,7 +60,7 @@ class ReaderOfReleases(Reader):
         return super()._differences(service, [*self._as_sent(service, problems)])
 
     def _as_sent(self, service, problems):
-        """Yield the problems. One that was sent with the ids of an earlier release is due under all of these."""
+        """Yield the problems. One that was sent with the ids of an earlier release has these ids."""
         opened, view = {item.id for item in service.opened.values()}, self._cluster.live.view
         if not (others := opened - {problem.id for problem in problems}):
             yield from problems
@@ -71,7 +71,7 @@ class ReaderOfReleases(Reader):
             conditions = () if problem.id in opened else of_problems([problem], examined)
             ways = ([twin for condition in conditions for twin in former.twins(condition)] for former in formers)
             twins = next((way for way in ways if others & {twin.id for twin in way}), ())
-            sent = [replace(problem, id=twin.id, severity=twin.severity, cause=None, luns=()) for twin in twins]
+            sent = [replace(problem, id=twin.id, severity=twin.severity, cause=None) for twin in twins]
             yield from sent or [problem]
 
     async def _send(self):
