@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from pathfleet.core.config.applied import Applied
 from pathfleet.core.doctor.findings import Examined, Finding
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.facts import Disk, Holder, Lvm, LvmDevice, LvmGroup, MapFacts, NodeFacts
 from pathfleet.core.matrix.column import Column, Published
+from pathfleet.core.paths.health import health_of
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.node import PublishedNodeInfo, Versions
 from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.view import View
 
 NOW = 1_800_000_000
 WWID = "36001405aaaaaaaaaaaaaaaaaaaaaaaaa"
@@ -82,9 +86,27 @@ def healthy(**more: object) -> Examined:
 
 
 def found(examined: Examined, code: str | None = None) -> list[Finding]:
-    """Return the findings of all rules, or of one."""
+    """Return the findings of all rules, or of one. Each example also checks the shortcuts of all rules."""
+    assert not missed_by_shortcuts(examined, RULES)
     rules = [BY_CODE[code]] if code else RULES
     return [finding for rule in rules for finding, _ in rule.findings(examined, examined.aliases())]
+
+
+def missed_by_shortcuts(examined, rules):
+    """Return the codes that match otherwise in a view, which skips healthy maps, if nodes report what they have."""
+    columns = {**examined.columns}
+    for node, own in examined.facts.items():
+        if listed := [one for one in own.maps or () if one.listed is not None]:
+            counts = {one.wwid: (one.paths_active, one.paths_total, one.size) for one in listed}
+            report = Report({wwid: MapReport(health_of(*of[:2]), *of) for wwid, of in counts.items()}, NOW - 5)
+            details = {one.wwid: MapDetail(one.flags, None if one.name == one.wwid else one.name) for one in listed}
+            columns[node] = column(node, details=details, report=report)
+    view, reported = View(), replace(examined, columns=columns, facts={}, noticed=None)
+    for change in (*view.matrix.expect(examined.expectations), *view.matrix.place(*columns.values())):
+        view._notice(change)
+    both = reported, replace(reported, noticed=view.noticed)
+    matches = ((rule.code, [sorted(map(repr, rule.findings(one, {}))) for one in both]) for rule in rules)
+    return [code for code, (slow, quick) in matches if slow != quick]
 
 
 def codes(examined: Examined) -> set[str]:

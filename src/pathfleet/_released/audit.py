@@ -1,17 +1,22 @@
-"""The rules of an audit as release 0.3 had them, outside of the catalog."""
+"""The rules of an audit as releases 0.3 and 0.4 had them, outside of the catalog."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.capture.audit import Audited
-from pathfleet.capture.model import Capture
-from pathfleet.core.doctor.findings import Captured, Plugin
-from pathfleet.core.doctor.problems import Problem
+from pathfleet.capture.model import Capture, Doubt
+from pathfleet.core.doctor.findings import listed
+from pathfleet.core.doctor.problems import Problem, title
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.doctor.rules import captures as rules
+from pathfleet.core.fabric.effects import Cells
+from pathfleet.core.problems.examined import Captured
+from pathfleet.core.problems.outputs import Plugin
 from pathfleet.core.view import Status
 
 _RESULTS: Final[Mapping[str, Plugin]] = {
@@ -41,3 +46,35 @@ def apart(captures: Collection[Capture]) -> str | None:
 def problems(status: Status, captures: Mapping[str, Capture], earlier: Iterable[Capture]) -> tuple[Problem, ...]:  # noqa: ARG001
     """Return all problems, the worst first. The status of these captures follows from them."""
     return Audited([*captures.values()], [*earlier]).document().problems
+
+
+def with_doubts(found: Iterable[Problem], doubts: Mapping[str, Mapping[str, Doubt]]) -> Iterator[Problem]:
+    """Yield the problems, with one for each node that is read in part. `doubts` has its unknown LUNs by WWID."""
+    for problem in found:
+        if (
+            problem.code == "capture-unread"
+            and problem.subject in doubts
+            and problem.id == f"capture-unread:{problem.subject}"
+        ):
+            yield _partly_read(problem, doubts[problem.subject])
+        elif problem.code != "luns-unknown" or not all(
+            doubts.get(node, {}).keys() >= {*each.luns} for each in problem.cells for node in each.nodes
+        ):
+            yield problem
+
+
+def _partly_read(problem: Problem, doubts: Mapping[str, Doubt]) -> Problem:
+    problem = replace(problem, remedy="Capture the node again.")
+    if not doubts:
+        meaning = "The rows of the node were read, but it may have further LUNs or other states."
+        return replace(problem, title=f"{problem.subject} is known only in part", meaning=meaning)
+    names = [each.name or each.wwid for each in doubts.values()]
+    seen = listed(f"{each.why} ({name})" for name, each in zip(names, doubts.values(), strict=True))
+    return replace(
+        problem,
+        title=title("luns-unknown", names, problem.nodes),
+        meaning="The state of these LUNs is unknown. The other rows of the node were read.",
+        seen=seen,
+        detail=seen,
+        cells=(Cells("unknown", problem.nodes, tuple(doubts)),),
+    )

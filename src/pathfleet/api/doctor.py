@@ -8,7 +8,7 @@ from functools import partial
 from typing import Annotated
 
 from msgspec import Meta, Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
@@ -18,10 +18,10 @@ from pathfleet.cluster import doctor
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.cluster.live import Live
-from pathfleet.core.doctor.findings import SUBJECT_LIMIT
 from pathfleet.core.doctor.mutes import FORMER_CODES, Mute
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.facts import NodeFacts
+from pathfleet.core.problems.examined import SUBJECT_LIMIT
 from pathfleet.core.wire import Time
 
 Code = Annotated[
@@ -114,7 +114,7 @@ async def of_node(call: Call, node: str) -> NodeDiagnosis:
         return await forwarded(call, node, ("doctor",), NodeDiagnosis, deadline_seconds=PEER_SECONDS)
     facts = replace(await Executors(call).facts(node), node=node)
     found = await doctor.of_node(call.service.store, facts, time.time(), call.service.live)
-    return NodeDiagnosis(found.findings, found.muted, found.unexamined, found.examined, found.problems, facts=facts)
+    return NodeDiagnosis(**asdict(found), facts=facts)
 
 
 @operation(

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from functools import cached_property
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property, partial
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -13,7 +13,7 @@ from pathfleet.capture import facts, problems, replay, scsi
 from pathfleet.capture.changes import Difference, differences
 from pathfleet.capture.lost_ports import LostPorts
 from pathfleet.capture.model import LACKS, NEEDS, Capture, Kind
-from pathfleet.core.doctor.findings import SEVERITIES, Captured
+from pathfleet.core.doctor.findings import SEVERITIES, Examined
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.captures import apart
 from pathfleet.core.fabric.components import FabricDocument
@@ -24,6 +24,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.matrix import Cell, Lun, NodeRow, State
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems.examined import Captured
 from pathfleet.core.report.node import Versions
 from pathfleet.core.typed import in_order
 from pathfleet.core.view import Source, Status, Values, View
@@ -96,19 +97,31 @@ class _Partial(column.Column, frozen=True, dict=True):
 
 
 class _Captured(View):
-    """A view in which the nodes whose capture has a trouble are unknown for that reason, or are `partial`."""
+    """A view in which the nodes whose capture has a trouble are unknown for that reason, or known in part.
+
+    `times`: the doubts about whether the captures show one moment.
+    """
 
     def __init__(
-        self, values: Values, captures: Mapping[str, Captured], further: Iterable[CauseEntry], partial: Collection[str]
+        self, values: Values, captures: Mapping[str, Captured], further: Iterable[CauseEntry], times: Sequence[str]
     ) -> None:
         super().__init__()
-        self._partial = partial
+        self._times = times
+        self._partial = {node for node, capture in captures.items() if capture.doubts is not None}
         self.fabric = _Fabric(further)
         self._reasons = {node: each.trouble for node, each in captures.items()}
         self.captures, self.online, self.source = captures, dict.fromkeys(values, True), Source(is_complete=False)
         self.take_files({}, _NOW)
         self.take(values)
         self.update(_NOW)
+
+    def examined(self, now: float) -> Examined:
+        found = super().examined(now)
+        causes = (
+            replace(cause, effect=" ".join((cause.effect, *self._times)), since=None, settled=True)
+            for cause in found.causes
+        )
+        return replace(found, causes=tuple(causes))
 
     def _column(self, node: str, now: int) -> column.Column:
         found, why = super()._column(node, now), self._reasons.get(node)
@@ -143,6 +156,8 @@ class Audited:
             node: replay.values(each, self._peers, self._old.get(node), _NOW) for node, each in self._all.items()
         }
         self._unread = {node: each.trouble for node, each in self._all.items() if each.trouble}
+        doubts = {node: replay.in_doubt(each, self._old.get(node)) for node, each in self._all.items()}
+        self._doubts = {node: of for node, of in doubts.items() if node in self._unread and not self._all[node].unread}
         lost = LostPorts(captures)
         told = {
             node: Captured(
@@ -150,28 +165,32 @@ class Audited:
                 each.trouble,
                 self._old[node].trouble if node in self._old else None,
                 tuple(lost.of(each)) if node in self._new else (),
+                self._unknown_luns(node),
+                {code: partial(evidence, each) for code, evidence in scsi.EVIDENCE.items()},
             )
             for node, each in (self._old | self._all).items()
         }
         told |= {node: Captured(earlier_trouble=told[node].earlier_trouble) for node in told.keys() - self._all.keys()}
         self._apart = apart(told)
-        doubts = {node: replay.in_doubt(each, self._old.get(node)) for node, each in self._all.items()}
-        self._doubts = {node: of for node, of in doubts.items() if node in self._unread and not self._all[node].unread}
         causes = (cause for each in captures for cause in scsi.causes(each))
-        self.view = _Captured(values, told, causes, self._doubts)
+        self.view = _Captured(values, told, causes, self._times())
+
+    def _unknown_luns(self, node: str) -> dict[str, tuple[str, str]] | None:
+        if node not in self._doubts:
+            return None
+        return {wwid: (doubt.name or doubt.wwid, doubt.why) for wwid, doubt in self._doubts[node].items()}
 
     def document(self, parts: Sequence[str] = ()) -> Audit:
         """Return the result, with the impact of taking out these parts. Raises NotFound."""
         status = self.view.status(_NOW)
         silent = {f"{kind}:{node}" for node in self._unread for kind in ("report", "daemon")}
-        status = replace(status, causes=tuple(self._cause(each) for each in status.causes if each.id not in silent))
-        found = [*problems.with_doubts(problems.of_audit(status, self._all), self._doubts)]
+        found = problems.of_audit(status, self._all)
         words = {each.plugin for each in found} | {"UNKNOWN" for row in status.nodes if not row.maps_known}
         return Audit(
             [self._lun(each) for each in status.luns] if self._doubts else status.luns,
             [self._row(row) for row in status.nodes],
             status.warnings,
-            status.causes,
+            tuple(cause for cause in status.causes if cause.id not in silent),
             problems=tuple(each for each in found if not each.advice),
             advice=tuple(each for each in found if each.advice),
             unexamined=status.unexamined,
@@ -199,10 +218,6 @@ class Audited:
         untimed = self._lacking("time") if len(self._new) > 1 else ()
         unknown = f"It is not known when {listed(untimed)} had this state." if untimed else None
         return [*filter(None, (self._apart, unknown))]
-
-    def _cause(self, cause: CauseEntry) -> CauseEntry:
-        effect = " ".join((cause.effect, *self._times()))
-        return replace(cause, effect=effect, since=None, settled=True)
 
     def _lun(self, row: Lun) -> Lun:
         doubts = ((node, of[row.wwid].why) for node, of in self._doubts.items() if row.wwid in of)

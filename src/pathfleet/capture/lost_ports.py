@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator
 
 from pathfleet.capture.model import Capture, paths
-from pathfleet.core.doctor.findings import LostPort
 from pathfleet.core.fabric.observation import Known, Session
 from pathfleet.core.fabric.report import DOWN, UP, Initiator, Pair
 from pathfleet.core.paths.health import ends_of
+from pathfleet.core.problems.examined import LostPort
 
 
 class LostPorts:

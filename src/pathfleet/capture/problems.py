@@ -2,62 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
+from itertools import filterfalse, product
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
 from pathfleet._released import names_of
-from pathfleet.capture import scsi
-from pathfleet.capture.model import Capture, Doubt
-from pathfleet.core.doctor.findings import listed
+from pathfleet.capture.model import Capture
+from pathfleet.core.doctor.findings import AGENT, listed
 from pathfleet.core.doctor.problems import Problem, in_turn, title
-from pathfleet.core.fabric.effects import Cells
+from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.view import Status
 
-#: These describe an agent that is silent. For a capture, `capture-unread` says why.
-_OF_AGENTS: Final = ("node-not-reporting", "node-unknown", "report-unreadable", "daemon-not-running")
 #: Programs that read release 0.3 find this advice under `problems`, and these codes once for each set of nodes.
 _AS_PROBLEMS: Final = ("single-path", "settings-differ")
 _BY_NODES: Final = ("single-path", "no-optimized-path")
-_NODES_NAMED: Final = 3
 
 
 def of_audit(status: Status, captures: Mapping[str, Capture]) -> tuple[Problem, ...]:
     """Return the problems, then the advice."""
-    unread = {node for node, each in captures.items() if each.trouble}
-    found = (
-        each for each in (*status.problems, *status.advice) if not (each.code in _OF_AGENTS and each.subject in unread)
-    )
-    return in_turn(_completed(part, status, captures) for each in found for part in _parts(each, status))
+    unread = {node for node, capture in captures.items() if capture.trouble}
+    doubted = {cell for problem in status.problems if problem.code == "capture-unread" for cell in _cells(problem)}
+
+    def is_said_by_capture_unread(problem: Problem) -> bool:
+        if problem.code == "luns-unknown":
+            return doubted.issuperset(_cells(problem))
+        return AGENT in BY_CODE[problem.code].groups and problem.subject in unread
+
+    found = filterfalse(is_said_by_capture_unread, (*status.problems, *status.advice))
+    parts = (part for problem in found for part in _parts(problem, status))
+    return in_turn(replace(part, advice=False) if part.code in _AS_PROBLEMS else part for part in parts)
 
 
-def with_doubts(found: Iterable[Problem], doubts: Mapping[str, Mapping[str, Doubt]]) -> Iterator[Problem]:
-    """Yield the problems, with one for each node that is read in part. `doubts` has its unknown LUNs by WWID."""
-    for problem in found:
-        if problem.code == "capture-unread" and problem.subject in doubts and "earlier" not in problem.title:
-            yield _partly_read(problem, doubts[problem.subject])
-        elif problem.code != "luns-unknown" or not all(
-            doubts.get(node, {}).keys() >= {*each.luns} for each in problem.cells for node in each.nodes
-        ):
-            yield problem
-
-
-def _partly_read(problem: Problem, doubts: Mapping[str, Doubt]) -> Problem:
-    problem = replace(problem, remedy="Capture the node again.")
-    if not doubts:
-        meaning = "The rows of the node were read, but it may have further LUNs or other states."
-        return replace(problem, title=f"{problem.subject} is known only in part", meaning=meaning)
-    names = [each.name or each.wwid for each in doubts.values()]
-    seen = listed(f"{each.why} ({name})" for name, each in zip(names, doubts.values(), strict=True))
-    return replace(
-        problem,
-        title=title("luns-unknown", names, problem.nodes),
-        meaning="The state of these LUNs is unknown. The other rows of the node were read.",
-        seen=seen,
-        detail=seen,
-        cells=(Cells("unknown", problem.nodes, tuple(doubts)),),
-    )
+def _cells(problem: Problem) -> Iterator[tuple[str, str]]:
+    return (cell for group in problem.cells for cell in product(group.nodes, group.luns))
 
 
 def _parts(problem: Problem, status: Status) -> Iterator[Problem]:
@@ -80,28 +59,6 @@ def _parts(problem: Problem, status: Status) -> Iterator[Problem]:
             detail=seen,
             cells=(cells,),
         )
-
-
-def _completed(problem: Problem, status: Status, captures: Mapping[str, Capture]) -> Problem:
-    """Return a problem with the evidence that only its captures have."""
-    detail = problem.detail
-    if cause := next((each for each in status.causes if each.id == problem.cause), None):
-        problem, detail = replace(problem, seen=f"{cause.title}. {cause.effect}"), cause.effect
-    elif evidence := scsi.EVIDENCE.get(problem.code):
-        luns = {
-            node: {w for each in problem.cells if node in each.nodes for w in each.luns}
-            for node in problem.nodes[:_NODES_NAMED]
-        }
-        if sentences := [text for node, of in luns.items() if (text := evidence(captures[node], of))]:
-            detail = " ".join((f"{detail}.", *sentences))
-    return replace(
-        problem,
-        detail=detail,
-        advice=problem.advice and problem.code not in _AS_PROBLEMS,
-        action="" if "`pathfleet " in problem.action else problem.action,
-        since=None,
-        settled=True,
-    )
 
 
 if not TYPE_CHECKING:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
-from itertools import groupby
+from collections.abc import Collection, Iterable, Iterator
+from itertools import groupby, zip_longest
 
 from msgspec.structs import replace
 
@@ -15,16 +15,21 @@ from pathfleet.cli.render import Line
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.core import typed
 from pathfleet.core.doctor import asking, silent
-from pathfleet.core.doctor.findings import Finding, Rule, listed
+from pathfleet.core.doctor.findings import Rule, listed
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.facts import Unexamined
+from pathfleet.core.problems import older_diagnosis
+from pathfleet.core.problems.outputs import Finding
 
 _SUBJECTS = 8
 #: With more reasons than this, a check that did not run gets one line for the rest.
 _REASONS = 4
 #: What the summary counts, in the words of `status`.
 _NOUNS = {"error": "error", "warning": "warning", "info": "notice", "advice": "suggestion"}
+
+#: A finding with its problem.
+_Row = tuple[Finding, Problem | None]
 
 
 def diagnosis_lines(found: Diagnosis) -> Iterator[Line]:
@@ -38,14 +43,15 @@ def rule_lines(rule: Rule) -> Iterator[Line]:
 
 
 def _lines(found: Diagnosis) -> Iterator[Line]:
-    shown, problems = _with_silent_nodes_together(found)
+    rows = _rows(found)
+    shown = _with_silent_nodes_together(rows, found.problems)
     for is_advice in (False, True):
-        findings = [each for each in shown if each.advice == is_advice]
+        findings = [row for row in shown if row[0].advice == is_advice]
         if findings and is_advice:
             yield [("Advice: no redundancy is lost and no data is in danger yet", "bold")]
             yield [("", "")]
-        for _, group in groupby(findings, key=lambda each: each.heading):
-            yield from _of_code(list(group), problems)
+        for _, group in groupby(findings, key=lambda row: row[0].heading):
+            yield from _of_code(list(group))
             yield [("", "")]
     for (what, why), nodes in _not_examined(found.unexamined):
         where = f"on {listed(typed.in_order(nodes))}: " if nodes else ""
@@ -54,7 +60,7 @@ def _lines(found: Diagnosis) -> Iterator[Line]:
     for each in found.muted:
         about = f"{each.finding.code} {each.finding.subject}"
         yield [(f"{mute_word(each.mute)}  ", "cyan"), (f"{about}, {mute_text(each.mute)}", "")]
-    yield [(_summary(found, problems), "")]
+    yield [(_summary(found, rows), "")]
 
 
 def _fitted(lines: Iterable[Line]) -> Iterator[Line]:
@@ -68,52 +74,35 @@ def _fitted(lines: Iterable[Line]) -> Iterator[Line]:
         yield from ([(" " * indent + each, style)] for each in more)
 
 
-def _with_silent_nodes_together(found: Diagnosis) -> tuple[list[Finding], dict[tuple[object, ...], Problem]]:
-    """Return the findings, with one for nodes that fell silent together, and the problems by their `_keys`."""
-    problems, own = _problems_by_finding(found.problems), {*map(id, found.problems)}
-    lines = {node: each for each in silent.folded(found.problems) if id(each) not in own for node in each.nodes}
-    shown: dict[int, Finding] = {}
-    for finding in found.findings:
-        problem = problems.get(_keys(finding)[0])
-        line = lines.get(finding.subject) if problem and silent.is_silent(problem) else None
-        whole = line and replace(finding, kind="cluster", subject="cluster", seen=line.title, remedy=line.remedy)
-        shown.setdefault(id(line or finding), whole or finding)
-    return [*shown.values()], problems
+def _rows(found: Diagnosis) -> list[_Row]:
+    problems = {problem.id: problem for problem in found.problems}
+    ids = found.problem_ids or older_diagnosis.problem_ids(found.findings, found.problems)
+    return [(finding, problems.get(name or "")) for finding, name in zip_longest(found.findings, ids) if finding]
 
 
-def _problems_by_finding(problems: Iterable[Problem]) -> dict[tuple[object, ...], Problem]:
-    """Return the problems that are not muted, by the `_keys` of their findings."""
-    found: dict[tuple[object, ...], Problem] = {}
-    for each in (each for each in problems if each.mute is None):
-        luns = () if silent.is_silent(each) else each.luns
-        for key in (*_keys(each), *((each.code, each.advice, wwid) for wwid in luns)):
-            found.setdefault(key, each)
-        for node in each.nodes if each.kind == "cluster" else ():  # it can join the findings of nodes
-            found.setdefault((each.code, each.advice, "node", node), each)
-        for code in BY_CODE[each.code].muted_with if each.code in BY_CODE else ():  # it stands for their findings
-            found |= {(code, wwid, each.nodes): each for wwid in luns}
-    return found
+def _with_silent_nodes_together(rows: Iterable[_Row], problems: Collection[Problem]) -> list[_Row]:
+    """Return the rows, with one for nodes that fell silent together."""
+    own = {*map(id, problems)}
+    lines = {node: line for line in silent.folded(problems) if id(line) not in own for node in line.nodes}
+    shown: dict[int, _Row] = {}
+    for finding, problem in rows:
+        if problem and silent.is_silent(problem) and (line := lines.get(finding.subject)):
+            whole = replace(finding, kind="cluster", subject="cluster", seen=line.title, remedy=line.remedy)
+            shown.setdefault(id(line), (whole, None))
+        else:
+            shown[id(finding)] = finding, problem
+    return [*shown.values()]
 
 
-def _keys(finding: Finding) -> tuple[tuple[object, ...], ...]:
-    key = finding.code, finding.advice, finding.subject
-    return (*key, finding.seen), key, (finding.code, finding.subject, finding.nodes)
-
-
-def _problem_of(finding: Finding, problems: dict[tuple[object, ...], Problem]) -> Problem | None:
-    keys = *_keys(finding), (finding.code, finding.advice, finding.kind, finding.subject)
-    return next(filter(None, map(problems.get, keys)), None)
-
-
-def _of_code(findings: list[Finding], problems: dict[tuple[object, ...], Problem]) -> Iterator[Line]:
+def _of_code(rows: list[_Row]) -> Iterator[Line]:
+    findings = [finding for finding, _ in rows]
     first = findings[0]
     counts = [(f"  counts as {first.severity} for the exit code", "dim")] if first.severity != "info" else []
     yield [*_title("advice", first.code), *counts] if first.advice else _title(first.severity, first.code)
-    for finding in findings[:_SUBJECTS]:
+    for finding, problem in rows[:_SUBJECTS]:
         kind = "LUN" if finding.kind == "lun" else finding.kind
         subject = "" if finding.subject == finding.kind else f" {finding.subject}"
         subject += f" ({name})" if (name := finding.name or finding.alias) else ""
-        problem = _problem_of(finding, problems)
         yield [(f"  {problem.short_id if problem else '-':3}  ", "bold"), (f"{kind}{subject}: {finding.seen}", "")]
         if problem and problem.note:
             yield [("  note     ", "dim"), (problem.note, "")]
@@ -148,9 +137,9 @@ def _not_examined(unexamined: Iterable[Unexamined]) -> Iterator[tuple[tuple[str,
         yield from (((what, why), nodes) for why, nodes in found)
 
 
-def _summary(found: Diagnosis, problems: dict[tuple[object, ...], Problem]) -> str:
+def _summary(found: Diagnosis, rows: Iterable[_Row]) -> str:
     """Return the last line. Findings with the same id count once."""
-    whole = (_problem_of(each, problems) or each for each in found.findings)
+    whole = (problem or finding for finding, problem in rows)
     counts = Counter({id(each): "advice" if each.advice else each.severity for each in whole}.values())
     total = ", ".join(number(counts[word], noun) for word, noun in _NOUNS.items() if counts[word])
     nodes = f"{len(found.examined)} node{'' if len(found.examined) == 1 else 's'} examined"

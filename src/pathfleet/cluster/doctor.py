@@ -11,6 +11,7 @@ import logging
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
+from itertools import product
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -21,13 +22,16 @@ from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
 from pathfleet.core.doctor import asking, mutes, subjects
-from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Finding, Match, Rule
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.mutes import Mute
-from pathfleet.core.doctor.problems import Problem, of_matches, run
+from pathfleet.core.doctor.problems import Problem, in_turn, run
 from pathfleet.core.doctor.rules import BY_CODE, NOW, RULES
 from pathfleet.core.facts import NodeFacts, Unexamined, sharing
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.examined import SUBJECT_LIMIT
+from pathfleet.core.problems.outputs import Finding
+from pathfleet.core.problems.record import ProblemRecord, records_of
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire import REFRESH
 from pathfleet.errors import BadRequest, NotFound, StoreError
@@ -57,6 +61,7 @@ class Diagnosis(Struct, frozen=True, rename="kebab"):
     In a large cluster, it also has those whose published examination is current. `age`: of the oldest, in seconds.
 
     `problems` has the same, muted or not, as `status` groups them: problems first, then advice.
+    `problem-ids` has the id of the problem of each finding, null if it has none.
     """
 
     findings: list[Finding]
@@ -65,6 +70,7 @@ class Diagnosis(Struct, frozen=True, rename="kebab"):
     examined: list[str]
     problems: tuple[Problem, ...] = ()
     age: int = 0
+    problem_ids: tuple[str | None, ...] = ()
 
 
 async def of_cluster(
@@ -175,14 +181,28 @@ def _diagnosis(examined: Examined, unexamined: list[Unexamined], whole: Examined
     unexamined += failed
     for node, of_node in sorted(facts.items()):
         unexamined += [replace(each, node=node) for each in of_node.unexamined[:_UNEXAMINED_LIMIT]]
-    findings = _findings(found, examined)
+    findings, records = _findings(found, examined), [*records_of(found, examined)]
+    shown = [(finding, match) for finding, match in findings if match.mute is None]
     return Diagnosis(
-        [finding for finding, mute in findings if mute is None],
-        [Muted(finding, mute) for finding, mute in findings if mute is not None],
+        [finding for finding, _ in shown],
+        [Muted(finding, match.mute) for finding, match in findings if match.mute is not None],
         unexamined,
         sorted(facts),
-        problems=of_matches(found, examined, in_doctor=True),
+        problems=in_turn(record.problem(in_doctor=True) for record in records),
+        problem_ids=_problem_ids(shown, records),
     )
+
+
+def _problem_ids(shown: Iterable[tuple[Finding, Match]], records: Collection[ProblemRecord]) -> tuple[str | None, ...]:
+    """Return the id of each finding's problem. A repeated one belongs to the problem that has the same LUN."""
+    own = {id(match): record.id for record in records for match in record.matches}
+    same = {
+        (code, wwid, record.whole.nodes): record.id
+        for record in records
+        if record.whole.mute is None
+        for code, wwid in product(record.rule.muted_with, record.whole.luns)
+    }
+    return tuple(own.get(id(match)) or same.get((found.code, found.subject, found.nodes)) for found, match in shown)
 
 
 def look(
@@ -190,7 +210,7 @@ def look(
 ) -> tuple[list[tuple[Finding, Mute | None]], list[Unexamined]]:
     """Return all findings with their mutes, and the rules that failed. Current failures come first, by severity."""
     found, failed = _run(examined, (rule for rule in RULES if rule.code not in without))
-    return _findings(found, examined), failed
+    return [(finding, match.mute) for finding, match in _findings(found, examined)], failed
 
 
 def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Match]], list[Unexamined]]:
@@ -200,8 +220,8 @@ def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Ma
     return found, [Unexamined(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
 
 
-def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Mute | None]]:
-    findings = ((rule.finding(match, examined.aliases(), examined.notes), match.mute) for rule, match in found)
+def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Match]]:
+    findings = ((rule.finding(match, examined.aliases(), examined.notes), match) for rule, match in found)
     return sorted(findings, key=lambda each: _place(each[0]))
 
 

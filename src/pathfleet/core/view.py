@@ -15,7 +15,7 @@ from msgspec.structs import asdict, replace
 
 from pathfleet._released import names_of
 from pathfleet.core.cluster_files import ClusterFiles
-from pathfleet.core.doctor.findings import Captured, Examined, Noticed
+from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Problem, Unchecked, in_turn, judged, problems, unchecked
 from pathfleet.core.fabric import notes, windows
@@ -27,6 +27,7 @@ from pathfleet.core.matrix.change import Change as MatrixChange
 from pathfleet.core.matrix.clock import WrongClock, wrong_clock
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.matrix import Cell, Document, NodeRow, State
+from pathfleet.core.problems.examined import Captured, Noticed
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report

@@ -9,10 +9,10 @@ from typing import Final, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule, subject_of
+from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, Rule
 from pathfleet.core.doctor.mutes import FOREVER, LOWERED, OF_CAUSES, Mute, Places, grouped
 from pathfleet.core.doctor.problems import Concerned, Problem, acceptance, run, stands_for
-from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules import BY_CODE, RULES, rule_of
 from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.effects import Cells
@@ -21,6 +21,7 @@ from pathfleet.core.fabric.report import DOWN, GONE
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.users import by_name
 from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.problems.examined import subject_of
 from pathfleet.core.typed import in_order
 
 How = Literal["baseline", "replaced", "mute", "dropped"]
@@ -50,7 +51,7 @@ class Plan(Struct, frozen=True):
 def plan(problem: Problem, examined: Examined, san: Fabric, until: int | None, reason: str, *, date: str) -> Plan:
     """Return how to accept a problem. With `until`, which `date` has in words, a repair is expected, so it mutes."""
     cause = next((each for each in examined.causes if problem.kind == "cause" and each.id == problem.cause), None)
-    rule, obstacle = BY_CODE[problem.code], None
+    rule, obstacle = rule_of(problem.code), None
     if until is None and rule.accepted == "dropped":
         return Plan(
             problem,
@@ -104,7 +105,7 @@ def _lacks_paths(column: Column, wwid: str) -> bool:
 
 def _gone(problem: Problem, cause: CauseEntry | None, examined: Examined, san: Fabric) -> Places:
     """Return the LUNs of a problem by node, if it is about paths or maps that the kernel no longer lists."""
-    accepted = BY_CODE[problem.code].accepted
+    accepted = rule_of(problem.code).accepted
     if accepted == "controller":
         columns = (examined.columns[node] for node in problem.nodes)
         return {
@@ -155,7 +156,7 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
         for wwid in sorted(wwids):
             if why := _kept(column, wwid, examined):
                 yield why.format(lun=f"LUN {names.get(wwid, wwid)}", node=node)
-    for other in examined.causes if BY_CODE[problem.code].accepted != "controller" else ():
+    for other in examined.causes if rule_of(problem.code).accepted != "controller" else ():
         if other.id != problem.cause and _overlap(luns, _removed(other, examined, san)):
             yield f"these LUNs also lack paths for another cause: {other.title}"
 

@@ -17,7 +17,6 @@ from pathfleet.core.fabric.graph import UsedDisk
 from pathfleet.core.fabric.naming import count, listed
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE
 from pathfleet.core.fabric.users import Blocked, incomplete, summary
-from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.matrix.reason import shortened
@@ -124,18 +123,12 @@ def _hits(problems: Iterable[Problem], examined: Examined, only: str | None) -> 
     return found
 
 
-def _cells(node: str, examined: Examined) -> Mapping[str, Cell]:
-    if examined.noticed:
-        return examined.noticed.cells.get(node, {})
-    return cells(examined.columns[node], examined.expectations) if node in examined.columns else {}
-
-
 def _by_paths_left(luns: _Luns, node: str, examined: Examined) -> list[tuple[str, _Luns]]:
     """Split LUNs that have lost paths. Equal cells are mostly one object, so no step here is for a single LUN."""
     report = examined.columns[node].published.fabric if node in examined.columns else None
     if report and (kind := _unnoticed(report.profiles, tuple(each[2] in (DOWN, GONE) for each in report.nexuses))):
         return [(kind, luns)]
-    found = [*map(_cells(node, examined).get, luns)]
+    found = [*map(examined.troubled_cells(node).get, luns)]
     if found.count(found[0]) == len(found):
         return [(_left(found[0]), luns)]
     kinds = {key: _left(cell) for key, cell in dict(zip(map(id, found), found, strict=True)).items()}

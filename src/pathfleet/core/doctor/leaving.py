@@ -1,15 +1,22 @@
-"""The command that removes a LUN that is gone for good, for the remedies of the problems that such a LUN causes."""
+"""The steps for LUNs that may have left on purpose: for good, or on demand."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Final
+from collections.abc import Collection, Iterable
+from itertools import islice
+from typing import TYPE_CHECKING, Final
 
-from pathfleet.core.doctor.findings import Examined, is_plain
+from pathfleet._released import names_of
+from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.matrix.column import reported_users
+from pathfleet.core.pasting import argument
+from pathfleet.core.problems.outputs import Concerned
+from pathfleet.core.problems.remedy import Steps, is_plain, step, verbatim
+from pathfleet.core.report.users import GUEST, Users
 from pathfleet.core.typed import in_order
 
-#: The last sentence of such a remedy in the catalog. `with_command` replaces it.
+#: The last sentence of such a remedy in the catalog. A problem has that of `if_gone` instead.
 RETIRE: Final = "If the LUN is gone for good and nothing uses it, run `pathfleet storage retire WWID`."
 
 
@@ -40,18 +47,55 @@ def command(examined: Examined, wwid: str, nodes: Iterable[str]) -> str:
     return f"pathfleet storage retire {wwid if is_plain(wwid) else 'WWID'}{only}"
 
 
-def with_command(remedy: str, cells: Iterable[tuple[str, str]], examined: Examined) -> str:
-    """Return a remedy with the command for the first unused LUN. `cells` are WWIDs with nodes that have no path."""
+def if_gone(cells: Iterable[tuple[str, str]], examined: Examined) -> Steps:
+    """Return the step that retires the first unused LUN, if any. `cells` are WWIDs with nodes that have no path."""
     nodes: dict[str, list[str]] = {}
     for wwid, node in cells if examined.captures is None else ():
         nodes.setdefault(wwid, []).append(node)
-    remedy = remedy.removesuffix(RETIRE).rstrip()
     for wwid in sorted(nodes):
         # only the array can remove a namespace that a node still has
         stays = any(wwid in each.nvme.maps for node, each in examined.columns.items() if node in nodes[wwid])
         if not (stays or any(is_used(examined, wwid, node) for node in nodes[wwid])):
-            which, run = "the LUN" if len(nodes) == 1 else "a LUN", command(examined, wwid, nodes[wwid])
-            return (
-                f"{remedy} If {which} is gone for good, {'run' if len(nodes) == 1 else 'remove it as with'} `{run}`."
-            )
-    return remedy
+            which, verb = ("the LUN", "run") if len(nodes) == 1 else ("a LUN", "remove it as with")
+            return (verbatim(f"If {which} is gone for good, {verb} `{command(examined, wwid, nodes[wwid])}`."),)
+    return ()
+
+
+def if_on_demand(problem_id: str, cells: Iterable[Concerned], examined: Examined) -> Steps:
+    """Return the step that ends a problem if its LUNs were detached on purpose. None if they cannot have been."""
+    places = [(node, group.luns) for group in cells for node in group.nodes]
+    if places and all(_may_be_unplugged(examined, node, luns) for node, luns in places):
+        accept = f"pathfleet accept {argument(problem_id, 'ID')}"
+        text = f"If it was detached from a running guest on purpose, which pathfleet cannot see, run `{accept}`."
+        return (verbatim(text),)
+    if places and all(_have_left_unused(examined, node, luns) for node, luns in places):
+        declare = "pathfleet fabric on-demand cluster"
+        return (step(f"If a plug-in attaches LUNs on demand, run `{declare}`, or name one array there."),)
+    return ()
+
+
+def _may_be_unplugged(examined: Examined, node: str, luns: Collection[str]) -> bool:
+    """Return whether these are lost namespaces on demand that only guests had. A guest counts as long as it runs."""
+    column = examined.columns.get(node)
+    if column is None or any(wwid in column.maps or wwid not in column.nvme.had for wwid in luns):
+        return False
+    users = reported_users([column]).get(node, Users()).users
+    kinds = {user.kind for user in users if not user.luns.isdisjoint(luns)}
+    return kinds == {GUEST} and all(examined.is_on_demand(node, wwid) for wwid in luns)
+
+
+def _have_left_unused(examined: Examined, node: str, luns: Collection[str]) -> bool:
+    """Return whether these LUNs have no users, and are missing only because the node had them."""
+    column, expected = examined.columns.get(node), examined.expectations
+    if column is None or column.doubt or column.by_proxmox:
+        return False
+    if any(w in column.maps or w not in column.had or (w in expected and expected[w].on(node)) for w in luns):
+        return False
+    known = reported_users([column]).get(node, Users())
+    is_unsure = (known.unseen or known.cut) and not column.nvme.had.keys().isdisjoint(luns)  # a gone map had none
+    is_used = is_unsure or any(not user.luns.isdisjoint(luns) for user in known.users)
+    return not (is_used or any(examined.is_on_demand(node, wwid) for wwid in islice(luns, 1)))
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

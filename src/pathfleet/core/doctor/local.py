@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, SUBJECT_LIMIT, Examined, Match, Rule, lacking
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.problems import run
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.traits import traits_of
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.examined import SUBJECT_LIMIT, lacking
 from pathfleet.core.report.examination import TEXT_LIMIT, Examination, LocalMatch, marks
 
 _UNEXAMINED_LIMIT: Final = 10
@@ -48,7 +49,8 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
         if match.nodes == (facts.node,) and match.kind != "cause"
     ]
     mapped = {map_.wwid for map_ in facts.maps or ()}
-    matches = [*_grouped(matches, mapped, facts.node)]
+    details = {(rule.code, match.subject): match.detail for rule, match in found if match.detail}
+    matches = [*_grouped(matches, mapped, details)]
     new = {(each.code, each.subject) for each in matches}
     earlier = (each for each in (before.matches if before else ()) if not lacks.isdisjoint(each.used))
     matches += [each for each in earlier if (each.code, each.subject) not in new]
@@ -80,15 +82,20 @@ def _without_lvm(found: Iterable[tuple[Rule, Match]], examined: Examined, node: 
     return {(rule.code, match.subject) for rule, match in run(blind, rules.values())[0]}
 
 
-def _grouped(matches: Iterable[LocalMatch], mapped: set[str], node: str) -> Iterator[LocalMatch]:
-    """Yield the matches, with one for many maps that have the same evidence. Readers add the nodes to that."""
+def _grouped(
+    matches: Iterable[LocalMatch], mapped: set[str], details: Mapping[tuple[str, str], str]
+) -> Iterator[LocalMatch]:
+    """Yield the matches, with one for many maps that have the same evidence. Readers add the nodes to that.
+
+    `details` has the evidence without the node, by code and subject.
+    """
     alike: dict[object, list[LocalMatch]] = {}
     for each in matches:
         is_of_map = each.kind == "lun" and each.subject in mapped and not each.names
         alike.setdefault((each.code, each.severity, each.seen) if is_of_map else id(each), []).append(each)
     for of in alike.values():
         if of[_LUNS_ALONE:]:
-            seen = of[0].seen.removesuffix(f" on {node}")
+            seen = shortened(details.get((of[0].code, of[0].subject), of[0].seen), TEXT_LIMIT)
             yield replace(of[0], subject="", seen=seen, luns=marks(each.subject for each in of))
         else:
             yield from of

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from pathfleet.core import typed
-from pathfleet.core.doctor.findings import Examined, code_of
+from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.mutes import is_of_luns
+from pathfleet.core.problems.examined import code_of
 
 
 def meant(text: str, code: str, examined: Examined) -> tuple[str, str | None]:

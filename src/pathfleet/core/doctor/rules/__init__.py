@@ -54,3 +54,8 @@ RULES = _rules(
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _rules(now))
 BY_CODE = {rule.code: rule for rule in RULES}
+
+
+def rule_of(code: str) -> Rule:
+    """Return the rule of a problem. A code that only an agent of a later release knows gets the usual properties."""
+    return BY_CODE.get(code) or Rule(code, "warning", "", "", lambda _: iter(()))

@@ -8,13 +8,14 @@ from typing import Final
 
 from pathfleet.core.boot import outlook
 from pathfleet.core.boot.outlook import Fault, NextBoot, Outcome
-from pathfleet.core.doctor.findings import Examined, Match, filled, listed, rule
+from pathfleet.core.doctor.findings import Examined, Match, listed, rule
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.remedy import step, verbatim
 from pathfleet.core.report.examination import split
 
 _FAULTS_SHOWN: Final = 3
 _OF_FSTAB: Final = (outlook.NO_NETDEV, outlook.UNSTABLE)
-_NOMPATH: Final = "On NODE, remove the words nompath and multipath=off from that file, and update the boot loader."
+_NOMPATH: Final = "remove the words nompath and multipath=off from that file, and update the boot loader."
 
 
 def _matches(examined: Examined, code: str, by_hand: str, afterward: str = "") -> Iterator[Match]:
@@ -26,32 +27,27 @@ def _matches(examined: Examined, code: str, by_hand: str, afterward: str = "") -
             alike[faults, outcomes, _of_mounts(boot, faults)].append(node)
     for (faults, outcomes, mounts), nodes in alike.items():
         commands = [f"`{each}`" for each in dict.fromkeys(fault.command for fault in faults) if each]
-        steps = [f"On NODE, run {' and '.join(commands)}."] if commands else []
-        steps += dict.fromkeys(_NOMPATH if each.kind == "nompath" else by_hand for each in faults if not each.command)
+        changes = [f"run {' and '.join(commands)}."] if commands else []
+        changes += dict.fromkeys(_NOMPATH if one.kind == "nompath" else by_hand for one in faults if not one.command)
+        where = step("On each of these nodes," if nodes[1:] else "On NODE,")
+        steps = [*(part for change in changes for part in (where, verbatim(change))), step(afterward)]
         more = len(faults) - _FAULTS_SHOWN
         why = [shortened(each.text, 400) for each in faults[:_FAULTS_SHOWN]] + [f"{more} more"] * (more > 0)
         effects = [*_of_luns(examined, outcomes), *mounts]
         seen = "; ".join(why) + (f". After a reboot, {', and '.join(effects)}" if effects else "")
         luns = tuple(examined.luns_of(lun for each in outcomes for lun in split(each.luns)))
         is_one = len(nodes) == 1
-        remedy = " ".join(filter(None, (*steps, afterward)))
         if len(faults) >= outlook.MOST_FAULTS:
-            remedy += " Further ones may be listed after these."
+            steps.append(step("Further ones may be listed after these."))
         yield Match(
             "node" if is_one else "cluster",
             nodes[0] if is_one else "cluster",
             seen,
             tuple(nodes),
-            remedy=_on(remedy, nodes),
+            steps=tuple(steps),
             luns=tuple(sorted(luns)),
             key="" if is_one else f"like-{nodes[0]}",
         )
-
-
-def _on(remedy: str, nodes: Sequence[str]) -> str:
-    """Name the nodes only outside of the commands, in which a mount point can have the placeholder."""
-    where = "each of these nodes" if nodes[1:] else filled("NODE", Match("node", "", "", tuple(nodes)))
-    return remedy.replace("On NODE,", f"On {where},")
 
 
 def _of_luns(examined: Examined, outcomes: Sequence[Outcome]) -> Iterator[str]:
@@ -91,7 +87,7 @@ def _of_mounts(boot: NextBoot, faults: Sequence[Fault]) -> tuple[str, ...]:
     needs=("maps",),
 )
 def iscsi_login_not_at_boot(examined: Examined) -> Iterator[Match]:
-    return _matches(examined, outlook.NO_LOGIN, "On NODE, change these records with iscsiadm.")
+    return _matches(examined, outlook.NO_LOGIN, "change these records with iscsiadm.")
 
 
 @rule(
@@ -106,7 +102,7 @@ def iscsi_login_not_at_boot(examined: Examined) -> Iterator[Match]:
     needs=("maps",),
 )
 def nvme_connect_not_at_boot(examined: Examined) -> Iterator[Match]:
-    by_hand = "On NODE, add a line for each port to /etc/nvme/discovery.conf."
+    by_hand = "add a line for each port to /etc/nvme/discovery.conf."
     return _matches(examined, outlook.NO_CONNECT, by_hand, "Add the keys and host NQN if the array needs any.")
 
 
@@ -121,7 +117,7 @@ def nvme_connect_not_at_boot(examined: Examined) -> Iterator[Match]:
     needs=("maps",),
 )
 def service_not_at_boot(examined: Examined) -> Iterator[Match]:
-    return _matches(examined, outlook.UNIT_OFF, "On NODE, enable these units.")
+    return _matches(examined, outlook.UNIT_OFF, "enable these units.")
 
 
 @rule(
@@ -135,7 +131,7 @@ def service_not_at_boot(examined: Examined) -> Iterator[Match]:
     needs=("maps",),
 )
 def fstab_without_netdev(examined: Examined) -> Iterator[Match]:
-    return _matches(examined, outlook.NO_NETDEV, "On NODE, add `_netdev` to the options of these lines in /etc/fstab.")
+    return _matches(examined, outlook.NO_NETDEV, "add `_netdev` to the options of these lines in /etc/fstab.")
 
 
 @rule(
@@ -150,7 +146,7 @@ def fstab_without_netdev(examined: Examined) -> Iterator[Match]:
     needs=("maps",),
 )
 def fstab_unstable_name(examined: Examined) -> Iterator[Match]:
-    by_hand = "On NODE, find the file system that is meant with `lsblk -f`, and name it in /etc/fstab by `UUID=`."
+    by_hand = "find the file system that is meant with `lsblk -f`, and name it in /etc/fstab by `UUID=`."
     return _matches(examined, outlook.UNSTABLE, by_hand)
 
 
@@ -166,4 +162,4 @@ def fstab_unstable_name(examined: Examined) -> Iterator[Match]:
     needs=("lvm",),
 )
 def initramfs_stale(examined: Examined) -> Iterator[Match]:
-    return _matches(examined, outlook.STALE, "On NODE, rebuild the initramfs.")
+    return _matches(examined, outlook.STALE, "rebuild the initramfs.")

@@ -8,9 +8,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import USERS, Captured, Examined, LostPort, Match, Rule, listed, rule
+from pathfleet.core.doctor.findings import USERS, Examined, Match, Rule, listed, rule
+from pathfleet.core.doctor.rules import now
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.report import connections_of
+from pathfleet.core.problems.examined import Captured, LostPort
+from pathfleet.core.problems.outputs import Concerned
+from pathfleet.core.problems.remedy import step
 from pathfleet.core.typed import in_order
 
 #: A failure can begin or end between captures that are further apart.
@@ -34,11 +38,32 @@ def _on(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str
 def capture_unread(examined: Examined) -> Iterator[Match]:
     captures = examined.captures or {}
     for node, each in captures.items():
-        if each.trouble:
+        if each.trouble and each.doubts is not None:
+            yield _partly_read(_on((node,), each.trouble, f"{node} is known only in part", node), each.doubts)
+        elif each.trouble:
             yield _on((node,), each.trouble, f"{node} is unknown", node)
     for node, each in captures.items():
         if each.earlier_trouble:
             yield _on((node,), each.earlier_trouble, f"The earlier state of {node} is unknown", f"earlier:{node}")
+
+
+class _Unknown(Concerned, frozen=True):
+    """LUNs that a capture does not show. Programs for release 0.4 find their reason under `effect`."""
+
+    effect: str = "unknown"
+
+
+def _partly_read(match: Match, doubts: Mapping[str, tuple[str, str]]) -> Match:
+    match = replace(match, steps=(step("Capture the node again."),))
+    if not doubts:
+        return replace(match, meaning="The rows of the node were read, but it may have further LUNs or other states.")
+    return replace(
+        match,
+        title=now.luns_unknown.titled([name for name, _ in doubts.values()], match.nodes),
+        meaning="The state of these LUNs is unknown. The other rows of the node were read.",
+        seen=listed(f"{why} ({name})" for name, why in doubts.values()),
+        cells=(_Unknown(match.nodes, tuple(doubts), "unknown"),),
+    )
 
 
 @rule(

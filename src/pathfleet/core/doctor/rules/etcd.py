@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import REBOOT, Examined, Match, filled, listed, on_node, rule
+from pathfleet.core.doctor.findings import REBOOT, Examined, Match, listed, on_node, rule
 from pathfleet.core.etcd_upkeep import MAKE_ROOM, STATES, spare
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.remedy import step
 from pathfleet.core.report import etcd
 from pathfleet.core.wire import STALE
 
@@ -49,7 +50,7 @@ def etcd_member_down(examined: Examined) -> Iterator[Match]:
         detail = spare(working, found.voters)
         seen, title = f"{shown} {STATES[state]}; {detail}", f"The etcd member {shown} is down"
         match = Match("cluster", name, seen, names={"MEMBER": name}, detail=detail, title=title)
-        yield match if any(each.is_own for each in told) else replace(match, remedy=filled(_OF_ANOTHER, match))
+        yield match if any(each.is_own for each in told) else replace(match, steps=(step(_OF_ANOTHER),))
 
 
 @rule(

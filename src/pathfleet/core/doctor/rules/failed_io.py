@@ -9,6 +9,7 @@ from typing import Final
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
 from pathfleet.core.fabric.naming import count
 from pathfleet.core.fabric.users import by_name
+from pathfleet.core.problems.outputs import concerned
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
 from pathfleet.core.typed import in_order
@@ -30,9 +31,13 @@ def marks_of(found: Mapping[str, FailedIo]) -> tuple[str, ...]:
 
 def to_check(found: Mapping[str, FailedIo]) -> str:
     """Return the sentence with the users, guests first."""
+    return f"{_check(found)}."
+
+
+def _check(found: Mapping[str, FailedIo]) -> str:
     names = by_name((node, user) for node, each in found.items() for user in each.users)
     more = len(names[_USERS_NAMED:]) + sum(each.cut for each in found.values())
-    return f"Check {', '.join(names[:_USERS_NAMED])}{f' and {more} more' if more else ''}."
+    return f"Check {', '.join(names[:_USERS_NAMED])}{f' and {more} more' if more else ''}"
 
 
 def _moment(time: int) -> str:
@@ -61,8 +66,10 @@ def io_failed(examined: Examined) -> Iterator[Match]:
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     seen = (
         f"I/O failed{how_often} between {_moment(start)} and {_moment(end)} UTC on "
-        f"{listed(names.get(wwid, wwid) for wwid in luns)}. {to_check(found)}"
+        f"{listed(names.get(wwid, wwid) for wwid in luns)}. {_check(found)}"
     )
     accepted = (each for each in examined.mutes if each.code == IO_FAILED and each.accepted)
     mute = next((each for each in accepted if {*marks_of(found)}.issubset(each.evidence)), None)
-    yield Match("cluster", "cluster", seen.removesuffix("."), tuple(found), mute=mute, luns=luns)
+    hit = {node: {wwid for user in failed.users for wwid in user.luns} for node, failed in found.items()}
+    cells = concerned((wwid, node, IO_FAILED) for node, wwids in hit.items() for wwid in wwids)
+    yield Match("cluster", "cluster", seen, tuple(found), mute=mute, luns=luns, cells=cells)

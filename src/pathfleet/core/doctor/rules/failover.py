@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from pathfleet.core.config.vendors import REQUIREMENTS
-from pathfleet.core.doctor.findings import Examined, Match, filled, listed, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.failover import SANLOCK, SANLOCK_TIMES, SBD, LongPause
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.remedy import step
 from pathfleet.core.typed import in_order
 
 
@@ -125,4 +126,4 @@ def array_setting_harmful(examined: Examined) -> Iterator[Match]:
         title = f"{row.array} needs {row.wanted} for {row.setting}"
         found = Match("cluster", "cluster", seen, nodes, title=title, key=name)
         remedy = (examined.captures is not None and row.without_agent) or row.remedy
-        yield replace(found, remedy=filled(remedy, found))
+        yield replace(found, steps=(step(remedy),))

@@ -12,14 +12,14 @@ from pathfleet._released import names_of
 from pathfleet.core import typed
 from pathfleet.core.boot.forecast import Maps
 from pathfleet.core.config.proxmox import is_strict, on_node
-from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, NodeMap, by_lun, listed, of_lun, per_lun, rule
+from pathfleet.core.doctor.findings import REDUNDANCY, Examined, Match, by_lun, listed, of_lun, per_lun, rule
 from pathfleet.core.doctor.rules import files
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.disagreement import meeting, taken
-from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag
+from pathfleet.core.problems.examined import NodeMap
 from pathfleet.core.report import examination
 
 _FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
@@ -47,16 +47,8 @@ _RESIZE = "If the LUN grew on the array, rescan its paths, and run `multipathd r
     groups=(REDUNDANCY,),
 )
 def single_path(examined: Examined) -> Iterator[Match]:
-    noticed = examined.noticed.cells.values() if examined.noticed else None
-    luns = None if noticed is None else {w for of in noticed for w, cell in of.items() if _may_have_one_path(cell)}
-    alone = (map_ for map_ in examined.maps(luns) if map_.total == 1)
-    return _weak(
-        (map_ for map_ in alone if map_.wwid not in examined.explained.get(map_.node, ())), "one path", examined
-    )
-
-
-def _may_have_one_path(cell: Cell) -> bool:
-    return cell.paths_total == 1 or (Flag.BELOW_EXPECTED in cell.flags and cell.paths_active in (0, 1))
+    alone = (map_ for map_ in examined.single_path_maps() if map_.wwid not in examined.explained.get(map_.node, ()))
+    return _weak(alone, "one path", examined)
 
 
 def _weak(maps: Iterable[NodeMap], seen: str, examined: Examined) -> Iterator[Match]:
@@ -121,7 +113,7 @@ def single_domain(examined: Examined) -> Iterator[Match]:
     without_agent=_RESIZE,
 )
 def size_differs(examined: Examined) -> Iterator[Match]:
-    for wwid, maps in by_lun(map_ for map_ in examined.maps() if map_.size is not None).items():
+    for wwid, maps in by_lun(map_ for map_ in examined.disputed_maps() if map_.size is not None).items():
         sizes: dict[int, list[str]] = {}
         for map_ in maps:
             sizes.setdefault(map_.size or 0, []).append(map_.node)
@@ -295,8 +287,7 @@ def unmanaged_map(examined: Examined) -> Iterator[Match]:
 def friendly_names(examined: Examined) -> Iterator[Match]:
     given = {properties.get("alias") for properties in examined.configuration.wwids.values()}
     friendly = (wwid for wwid, name in examined.aliases().items() if _FRIENDLY.fullmatch(name))
-    luns = examined.noticed.disputed.union(friendly) if examined.noticed else None
-    for wwid, maps in by_lun(examined.maps(luns)).items():
+    for wwid, maps in by_lun(examined.disputed_maps(also=friendly)).items():
         named = [m for m in maps if m.name and _FRIENDLY.fullmatch(m.name) and m.name not in given]
         if named and (maps[1:] or not examined.nodes[1:]):  # no other node opens a boot LUN
             yield of_lun(wwid, named, _names(named))
@@ -315,7 +306,7 @@ def friendly_names(examined: Examined) -> Iterator[Match]:
 def alias_conflict(examined: Examined) -> Iterator[Match]:
     owners: dict[str, list[NodeMap]] = {}
     nodes: dict[str, set[str]] = {}
-    for map_ in examined.maps():
+    for map_ in examined.disputed_maps():
         nodes.setdefault(map_.wwid, set()).add(map_.node)
         if map_.name and map_.name != map_.wwid:
             owners.setdefault(map_.name, []).append(map_)
@@ -339,7 +330,7 @@ def alias_conflict(examined: Examined) -> Iterator[Match]:
     without_agent=_ALIASES,
 )
 def alias_differs(examined: Examined) -> Iterator[Match]:
-    for wwid, maps in by_lun(map_ for map_ in examined.maps() if map_.name).items():
+    for wwid, maps in by_lun(map_ for map_ in examined.disputed_maps() if map_.name).items():
         if len({map_.name for map_ in maps}) > 1:
             yield of_lun(wwid, maps, _names(maps) + _outside_nodes(examined, wwid, maps))
 

@@ -7,9 +7,10 @@ from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import Examined, Match, filled, is_plain, listed, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
 from pathfleet.core.failover import ARP_SETTINGS, StorageNetwork
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.remedy import is_plain, step, verbatim
 from pathfleet.core.typed import in_order
 
 
@@ -42,7 +43,7 @@ def _arp_remedy(interfaces: Iterable[str]) -> str:
     lines = " ".join(f"$i/{name}={value}" for name, value in ARP_SETTINGS.items())
     file = "/etc/sysctl.d/99-storage-arp.conf"
     return (
-        f"On NODE, run `for i in {' '.join(interfaces)}; do printf 'net/ipv4/conf/%s\\n' {lines}; done >> {file} && "
+        f"run `for i in {' '.join(interfaces)}; do printf 'net/ipv4/conf/%s\\n' {lines}; done >> {file} && "
         f"sysctl -p {file}`. Or give each interface its own subnet."
     )
 
@@ -52,7 +53,7 @@ def _arp_remedy(interfaces: Iterable[str]) -> str:
     "warning",
     "Two interfaces are in one storage subnet, and ARP lets one stand in for the other. The array can learn one MAC "
     "address for both, at the latest after a failover. A path then fails although its cable works.",
-    _arp_remedy(["INTERFACES"]),
+    f"On NODE, {_arp_remedy(['INTERFACES'])}",
     title="Interfaces of {nodes} share a storage subnet with unsafe ARP settings",
     action="set `arp_ignore`, `arp_announce` and `rp_filter`",
     is_advice=True,
@@ -63,7 +64,11 @@ def interfaces_share_subnet(examined: Examined) -> Iterator[Match]:
         if unsafe and (unsafe := [each for each in unsafe if each.name not in _with_detours(examined, node)]):
             names = [interface.name for each in unsafe for interface in each.interfaces if interface.arp is not None]
             found = on_node(node, "; ".join(map(_arp_evidence, unsafe)))
-            yield replace(found, remedy=filled(_arp_remedy(names), found)) if all(map(is_plain, names)) else found
+            yield (
+                replace(found, steps=(step("On NODE,"), verbatim(_arp_remedy(names))))
+                if all(map(is_plain, names))
+                else found
+            )
 
 
 def _with_detours(examined: Examined, node: str) -> set[str | None]:

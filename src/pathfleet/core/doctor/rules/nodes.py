@@ -11,13 +11,14 @@ from pathfleet.core.cluster_size import MOST_VOTERS
 from pathfleet.core.config import drift, render
 from pathfleet.core.config.releases import release, releases
 from pathfleet.core.config.rollout import proves
-from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, filled, listed, on_node, rule
+from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
 from pathfleet.core.expiry import RENEW, expiry
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.matrix import node_head
 from pathfleet.core.matrix.published import CUT
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems.remedy import step
 from pathfleet.core.wire import STALE
 
 #: The age of a report and the duration of a request explain smaller differences.
@@ -211,7 +212,7 @@ def certificate_expires(examined: Examined) -> Iterator[Match]:
         )
         if of_store:  # the more urgent one
             match = on_node(node, f"its certificate for etcd {of_store}")
-            yield replace(match, remedy=filled(f"On NODE, {RENEW}.", match))
+            yield replace(match, steps=(step(f"On NODE, {RENEW}."),))
         elif of_api:
             yield on_node(node, f"it {of_api}")
 
@@ -246,7 +247,7 @@ def rollout(examined: Examined) -> Iterator[Match]:
     if waiting := tuple(typed.in_order(node for node in behind if _awaits_turn(node, examined))):
         reports = [column.published.applied for column in examined.columns.values()]
         done = sum(proves(each, examined.digest) for each in reports if each)
-        yield Match("cluster", "cluster", f"{done} of {done + len(behind)} nodes", waiting)
+        yield Match("cluster", "cluster", f"{done} of {done + len(behind)} nodes", waiting, detail=rollout.meaning)
 
 
 @rule(

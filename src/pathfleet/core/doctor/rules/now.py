@@ -29,13 +29,11 @@ from pathfleet.core.doctor.findings import (
     Rule,
     RuleOptions,
     Severity,
-    filled,
     listed,
     on_node,
     rule,
-    subject_of,
 )
-from pathfleet.core.doctor.leaving import RETIRE, may_be_deleted, with_command
+from pathfleet.core.doctor.leaving import RETIRE, if_gone, may_be_deleted
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.fabric import untried
 from pathfleet.core.fabric.document import STORE_TITLE
@@ -47,6 +45,8 @@ from pathfleet.core.matrix.matrix import State
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems.examined import subject_of
+from pathfleet.core.problems.remedy import Steps, step, verbatim
 from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.typed import in_order
@@ -63,7 +63,9 @@ _RETURNING = "The connections work again, and the paths are coming back. That ca
 _CAPTURE_AGAIN = "Capture the node with `pathfleet audit --sudo ssh://HOST`."
 
 
-def _of_causes(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpack[RuleOptions]) -> Rule:
+def _of_causes(
+    code: str, severity: Severity, meaning: str, remedy: str, *, may_retire: bool = False, **more: Unpack[RuleOptions]
+) -> Rule:
     """Return the rule that makes a finding of each cause with this code."""
 
     def find(examined: Examined) -> Iterator[Match]:
@@ -72,17 +74,19 @@ def _of_causes(code: str, severity: Severity, meaning: str, remedy: str, **more:
             covering = (each for each in examined.mutes if each.covers_cause(code, subject, cause.luns, cause.nodes))
             mute = next((each for each in covering if each.accepts(cause.severity, cause.nodes, cause.luns)), None)
             seen = f"{shortened(cause.title, 300)}. {cause.effect}{settling}"
-            text = cause.remedy
-            if remedy.endswith(RETIRE) or may_be_deleted(cause, examined):
+            steps: Steps = (verbatim(cause.remedy),)
+            if may_retire or may_be_deleted(cause, examined):
                 lost = (each for each in cause.cells if each.effect == "no-path")
                 cells = ((wwid, node) for each in lost for wwid in each.luns for node in each.nodes)
-                text = with_command(text, cells, examined)
-            yield Match("cause", subject, seen, cause.nodes, {}, mute, cause.severity, text)
+                steps += if_gone(cells, examined)
+            yield Match("cause", subject, seen, cause.nodes, {}, mute, cause.severity, steps=steps)
 
-    return Rule(code, severity, meaning, remedy, find, **more)
+    return Rule(code, severity, meaning, f"{remedy} {RETIRE}" if may_retire else remedy, find, **more)
 
 
-def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpack[RuleOptions]) -> Rule:
+def _luns(
+    code: str, severity: Severity, meaning: str, remedy: str, *, may_retire: bool = False, **more: Unpack[RuleOptions]
+) -> Rule:
     """Return the rule about all LUNs with one problem. Those that are muted are a finding of their own.
 
     LUNs that are unknown because their whole node is, are left to the finding about the node or the store.
@@ -94,11 +98,11 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpa
                 yield replace(match, remedy=_for_logins(match.broken), action="start multipathd, and log in")
             elif PATHS in more.get("groups", ()) and _are_returning(match.broken, examined):
                 yield replace(match, remedy=_RETURNING, action="wait: the paths are coming back")
-            elif remedy.endswith(RETIRE) and examined.captures is None:
-                text = with_command(remedy, ((each.wwid, each.node) for each in match.broken), examined)
-                yield replace(match, remedy=filled(text, match))
+            elif may_retire and not examined.is_audit:
+                retire = if_gone(((cell.wwid, cell.node) for cell in match.broken), examined)
+                yield replace(match, steps=(step(remedy), *retire))
             elif all(each.faults for each in match.broken):
-                yield replace(match, remedy=filled(_for_maps(match.broken), match))
+                yield replace(match, steps=_for_maps(match.broken))
             else:
                 yield match
 
@@ -112,7 +116,7 @@ def _luns(code: str, severity: Severity, meaning: str, remedy: str, **more: Unpa
         yield from together(found, examined, None)
 
     more["groups"] = (*more.get("groups", ()), USERS)
-    return Rule(code, severity, meaning, remedy, find, **more)
+    return Rule(code, severity, meaning, f"{remedy} {RETIRE}" if may_retire else remedy, find, **more)
 
 
 def _are_returning(cells: Sequence[Broken], examined: Examined) -> bool:
@@ -135,15 +139,17 @@ def _for_logins(cells: Sequence[Broken]) -> str:
     return f"{untried.remedy(node, nodes[node])} Then run `systemctl enable --now multipathd` there.{rest}"
 
 
-def _for_maps(cells: Sequence[Broken]) -> str:
+def _for_maps(cells: Sequence[Broken]) -> Steps:
     """Return the remedy for LUNs whose nodes report why they have no map."""
     faults = [*dict.fromkeys(fault for each in cells for fault in with_luns(each.faults, [each.wwid]))]
     now = "multipathd reconfigure" if not any(of.is_of_multipathd for of in faults) else "systemctl start multipathd"
     faults.sort(key=lambda each: each.kind == "wwids")
     rest = " Do the same for the other LUNs." if faults[_COMMANDS_SHOWN:] else ""
     return (
-        f"On NODE, {changes(faults[:_COMMANDS_SHOWN])}.{rest} Then stop what uses the disks, and run `{now}`. "
-        "If the LUN needs no map, run `pathfleet accept luns-without-map`."
+        step("On NODE,"),
+        verbatim(f"{changes(faults[:_COMMANDS_SHOWN])}.{rest}"),
+        step(f"Then stop what uses the disks, and run `{now}`."),
+        step("If the LUN needs no map, run `pathfleet accept luns-without-map`."),
     )
 
 
@@ -279,7 +285,8 @@ lun_not_served = _of_causes(
     "lun-not-served",
     "warning",
     "Paths to the LUN fail, although their connections work. The LUN, its mapping or a disk on the node is the cause.",
-    f"On the array, check whether the LUN is online and mapped to the nodes. {RETIRE}",
+    "On the array, check whether the LUN is online and mapped to the nodes.",
+    may_retire=True,
     groups=(ON_DEMAND,),
     may_leave=True,
 )
@@ -314,7 +321,8 @@ luns_failed = _luns(
     "error",
     "No path to the LUN works. Its I/O fails or is queued.",
     "Run `pathfleet node NODE --paths` to see the failed paths. Check the ports, cables and switches that they share, "
-    f"and the array. {RETIRE}",
+    "and the array.",
+    may_retire=True,
     title="{luns} {have} no working path on {nodes}",
     action="check ports, cables and array",
     groups=(PATHS, PROXMOX, TOGETHER),
@@ -330,7 +338,8 @@ luns_missing = _luns(
     "error",
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
     "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`. "
-    f"If you removed the LUN on purpose, run `pathfleet accept luns-missing`. {RETIRE}",
+    "If you removed the LUN on purpose, run `pathfleet accept luns-missing`.",
+    may_retire=True,
     title="{luns} {are} missing on {nodes}",
     action="check the mapping on the array",
     groups=(PATHS, TOGETHER, ON_DEMAND),

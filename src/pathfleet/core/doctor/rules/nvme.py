@@ -99,7 +99,8 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
             found = replace(found, key=key, title=f"{alike} nodes need a new NVMe connect")
             if node in on_fc:
                 found = replace(found, key=f"{key}-fc", title=f"{alike} nodes have lost NVMe/FC controllers")
-        yield found
+        # the loss of any other controller is also a cause
+        yield replace(found, severity="info", is_planned=True) if node in planned else found
 
 
 @rule(

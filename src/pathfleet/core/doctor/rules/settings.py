@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from pathfleet.core.config.effective import Model, Resolver, of_node
-from pathfleet.core.doctor.findings import Examined, Match, filled, listed, on_node, rule
+from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.problems.remedy import step
 
 _IF_MOVABLE = "If programs can move to another node, set a number of retries"
 _OF_ONE_LUN = f"{_IF_MOVABLE}: run `pathfleet config lun set WWID no-path-retry=30`."
@@ -33,14 +34,15 @@ def queues_for_ever(examined: Examined) -> Iterator[Match]:
     queued = {wwid for wwid, values in examined.configuration.wwids.items() if values.get("no-path-retry") == "queue"}
     for wwid in sorted(queued):
         match = Match("lun", wwid, "no-path-retry is `queue` in the cluster configuration")
-        yield replace(match, remedy=filled(_OF_ONE_LUN, match))
+        yield replace(match, steps=(step(_OF_ONE_LUN),))
     found: dict[str, list[str]] = {}
     for node, facts in examined.facts.items():
         for map_ in facts.maps or ():
             if map_.queues and map_.wwid not in queued:
                 found.setdefault(map_.wwid, []).append(node)
     for wwid, nodes in found.items():
-        yield Match("lun", wwid, f"its map queues I/O indefinitely on {listed(nodes)}", tuple(nodes))
+        detail = "its map queues I/O indefinitely"
+        yield Match("lun", wwid, f"{detail} on {listed(nodes)}", tuple(nodes), detail=detail)
 
 
 @rule(

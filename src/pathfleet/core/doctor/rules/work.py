@@ -6,7 +6,8 @@ import shlex
 from collections.abc import Iterator
 from datetime import UTC, datetime
 
-from pathfleet.core.doctor.findings import Examined, Match, is_plain, rule
+from pathfleet.core.doctor.findings import Examined, Match, rule
+from pathfleet.core.problems.remedy import is_plain
 from pathfleet.core.unfinished import abandoned
 
 _UNKNOWN = "Compare `pathfleet config history` with what was intended, and run the command again if a part is missing."

@@ -1,0 +1,389 @@
+"""The one input of all rules: what nodes published or examined, the causes, and the files of the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from functools import cached_property
+from typing import Literal
+
+from msgspec import Struct
+
+from pathfleet.core.boot.forecast import forecast, with_earlier
+from pathfleet.core.boot.outlook import NextBoot
+from pathfleet.core.config.configuration import Configuration
+from pathfleet.core.doctor import traits
+from pathfleet.core.doctor.broken import Broken, Effects, broken, effects
+from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
+from pathfleet.core.fabric.causes import LOGIN
+from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
+from pathfleet.core.fabric.maintenance import Planned
+from pathfleet.core.fabric.notes import NO_NOTES, Notes
+from pathfleet.core.fabric.redundancy import Weakness
+from pathfleet.core.fabric.report import NO_PATH, profiles_of
+from pathfleet.core.fabric.users import Blocking
+from pathfleet.core.facts import NodeFacts
+from pathfleet.core.matrix.cells import cells
+from pathfleet.core.matrix.column import Column, reported_luns
+from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.matrix.leaving import Demand
+from pathfleet.core.matrix.matrix import Cell
+from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.paths.health import Flag
+from pathfleet.core.report import examination, proxmox
+from pathfleet.core.report.examination import Examination, LocalMatch
+from pathfleet.core.storage.storagecfg import Storages
+from pathfleet.core.typed import in_order
+from pathfleet.core.unfinished import Run
+
+#: What a rule needs: facts of a node, or the reports of the whole `cluster`. `answers`: the ids that disks gave.
+Need = Literal["maps", "disks", "lvm", "files", "wwids", "effective", "answers", "cluster"]
+
+SUBJECT_LIMIT = 256
+
+
+class NodeMap(Struct, frozen=True):
+    """A map on a node. `name` None: unknown."""
+
+    node: str
+    wwid: str
+    name: str | None
+    size: int | None
+    active: int
+    total: int
+    flags: tuple[str, ...]
+
+
+class Noticed(Struct, frozen=True):
+    """What stands out in a matrix, so that the shortcuts of `Examined` skip all healthy maps. No rule reads it.
+
+    `cells`, by node and WWID, are not optimal, have flags or have one path. Nodes disagree on `disputed` LUNs. `luns`
+    has all of them.
+    """
+
+    cells: dict[str, dict[str, Cell]] = {}
+    disputed: set[str] = set()
+    aliases: dict[str, str] = {}
+    luns: set[str] = set()
+
+
+class LostPort(Struct, frozen=True):
+    """A target port that a host port reached earlier in this boot. `reached_by`: other nodes, unless its own does."""
+
+    initiator: str
+    target: str
+    is_unlinked: bool
+    reached_by: tuple[str, ...]
+
+
+class Captured(Struct, frozen=True):
+    """A node of an audit. `trouble`: why its capture cannot be used, and `earlier_trouble` its earlier one."""
+
+    time: int | None = None
+    trouble: str | None = None
+    earlier_trouble: str | None = None
+    lost: tuple[LostPort, ...] = ()
+    #: If the trouble leaves a part of the capture readable: the name and the reason of each unknown LUN, by WWID.
+    doubts: Mapping[str, tuple[str, str]] | None = None
+    #: By code: returns a sentence with what only the capture shows about some LUNs, or an empty text.
+    evidence: Mapping[str, Callable[[Collection[str]], str]] = {}
+
+
+class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
+    """Everything that the rules examine, at `now` (epoch seconds).
+
+    `columns`: what nodes published. `causes`: what broke in the SAN. `facts`: what nodes examined for the doctor,
+    newer and with more detail. `digest`: of the configuration that nodes must apply, None without one, "" if unknown.
+    `on_proxmox`: the store is that of Proxmox VE. `by_proxmox`: Proxmox VE configures multipath instead of pathfleet.
+    `store_trouble`: why the store does not work. `mutes`: active ones, acceptances and those that end last first.
+    `is_rolling`: the configuration is new. `captured`: nodes that are judged at a time of their own. `defects`: checks
+    that failed. `warnings`: about the cluster, without a rule of their own. `damaged`: files of the store.
+    """
+
+    now: int
+    columns: Mapping[str, Column] = {}
+    causes: tuple[CauseEntry, ...] = ()
+    facts: Mapping[str, NodeFacts] = {}
+    configuration: Configuration = Configuration()
+    overrides: str = ""
+    digest: str | None = None
+    quorate: bool = True
+    on_proxmox: bool = False
+    by_proxmox: bool = False
+    storages: Storages = Storages({})
+    expectations: Expectations = {}
+    store_trouble: str | None = None
+    mutes: tuple[Mute, ...] = ()
+    is_rolling: bool = False
+    captured: Mapping[str, int] = {}
+    defects: tuple[str, ...] = ()
+    noticed: Noticed | None = None
+    warnings: tuple[str, ...] = ()
+    damaged: tuple[str, ...] = ()
+    planned: Planned = Planned()
+    #: The number of voting members of etcd, if known.
+    voters: int | None = None
+    #: Where nodes have less redundancy than their peers.
+    weaknesses: tuple[Weakness, ...] = ()
+    #: The nodes of an audit, None for a cluster with agents.
+    captures: Mapping[str, Captured] | None = None
+    #: Tells the stopped guests that need LUNs, None unless their configurations were read.
+    blocking: Blocking | None = None
+    #: While a node examines itself, its last result.
+    earlier: Examination | None = None
+    #: The members of a Proxmox VE cluster whose agent was removed.
+    forgotten: tuple[str, ...] = ()
+    #: The routes that alerts do not reach, each with the reason.
+    failing_routes: tuple[tuple[str, str], ...] = ()
+    notes: Notes = NO_NOTES
+    #: The work of several steps that has begun and is not finished.
+    runs: tuple[Run, ...] = ()
+
+    @property
+    def is_audit(self) -> bool:
+        """Whether the nodes are captures, on which no agent runs."""
+        return self.captures is not None
+
+    def is_on_demand(self, node: str, wwid: str) -> bool:
+        """Return whether a LUN that a node has or had comes on demand."""
+        return Demand(self.notes, self.expectations).covers(node, wwid, _targets(self.columns.get(node), wwid))
+
+    @cached_property
+    def results(self) -> Mapping[str, Examination]:
+        """The facts that nodes compare, by node: as examined now, or else as published."""
+        published = {node: found for node, each in self.columns.items() if (found := each.published.examination)}
+        return published | {node: traits.traits_of(facts) for node, facts in self.facts.items()}
+
+    @cached_property
+    def next_boots(self) -> Mapping[str, NextBoot]:
+        """What returns after a boot of each node that has looked: as examined now, or else as published."""
+        found, demand = {}, Demand(self.notes, self.expectations)
+        for node in self.nodes:
+            last = self.earlier or (self.columns[node].published.examination if node in self.columns else None)
+            boot = last.boot if last else None
+            if facts := self.facts.get(node):
+                boot = with_earlier(forecast(facts, self.storages, demand, self.configuration.wwids), facts, boot)
+            if boot is not None:
+                found[node] = boot
+        return found
+
+    @cached_property
+    def published(self) -> Mapping[str, list[tuple[str, LocalMatch]]]:
+        """The published matches with their nodes, by code. Current facts replace those that they can judge."""
+        found: dict[str, list[tuple[str, LocalMatch]]] = {}
+        for node, column in self.columns.items():
+            lacks = lacking(self.facts[node]) if node in self.facts else None
+            for each in column.published.examination.matches if column.published.examination else ():
+                if lacks is None or not lacks.isdisjoint(each.used):
+                    found.setdefault(each.code, []).append((node, each))
+        return found
+
+    @cached_property
+    def weak(self) -> Effects:
+        """The LUNs on each node that have a single point of failure, unlike on its peers. None in an audit."""
+        found: dict[str, set[str]] = {}
+        for each in self.weaknesses if self.captures is None else ():
+            found.setdefault(each.node, set()).update(each.luns if each.part else ())
+        return found
+
+    @cached_property
+    def luns(self) -> Collection[str]:
+        """The WWIDs of all LUNs that a node has or had."""
+        if self.noticed:
+            return self.noticed.luns
+        examined = (map_.wwid for facts in self.facts.values() for map_ in facts.maps or ())
+        return set(examined).union(*(of for each in self.columns.values() for of in (each.maps, each.had)))
+
+    @cached_property
+    def _marked(self) -> Mapping[str, str | None]:
+        found: dict[str, str | None] = {}
+        for wwid in self.luns:
+            mark = examination.mark(wwid)
+            found[mark] = None if mark in found else wwid
+        return found
+
+    def luns_of(self, marks: Iterable[str]) -> list[str]:
+        """Return the LUNs with these marks, without those that are unknown or share their mark."""
+        return [wwid for mark in marks if (wwid := self._marked.get(mark))]
+
+    def answers(self, trait: str, *, differing: bool = False) -> dict[str, traits.Answers]:
+        """Return the values of a trait with their nodes by WWID, or only those for which nodes are `differing`."""
+        found = traits.answers(self.results, trait, differing=differing)
+        return {wwid: values for mark, values in found.items() for wwid in self.luns_of([mark])}
+
+    @cached_property
+    def unlisted(self) -> Mapping[str, Collection[str]]:
+        """For each node whose `wwids` file was read, the LUNs of its maps that the file lacks."""
+        texts = ((node, each.traits.get(examination.UNLISTED)) for node, each in self.results.items())
+        return {node: self.luns_of(examination.split(text.partition("=")[0])) for node, text in texts if text}
+
+    @cached_property
+    def broken(self) -> tuple[Broken, ...]:
+        """Every LUN that a node cannot fully use, unless a cause explains it."""
+        known = self.noticed.cells if self.noticed else None
+        return tuple(broken(self.columns, self.facts, self.expectations, (*self.causes, self.planned), known))
+
+    @cached_property
+    def provided(self) -> frozenset[str]:
+        """The LUNs that need no entry: those of Proxmox VE's storages, and NVMe namespaces."""
+        reported = reported_luns(self.columns.values())
+        return self.namespaces.union(lun.wwid for luns in reported for lun in luns if lun.storages or lun.native)
+
+    @cached_property
+    def namespaces(self) -> frozenset[str]:
+        """The LUNs whose paths the kernel of some node handles itself."""
+        return frozenset[str]().union(
+            *(of for each in self.columns.values() for of in (each.nvme.maps, each.nvme.had))
+        )
+
+    @cached_property
+    def proxmox_nodes(self) -> list[str]:
+        """The nodes on which Proxmox VE configures multipath."""
+        return proxmox.active_on({node: column.published.values for node, column in self.columns.items()})
+
+    def causes_of(self, code: str) -> Iterator[CauseEntry]:
+        """Yield the causes with this finding."""
+        return (cause for cause in self.causes if cause.kind not in OF_UNKNOWN and code_of(cause) == code)
+
+    @cached_property
+    def explained(self) -> Effects:
+        """The LUNs on each node that have fewer paths because of a cause."""
+        return effects((*self.causes, self.planned), "fewer-paths", "no-path")
+
+    def affected(self, code: str, subject: str | None) -> tuple[Affected, ...]:
+        """Return the LUNs and nodes of a finding. `subject` None: all of them, but a cause must be named."""
+        if code in OF_CAUSES:
+            causes = (cause for cause in self.causes_of(code) if subject_of(cause) == subject)
+            return tuple(Affected(frozenset(cause.nodes), frozenset(cause.luns)) for cause in causes)
+        nodes: dict[str, set[str]] = {}
+        for each in self.broken:
+            if each.code == code and subject in (None, "cluster", each.wwid, each.node):
+                nodes.setdefault(each.wwid, set()).add(each.node)
+        groups: dict[frozenset[str], set[str]] = {}
+        for wwid, of in nodes.items():
+            groups.setdefault(frozenset(of), set()).add(wwid)
+        return tuple(Affected(of, frozenset(luns)) for of, luns in groups.items())
+
+    @property
+    def nodes(self) -> list[str]:
+        """The names of all nodes with any data."""
+        return in_order({*self.columns, *self.facts})
+
+    def maps(self, luns: Collection[str] | None = None) -> Iterator[NodeMap]:
+        """Yield the maps of all LUNs or of these, as examined or else as reported. Skips doubtful reports.
+
+        A large cluster has a million. The next three methods are shortcuts to the few that a rule looks for.
+        """
+        ordered = None if luns is None else sorted(luns)
+        for node in self.nodes:
+            facts, column = self.facts.get(node), self.columns.get(node)
+            if facts is not None and facts.maps is not None:
+                known = (each for each in facts.maps if each.listed is not None)
+                for each in (each for each in known if luns is None or each.wwid in luns):
+                    yield NodeMap(
+                        node, each.wwid, each.name, each.size, each.paths_active, each.paths_total, each.flags
+                    )
+            for source in column.sources if column else ():
+                is_examined = column and source is column.dm and facts is not None and facts.maps is not None
+                if column and source.doubt is None and not is_examined:
+                    wanted = source.maps if ordered is None else ordered
+                    yield from _reported(column, filter(source.maps.__contains__, wanted))
+
+    def disputed_maps(self, also: Iterable[str] = ()) -> Iterator[NodeMap]:
+        """Yield at least the maps of the LUNs about whose size or name nodes disagree, and `also` of these LUNs."""
+        return self.maps(self.noticed.disputed.union(also) if self.noticed else None)
+
+    def single_path_maps(self) -> Iterator[NodeMap]:
+        """Yield every map that has one path."""
+        luns = None
+        if self.noticed:
+            luns = {
+                w for of_node in self.noticed.cells.values() for w, cell in of_node.items() if _may_be_single(cell)
+            }
+        return (map_ for map_ in self.maps(luns) if map_.total == 1)
+
+    def flagged(self, flag: str, but: Mapping[str, Collection[str]] = {}) -> Iterator[NodeMap]:
+        """Yield every map with a flag, `but` not those of these LUNs by node."""
+        if self.noticed is None:
+            yield from (each for each in self.maps() if flag in each.flags and each.wwid not in but.get(each.node, ()))
+            return
+        for node, column in sorted(self.columns.items()):
+            luns = {wwid for wwid, cell in self.noticed.cells.get(node, {}).items() if flag in cell.flags}
+            yield from _reported(column, sorted(luns.difference(but.get(node, ()))))
+
+    def troubled_cells(self, node: str) -> Mapping[str, Cell]:
+        """Return at least the cells of a node that are not healthy, by WWID."""
+        if self.noticed:
+            return self.noticed.cells.get(node, {})
+        return cells(self.columns[node], self.expectations) if node in self.columns else {}
+
+    def aliases(self) -> dict[str, str]:
+        """Return the names of LUNs by WWID, if all nodes use the same name."""
+        return self.noticed.aliases if self.noticed else self._aliases
+
+    @cached_property
+    def labels(self) -> Mapping[str, str]:
+        """What texts call LUNs, by WWID: the name that an admin gave, or else the alias."""
+        given = self.notes.lun_names
+        return self.aliases() | given if given else self.aliases()
+
+    @cached_property
+    def _aliases(self) -> dict[str, str]:
+        names: dict[str, set[str]] = {}
+        for map_ in self.maps():
+            if map_.name:
+                names.setdefault(map_.wwid, set()).add(map_.name)
+        return {wwid: min(of) for wwid, of in names.items() if len(of) == 1 and of != {wwid}}
+
+
+def lacking(facts: NodeFacts) -> frozenset[str]:
+    """Return the needs of rules that these facts do not meet, or only in part."""
+    unread = {each.what for each in facts.unexamined}
+    asked = [disk for disk in facts.disks or () if disk.map and disk.device.startswith("sd")]
+    lacks: Mapping[Need, object] = {
+        "maps": facts.maps is None,
+        "disks": facts.disks is None or "disks" in unread,
+        "lvm": "LVM" in unread or facts.lvm_skipped,
+        "files": any(what.endswith((".conf", "conf.d")) for what in unread),
+        "wwids": facts.wwids is None,
+        "effective": facts.effective is None,
+        "answers": facts.disks is None or (asked and not any(disk.answered for disk in asked)),
+    }
+    return frozenset(need for need, is_lacking in lacks.items() if is_lacking)
+
+
+def code_of(cause: CauseEntry) -> str:
+    """Return the code of the finding about a cause."""
+    if cause.kind in ("lun", "path"):
+        return "lun-not-served"
+    if cause.kind == LOGIN:
+        return "not-logged-in"
+    if any(each.effect == "stalled" for each in cause.cells):
+        return "io-stalled"
+    if cause.slowness:
+        return "part-slow"
+    return "part-unsteady" if cause.state == "unsteady" else "part-down"
+
+
+def subject_of(cause: CauseEntry) -> str:
+    """Return the subject of the finding about a cause."""
+    return shortened(cause.id, SUBJECT_LIMIT)
+
+
+def _may_be_single(cell: Cell) -> bool:
+    return cell.paths_total == 1 or (Flag.BELOW_EXPECTED in cell.flags and cell.paths_active in (0, 1))
+
+
+def _targets(column: Column | None, wwid: str) -> Iterator[str]:
+    """Yield the target ports at which a node has or had a LUN."""
+    if column and (report := column.published.fabric) and (wwids := column.counted_by(report)):
+        for profile in (profile for profile, luns in profiles_of(report, wwids) if wwid in luns):
+            over = zip(report.nexuses, profile, strict=True)
+            yield from (report.targets[target].name for (_, target, _), letter in over if letter != NO_PATH)
+
+
+def _reported(column: Column, luns: Iterable[str]) -> Iterator[NodeMap]:
+    for wwid in filter(column.maps.__contains__, luns):
+        map_, detail = column.maps[wwid], column.details.get(wwid)
+        name = column.name_of(wwid) or (wwid if column.published.has_names else None)
+        flags = detail.flags if detail else ()
+        yield NodeMap(column.node, wwid, name, map_.size, map_.paths_active, map_.paths_total, flags)

@@ -1,0 +1,106 @@
+"""The forms in which the record of a problem leaves: as a problem, and as findings of the doctor."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, Literal
+
+from msgspec import Struct
+
+from pathfleet.core.doctor.mutes import Mute
+
+Severity = Literal["error", "warning", "info"]
+Kind = Literal["cluster", "node", "lun", "storage", "cause"]
+Plugin = Literal["CRITICAL", "WARNING", "UNKNOWN", "OK"]
+
+#: The doctor prints these remedies for each finding, because they have the exact commands.
+_OWN_REMEDIES: Final = (
+    "nvme-controller-gone",
+    "interfaces-share-subnet",
+    "mtu-differs",
+    "array-setting-harmful",
+    "work-unfinished",
+)
+
+
+class _Advised(Struct, frozen=True, kw_only=True):
+    """Fields by keyword, so that those of subclasses keep their positions."""
+
+    advice: bool = False
+    name: str | None = None
+
+
+class Finding(_Advised, frozen=True, rename="kebab"):
+    """A problem with its evidence, meaning and remedy. `subject`: a node, WWID, storage, cause or `cluster`.
+
+    `alias`: the name of the LUN, if all nodes use the same one. `advice`: it has not lost redundancy or endangered
+    data yet, so it sends no alert. `name`: what an admin called the LUN.
+    """
+
+    code: str
+    severity: Severity
+    kind: Kind
+    subject: str
+    nodes: tuple[str, ...]
+    seen: str
+    meaning: str
+    remedy: str
+    alias: str | None = None
+
+    @property
+    def heading(self) -> tuple[str, ...]:
+        """What findings share that are listed together. Causes and some rules have a remedy for each finding."""
+        is_own = self.kind == "cause" or self.code in _OWN_REMEDIES
+        return self.severity, self.code, self.remedy if is_own else ""
+
+
+class Concerned(Struct, frozen=True):
+    """Each of these LUNs on each of these nodes, for one reason."""
+
+    nodes: tuple[str, ...]
+    luns: tuple[str, ...]
+    reason: str
+
+
+def concerned(cells: Iterable[tuple[str, str, str]]) -> tuple[Concerned, ...]:
+    """Group cells, each given as a WWID, a node and a reason."""
+    nodes: dict[tuple[str, str], list[str]] = {}
+    for wwid, node, reason in cells:
+        nodes.setdefault((wwid, reason), []).append(node)
+    luns: dict[tuple[tuple[str, ...], str], list[str]] = {}
+    for (wwid, reason), of in sorted(nodes.items()):
+        luns.setdefault((tuple(of), reason), []).append(wwid)
+    return tuple(Concerned(of, tuple(wwids), reason) for (of, reason), wwids in luns.items())
+
+
+class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
+    """A problem as all outputs show it. Its `id` stays while it lasts. All LUNs with one code are one problem.
+
+    `detail` continues the `title`. `plugin`: what `status --one-line` makes of it. `cause`: the id of the cause that
+    it is. `since`: epoch seconds, null if unknown. `settled`: only a further failure can change it.
+    `short-id` stands for `id` in commands. `action`: the first step of the remedy. `note`: text that a user typed.
+    `as-of`: when the doctor found it in LVM's metadata (epoch seconds), null if it rests on current facts.
+    """
+
+    id: str
+    title: str
+    detail: str
+    plugin: Plugin
+    cells: tuple[Concerned, ...] = ()
+    cause: str | None = None
+    since: int | None = None
+    settled: bool = True
+    mute: Mute | None = None
+    short_id: str = ""
+    action: str = ""
+    note: str = ""
+    as_of: int | None = None
+
+    @property
+    def luns(self) -> tuple[str, ...]:
+        """The WWIDs of all its cells."""
+        return tuple(sorted({wwid for each in self.cells for wwid in each.luns}))
+
+
+#: The API has another schema of this name: an invalid line of a file.
+Problem = ClusterProblem
