@@ -87,7 +87,9 @@ def healthy(**more: object) -> Examined:
 
 def found(examined: Examined, code: str | None = None) -> list[Finding]:
     """Return the findings of all rules, or of one. Each example also checks the shortcuts of all rules."""
-    assert not missed_by_shortcuts(examined, RULES)
+    missed = {*missed_by_shortcuts(examined, RULES)}
+    # the one known difference, which `test_record.py` states
+    assert missed <= ({"alias-differs"} if any(one.name == one.wwid for one in examined.maps()) else set()), missed
     rules = [BY_CODE[code]] if code else RULES
     return [finding for rule in rules for finding, _ in rule.findings(examined, examined.aliases())]
 

@@ -25,6 +25,7 @@ from pathfleet.core.matrix import column
 from pathfleet.core.matrix.matrix import Cell, Lun, NodeRow, State
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems.examined import Captured
+from pathfleet.core.problems.reasons import NodeDoubt
 from pathfleet.core.report.node import Versions
 from pathfleet.core.typed import in_order
 from pathfleet.core.view import Source, Status, Values, View
@@ -47,12 +48,16 @@ class Origin(Struct, frozen=True):
 
 
 class NotExamined(Struct, frozen=True):
-    """What the captures of these nodes lack, and the command that supplies it. `rules`: the codes that need it."""
+    """What the captures of these nodes lack, and the command that supplies it. `rules`: the codes that need it.
+
+    `kind`: a word for programs, such as `maps`.
+    """
 
     what: str
     nodes: tuple[str, ...]
     command: str
     rules: tuple[str, ...] = ()
+    kind: str = ""
 
 
 class Audit(Status, frozen=True, kw_only=True, rename="kebab"):
@@ -68,6 +73,8 @@ class Audit(Status, frozen=True, kw_only=True, rename="kebab"):
 
 class _Fabric(Fabric):
     """A SAN without agents. `further` has the causes that need no ports."""
+
+    parts_command = "pathfleet audit --parts"
 
     def __init__(self, further: Iterable[CauseEntry]) -> None:
         super().__init__()
@@ -130,7 +137,9 @@ class _Captured(View):
         if node in self._partial:
             return _Partial(**asdict(found), why=why)
         nvme = found.published.nvme and replace(found.published.nvme, trouble=why)
-        return column.judge(node, found.online, replace(found.published, trouble=why, nvme=nvme), now)
+        return column.judge(
+            node, found.online, replace(found.published.doubted(NodeDoubt("error", why)), nvme=nvme), now
+        )
 
 
 def _needing(lack: str) -> tuple[str, ...]:
@@ -198,7 +207,7 @@ class Audited:
             result=next((result for word, result in _RESULTS.items() if word in words), "healthy"),
             captures=tuple(Origin(node, self._all[node].kind, self._all[node].time) for node in in_order(self._all)),
             not_examined=tuple(
-                NotExamined(what, nodes, command, _needing(key))
+                NotExamined(what, nodes, command, _needing(key), key)
                 for key, (what, command) in LACKS.items()
                 if (nodes := self._lacking(key))
             ),
@@ -238,10 +247,10 @@ class Audited:
     def _impact(self, parts: Iterable[str]) -> Impact:
         try:
             found = self.view.fabric.impact(parts)
-        except NotFound as error:
+        except NotFound:
             nodes = (*self._lacking("ports", "links", "controllers"), *self._unread)
             if not nodes:
-                raise NotFound(str(error).replace("`pathfleet impact`", "`pathfleet audit --parts`")) from error
+                raise
             doubt = Doubt(nodes, "the capture does not name all parts")
             return Impact(tuple(parts), "cannot-tell", reason="no capture has this part", doubts=(doubt,))
         if found.is_safe and self._doubts:

@@ -23,6 +23,7 @@ from pathfleet.core.alerts.older import is_unread
 from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
 from pathfleet.core.alerts.routes import LOCAL_ROOT, REMIND_LIMIT, Route
 from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.doctor.silent import Remarked
 from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.system.deliver import DEADLINE_SECONDS, deliver
@@ -209,10 +210,13 @@ def _remarks(found: Overview) -> Iterator[Line]:
 
 
 def _as_problem(alert: AlertEntry, problem: Problem | None) -> Problem:
-    return Problem(
+    remark = f" ({_STATES[alert.state]})"
+    return Remarked(
         *("", alert.severity, "cluster", alert.id, alert.nodes, "", "", alert.remedy),
         id=alert.id,
-        title=f"{alert.title} ({_STATES[alert.state]})",
+        title=alert.title + remark,
+        remark=remark,
+        silent=problem.silent if problem else None,
         detail=alert.effect,
         plugin="OK",
         since=alert.since,

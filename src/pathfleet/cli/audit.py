@@ -13,7 +13,6 @@ from pathfleet import saved
 from pathfleet.capture import bundle, changes, html, sources, ssh
 from pathfleet.capture.anonymize import Anonymizer
 from pathfleet.capture.audit import Audit, Audited
-from pathfleet.capture.model import LACKS
 from pathfleet.cli import impact, render
 from pathfleet.cli.bundle import FILE, captures_of, refuse_unwritable, source_options
 from pathfleet.cli.grid import grid
@@ -25,7 +24,7 @@ from pathfleet.core.words import listed
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
 #: Without --all, each list ends after so many entries.
 _ROWS = 30
-_UNLISTED = (LACKS["maps"][0], LACKS["nvme"][0])
+_UNLISTED = ("maps", "nvme")
 
 
 @click.command()
@@ -160,7 +159,7 @@ def _changes(found: Audit, most: int | None) -> Iterator[Line]:
 
 def _matrix(found: Audit, most: int | None) -> Iterator[Line]:
     if found.luns:
-        is_partial = any(gap.what in _UNLISTED for gap in found.not_examined)
+        is_partial = any(gap.kind in _UNLISTED for gap in found.not_examined)
         table = grid(found.luns, found, render.terminal_width(), most, is_partial=is_partial)
         yield from table.lines
         if table.legend:

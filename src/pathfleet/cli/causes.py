@@ -87,6 +87,7 @@ def _as_problem(cause: CauseEntry) -> Problem:
         title=cause.title,
         detail=cause.effect,
         plugin="OK",
+        silent=cause.is_silent,
         since=cause.since,
         settled=cause.settled,
         action=action_of(cause),

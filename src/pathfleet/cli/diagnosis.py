@@ -14,13 +14,14 @@ from pathfleet.cli.remarks import number
 from pathfleet.cli.render import Line
 from pathfleet.cluster.doctor import Diagnosis
 from pathfleet.core import typed
-from pathfleet.core.doctor import asking, silent
+from pathfleet.core.doctor import silent
 from pathfleet.core.doctor.findings import Rule, listed
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.facts import Unexamined
 from pathfleet.core.problems import older_diagnosis
 from pathfleet.core.problems.outputs import Finding
+from pathfleet.core.problems.reasons import Unread
 
 _SUBJECTS = 8
 #: With more reasons than this, a check that did not run gets one line for the rest.
@@ -53,9 +54,10 @@ def _lines(found: Diagnosis) -> Iterator[Line]:
         for _, group in groupby(findings, key=lambda row: row[0].heading):
             yield from _of_code(list(group))
             yield [("", "")]
+    offline = {gap.why for gap in found.unexamined if gap.kind == Unread.OFFLINE}
     for (what, why), nodes in _not_examined(found.unexamined):
         where = f"on {listed(typed.in_order(nodes))}: " if nodes else ""
-        text = why if why.startswith(f"{what} is ") else f"{what}: {why}"
+        text = why if why in offline else f"{what}: {why}"
         yield [("not examined  ", "magenta"), (f"{where}{text}", "")]
     for each in found.muted:
         about = f"{each.finding.code} {each.finding.subject}"
@@ -143,6 +145,6 @@ def _summary(found: Diagnosis, rows: Iterable[_Row]) -> str:
     counts = Counter({id(each): "advice" if each.advice else each.severity for each in whole}.values())
     total = ", ".join(number(counts[word], noun) for word, noun in _NOUNS.items() if counts[word])
     nodes = f"{len(found.examined)} node{'' if len(found.examined) == 1 else 's'} examined"
-    if all(each.what == asking.SINCE for each in found.unexamined):
+    if all(gap.kind == Unread.RECENT for gap in found.unexamined):
         return f"{total or 'no problems found'}; {nodes}"
     return f"{total or 'no problems found so far'}; {nodes}, but some checks did not run"

@@ -11,6 +11,7 @@ import logging
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from itertools import product
 
 from msgspec import Struct
@@ -31,6 +32,7 @@ from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.examined import SUBJECT_LIMIT
 from pathfleet.core.problems.outputs import Finding
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.problems.record import ProblemRecord, records_of
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire import REFRESH
@@ -46,6 +48,7 @@ Ask = Callable[[str], Awaitable[NodeFacts]]
 _UNEXAMINED_LIMIT = 50
 _NO_NODES = "no node has reported yet; start the service pathfleet-agent on each, or run `pathfleet doctor --node`"
 REASON_LIMIT = 400
+_unread = partial(Unexamined, kind=Unread.OTHER)
 
 
 class Muted(Struct, frozen=True, rename="kebab"):
@@ -143,26 +146,27 @@ async def _stored(
     examined = replace(view.examined(now()), noticed=view.copy().noticed if is_quick else None)
     if trouble:
         return replace(examined, store_trouble=trouble), []
-    unread = [Unexamined("mutes", invalid)] if (invalid := view.files.mutes_trouble) else []
+    unread = [_unread("mutes", invalid)] if (invalid := view.files.mutes_trouble) else []
     try:
         voters = await extras(store).voters()
         return replace(examined, voters=voters, damaged=tuple(await store_files.damaged(store))), unread
     except StoreError as error:
-        return examined, [*unread, Unexamined("the files of the store", str(error))]
+        return examined, [*unread, _unread("the files of the store", str(error))]
 
 
 async def _ask(
     ask: Ask, columns: Mapping[str, Column], chosen: Iterable[str]
 ) -> tuple[dict[str, NodeFacts], list[Unexamined]]:
     """Get the facts of the `chosen` nodes. The name comes from the request, not from the reply."""
-    unexamined = [] if columns else [Unexamined("all nodes", _NO_NODES)]
+    unexamined = [] if columns else [_unread("all nodes", _NO_NODES)]
     for node, each in columns.items():
         if each.online is False or each.spoke_at is None:
             why = each.doubt or "no report yet; start `pathfleet agent` there"
-            unexamined.append(Unexamined("the node", why, node))
+            kind = Unread.OFFLINE if each.doubt_kind == "offline" else Unread.OTHER
+            unexamined.append(Unexamined("the node", why, node, kind=kind))
     found, errors = await asked(chosen, ask)
     for node, error in errors.items():
-        unexamined.append(Unexamined(asking.FACTS, shortened(str(error), 400), node))
+        unexamined.append(_unread(asking.FACTS, shortened(str(error), 400), node))
     return {node: replace(facts, node=node) for node, facts in found.items()}, unexamined
 
 
@@ -170,7 +174,7 @@ def _diagnosis(examined: Examined, unexamined: list[Unexamined], whole: Examined
     """Return the diagnosis. If `examined` is one node, rules that compare nodes see the `whole` cluster."""
     facts = examined.facts
     if examined.store_trouble:
-        unexamined.append(Unexamined("the cluster configuration", examined.store_trouble))
+        unexamined.append(_unread("the cluster configuration", examined.store_trouble))
     found, failed = _run(examined, (rule for rule in RULES if not (whole and "cluster" in rule.needs)))
     if whole:
         compared, more = _run(whole, (rule for rule in RULES if "cluster" in rule.needs))
@@ -217,7 +221,7 @@ def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Ma
     found, failed = run(examined, rules)
     for rule, error in failed:
         log.error("rule-failed code=%s", rule.code, exc_info=error)
-    return found, [Unexamined(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
+    return found, [_unread(f"rule {rule.code}", f"a defect of pathfleet: {error!r}") for rule, error in failed]
 
 
 def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Match]]:

@@ -17,7 +17,7 @@ from pathfleet._released import names_of
 from pathfleet.core.cluster_files import ClusterFiles
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, harm
-from pathfleet.core.doctor.problems import Problem, Unchecked, in_turn, judged, problems, unchecked
+from pathfleet.core.doctor.problems import Problem, Unchecked, in_turn, judged, problems, records, unchecked
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.forgotten import is_forgotten
@@ -28,6 +28,8 @@ from pathfleet.core.matrix.clock import WrongClock, wrong_clock
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.matrix import Cell, Document, NodeRow, State
 from pathfleet.core.problems.examined import Captured, Noticed
+from pathfleet.core.problems.reasons import NodeDoubt
+from pathfleet.core.problems.record import ProblemRecord
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
@@ -116,6 +118,7 @@ class View:
         self._warnings: tuple[str, ...] = ()
         self._rolls_until = 0.0
         self._problems = ProblemsChange(())
+        self._records: list[ProblemRecord] = []
         #: The last results of the rules for advice, what they were for, and until when they may stay.
         self._advice: tuple[tuple[Problem, ...], object, float] = (), None, 0
         self._problems_for: object = None
@@ -210,7 +213,7 @@ class View:
     def _column(self, node: str, now: int) -> Column:
         online, published = self.online.get(node, False), self._published_by(node)
         if node == self.source.unaccepted:
-            published = replace(published, trouble=column.UNACCEPTED)
+            published = published.doubted(NodeDoubt("unaccepted"))
         before, now = self.matrix.columns.get(node), self.captured.get(node, now)
         if before and before.online == online and before.published is published:
             return column.again(before, now, self._clock)
@@ -282,6 +285,11 @@ class View:
         """Return all problems as of the last `update`, the worst first."""
         return self._problems_of(self.examined(now)).problems
 
+    def records(self, now: float) -> list[ProblemRecord]:
+        """Return the records of which the `problems` are made."""
+        self.problems(now)
+        return self._records
+
     def findings(self, now: float) -> ProblemsChange:
         """Return the problems with their harm, the advice and what is not examined, as `status` has them."""
         return self._problems_of(self.examined(now))
@@ -307,7 +315,8 @@ class View:
         )
         if key != self._problems_for:
             examined = replace(examined, noticed=self.noticed)
-            both = in_turn((*judged(examined, is_advice=False), *self._advised(examined)))
+            self._records = records(examined)
+            both = in_turn((*(record.problem() for record in self._records), *self._advised(examined)))
             found, advice = (tuple(each for each in both if each.advice == kind) for kind in (False, True))
             self._problems = ProblemsChange(found, advice, unchecked(examined), harm(found, examined))
             self._problems_for = key
@@ -377,7 +386,8 @@ def _read(values: Mapping[str, bytes], before: Published | None) -> Published:
     try:
         return column.read(values, before)
     except Exception as error:  # noqa: BLE001 - a defect here must not affect the columns of other nodes
-        return Published(trouble=f"cannot read its values because of a defect in pathfleet: {error!r}", values=values)
+        doubt = NodeDoubt("error", f"cannot read its values because of a defect in pathfleet: {error!r}")
+        return Published(values=values).doubted(doubt)
 
 
 if not TYPE_CHECKING:

@@ -31,6 +31,11 @@ def test_a_rule_over_all_maps_misses_none_in_a_view():
     assert missed_by_shortcuts(healthy(), [made(lambda examined: per_lun(examined.disputed_maps(), "seen"))])
 
 
+@pytest.mark.xfail(strict=True, reason="only the doctor finds it: the matrix compares aliases, not their absence")
+def test_a_view_finds_a_lun_that_has_an_alias_on_one_node_only():
+    assert not missed_by_shortcuts(healthy(facts={"a": facts("a", maps=(map_(WWID, "data"),))}), rules.RULES)
+
+
 def test_no_rule_reads_what_the_shortcuts_are_made_of():
     assert not [file.name for file in Path(rules.__file__).parent.glob("*.py") if ".noticed" in file.read_text()]
 

@@ -11,17 +11,18 @@ from msgspec.structs import replace
 from pathfleet._released import names_of
 from pathfleet.core.alerts import by_proxmox
 from pathfleet.core.alerts.record import Expected, Item
-from pathfleet.core.doctor.findings import PATHS, Examined, Match, Rule, Severity, filled
+from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity, filled
 from pathfleet.core.doctor.harm import Harm, harm
-from pathfleet.core.doctor.problems import Concerned, Problem, in_use, title
+from pathfleet.core.doctor.problems import Concerned, Problem, in_use, records, title
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of, to_check
 from pathfleet.core.fabric.causes import STALLED, UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.naming import listed
-from pathfleet.core.fabric.users import LISTED, affected_users, without_users
+from pathfleet.core.fabric.users import LISTED, affected_users
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.record import ProblemRecord
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.users import GUEST
 
@@ -152,15 +153,18 @@ def _includes(condition: Condition, kind: str, wwid: str) -> bool:
     return wwid in condition.luns or (condition.kind == kind and wwid in ("cluster", *condition.nodes))
 
 
-def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Condition, ...]:
-    """Return the conditions of all errors and warnings that were found in `examined`."""
-    causes, aliases = {cause.id: cause for cause in examined.causes}, examined.labels
+def of_problems(
+    problems: Collection[Problem], examined: Examined, made_of: Iterable[ProblemRecord] | None = None
+) -> tuple[Condition, ...]:
+    """Return the conditions of all errors and warnings in `examined`. Without their records, the rules run again."""
+    by_id = {record.id: record for record in (records(examined) if made_of is None else made_of)}
+    causes = {cause.id: cause for cause in examined.causes}
     found: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
     for problem in sorted(problems, key=lambda each: each.mute is not None):
         if problem.severity == "info" or problem.advice or problem.code in _OF_STORE:
             continue
-        cause = causes.get(problem.cause or "")
+        cause, record = causes.get(problem.cause or ""), by_id.get(problem.id)
         kind = cause.kind if cause else problem.code
         whole = Condition(
             problem.id,
@@ -180,15 +184,15 @@ def of_problems(problems: Collection[Problem], examined: Examined) -> tuple[Cond
             problem.short_id,
             problem.action,
             cause.note if cause else problem.note,
-            without_users(problem.detail, cause.users) if cause else _evidence(problem, without_users(problem.detail)),
+            cause.evidence if cause else _evidence(problem, record.reason if record else problem.detail),
             first_loss=min(cause.losses, default=0) if cause else 0,
-            down=None if cause else "",
-            lost=None if cause else "",
+            down=cause.down if cause else "",
+            lost=cause.lost if cause else "",
             is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
         )
         whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
-        for each in _lun_by_lun(whole, problem, aliases, examined) if is_of_luns else [whole]:
+        for each in _lun_by_lun(whole, problem, record.matches if record else (), examined) if is_of_luns else [whole]:
             found.setdefault(each.id, _with_guests(each, problem, examined))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
@@ -235,7 +239,7 @@ def _of_luns(problem: Problem, luns: set[str]) -> Problem:
 
 
 def _evidence(problem: Problem, detail: str) -> str:
-    return detail if detail == problem.meaning else f"{problem.meaning} Reason: {detail}."
+    return f"{problem.meaning} Reason: {detail}."
 
 
 def _delay(problem: Problem) -> int:
@@ -247,13 +251,13 @@ def _delay(problem: Problem) -> int:
 
 
 def _lun_by_lun(
-    whole: Condition, problem: Problem, aliases: Mapping[str, str], examined: Examined
+    whole: Condition, problem: Problem, matches: Iterable[Match], examined: Examined
 ) -> Iterator[Condition]:
     if len(whole.luns) > _LUNS_ALONE or problem.code in _AS_ONE:
         yield replace(whole, id=f"{problem.code}:cluster")
         return
     rule = BY_CODE[problem.code]
-    names = _names(rule, examined) if rule.is_local else {}
+    names = _names(matches) if rule.is_local else {}
     for wwid in whole.luns:
         cells = [each for each in problem.cells if wwid in each.luns]
         nodes = tuple(sorted({node for each in cells for node in each.nodes}))
@@ -264,7 +268,7 @@ def _lun_by_lun(
         yield replace(
             whole,
             id=f"{problem.code}:{wwid}",
-            title=title(problem.code, [aliases.get(wwid, wwid)], nodes),
+            title=title(problem.code, [examined.labels.get(wwid, wwid)], nodes),
             effect=_evidence(problem, reason + in_use(problem, examined, wwid)),
             evidence=_evidence(problem, reason),
             action=filled(rule.action, alone),
@@ -275,10 +279,10 @@ def _lun_by_lun(
         )
 
 
-def _names(rule: Rule, examined: Examined) -> dict[str, Mapping[str, str]]:
+def _names(matches: Iterable[Match]) -> dict[str, Mapping[str, str]]:
     """Return by WWID the names for the remedy, such as the device, on which all matches of the LUN agree."""
     found: dict[str, Mapping[str, str]] = {}
-    for match in rule.matches(examined):
+    for match in matches:
         found[match.subject] = dict(found.get(match.subject, match.names).items() & match.names.items())
     return found
 

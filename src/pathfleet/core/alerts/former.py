@@ -10,13 +10,14 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition
 from pathfleet.core.config.releases import Release
-from pathfleet.core.doctor.findings import Examined, code_of, subject_of
+from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems import title
 from pathfleet.core.fabric.causes import LOGIN, STALLED, causes
 from pathfleet.core.fabric.document import CauseEntry, entries
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems.examined import code_of, subject_of
 
 RELEASES: Final = ((0, 3), (0, 4))
 _CONTROLLER: Final = "nvme-controller-gone"

@@ -22,6 +22,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.users import by_name
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.problems.examined import subject_of
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.typed import in_order
 
 How = Literal["baseline", "replaced", "mute", "dropped"]
@@ -319,7 +320,7 @@ def _is_unknown(examined: Examined, node: str, rule: Rule) -> bool:
     if column is None:  # it has left the cluster
         return False
     found, needs = column.published.examination, {*rule.needs} - {"cluster"}
-    gaps = [what for what, _ in found.unexamined if what != "LVM" or "lvm" in needs] if found else []
+    gaps = [gap for gap in found.gaps() if gap.kind != Unread.LVM or "lvm" in needs] if found else []
     is_examined = found and not found.cut and not gaps
     return bool(column.doubt or node in examined.planned.nodes or ((rule.is_local or needs) and not is_examined))
 

@@ -14,7 +14,7 @@ from pathfleet.core.fabric.maintenance import Planned
 from pathfleet.core.fabric.untried import reasons
 from pathfleet.core.facts import MapFacts, NodeFacts
 from pathfleet.core.matrix import reason
-from pathfleet.core.matrix.cells import OTHER_LUN, STALLED, cells
+from pathfleet.core.matrix.cells import OTHER_LUN, STALLED, cells, common_reason
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.expectation import Expectations
 from pathfleet.core.matrix.matrix import Cell, State
@@ -108,7 +108,8 @@ def broken(
                     why = f"the node has not logged in since its restart: {reasons(left.faults, left.more)}"
                     yield Broken(code, wwid, node, why, why, cell.since, has_paths=False, left_out=left)
                 else:
-                    common = reason.common_reason(cell.reason)
+                    is_reported = wwid not in newer
+                    common = common_reason(cell, wwid, column, expectations) if column and is_reported else cell.reason
                     paths = bool(cell.paths_total), cell.paths_active or 0
                     yield Broken(code, wwid, node, common, cell.reason, cell.since, *paths)
 

@@ -25,6 +25,7 @@ from pathfleet.core.problems.outputs import Severity as Severity  # noqa: PLC041
 from pathfleet.core.problems.remedy import Names, Steps, step, verbatim, worded
 from pathfleet.core.report import examination
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import first_few
 
 SEVERITIES: tuple[Severity, ...] = ("error", "warning", "info")
 
@@ -83,6 +84,8 @@ class Match(Struct, frozen=True):
     steps: Steps = ()
     #: Which LUN it has on which node, unless that is each on each.
     cells: tuple[Concerned, ...] = ()
+    #: `seen` without its nodes, if it has no `detail`. A node publishes that once for many LUNs.
+    common: str = ""
 
     @property
     def placeholders(self) -> Names:
@@ -278,9 +281,7 @@ def filled(remedy: str, match: Match) -> str:
 
 def listed(names: Iterable[str]) -> str:
     """Join names with commas. A long list is cut."""
-    names = [shortened(name, 100) for name in names]
-    more = len(names) - _NAMES_SHOWN
-    return ", ".join(names[:_NAMES_SHOWN]) + (f" and {more} more" if more > 0 else "")
+    return first_few((shortened(name, 100) for name in names), _NAMES_SHOWN)
 
 
 def by_lun(maps: Iterable[NodeMap]) -> dict[str, list[NodeMap]]:

@@ -14,6 +14,7 @@ from pathfleet.core.doctor.traits import traits_of
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.examined import SUBJECT_LIMIT, lacking
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.report.examination import TEXT_LIMIT, Examination, LocalMatch, marks
 
 _UNEXAMINED_LIMIT: Final = 10
@@ -49,7 +50,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
         if match.nodes == (facts.node,) and match.kind != "cause"
     ]
     mapped = {map_.wwid for map_ in facts.maps or ()}
-    details = {(rule.code, match.subject): match.detail for rule, match in found if match.detail}
+    details = {(rule.code, match.subject): match.detail or match.common for rule, match in found}
     matches = [*_grouped(matches, mapped, details)]
     new = {(each.code, each.subject) for each in matches}
     earlier = (each for each in (before.matches if before else ()) if not lacks.isdisjoint(each.used))
@@ -66,6 +67,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
         bypassed=tuple(sorted([wwid for wwid in dict.fromkeys(bypassed) if wwid not in mapped][:_BYPASSED_LIMIT])),
         matches=tuple(sorted(matches, key=lambda each: (each.advice, SEVERITIES.index(each.severity)))),
         unexamined=tuple((shortened(what), shortened(why, 300)) for what, why in unexamined),
+        kinds=(*(gap.kind for gap in gaps), *(Unread.OTHER for _ in failed)),
         uncounted=tuple(sorted(map(shortened, uncounted))),
     )
 
@@ -95,7 +97,7 @@ def _grouped(
         alike.setdefault((each.code, each.severity, each.seen) if is_of_map else id(each), []).append(each)
     for of in alike.values():
         if of[_LUNS_ALONE:]:
-            seen = shortened(details.get((of[0].code, of[0].subject), of[0].seen), TEXT_LIMIT)
+            seen = shortened(details.get((of[0].code, of[0].subject)) or of[0].seen, TEXT_LIMIT)
             yield replace(of[0], subject="", seen=seen, luns=marks(each.subject for each in of))
         else:
             yield from of

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.facts import NodeFacts, Unexamined, with_image
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.wire import Time
 
@@ -46,7 +47,8 @@ def with_scan(facts: NodeFacts, scan: Scan) -> NodeFacts:
     known = scan.physical_volumes
     replaced = (wwid for wwid, uuid in facts.physical_volumes.items() if uuid and known.get(wwid) not in ("", uuid))
     new = {*replaced, *(facts.physical_volumes.keys() - known.keys())}
-    gaps = [Unexamined("LVM", _UNREAD, facts.node, counts=False)] if new and facts.lvm_skipped else []
+    unread = Unexamined("LVM", _UNREAD, facts.node, counts=False, kind=Unread.LVM)
+    gaps = [unread] if new and facts.lvm_skipped else []
     facts = replace(facts, physical_volumes=known | facts.physical_volumes, unexamined=(*facts.unexamined, *gaps))
     if facts.boot is None or (image := facts.boot.initramfs) is None:
         return facts

@@ -9,18 +9,34 @@ from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import listed
 from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.problems import older
 from pathfleet.core.typed import natural
 from pathfleet.core.wire import REFRESH
+from pathfleet.core.words import first_few
 
-_SAYS: Final = " does not report"
 #: Nodes report at different times, so one failure takes this long to show on all of them.
 _TOGETHER_SECONDS: Final = 2 * REFRESH
 _NAMED: Final = 3
 
 
+class Remarked(Problem, frozen=True, kw_only=True):
+    """A problem whose title ends with a `remark`, such as the state of its alert. Only those with the same one fold."""
+
+    remark: str
+
+
 def is_silent(problem: Problem) -> bool:
     """Return whether the problem is that one node does not report."""
-    return len(problem.nodes) == 1 and problem.title.startswith(problem.nodes[0] + _SAYS)
+    return _remark(problem) is not None
+
+
+def _remark(problem: Problem) -> str | None:
+    """Return what the title of a silent node has at its end, None for another problem."""
+    if len(problem.nodes) != 1 or problem.silent is False:
+        return None
+    if problem.silent is None:
+        return older.after_silence(problem.title, problem.nodes[0])
+    return problem.remark if isinstance(problem, Remarked) else ""
 
 
 def folded(found: Iterable[Problem], *, with_ids: bool = True) -> list[Problem]:
@@ -30,7 +46,7 @@ def folded(found: Iterable[Problem], *, with_ids: bool = True) -> list[Problem]:
     silent = (place for place, each in enumerate(found) if is_silent(each) and each.mute is None)
     for place in sorted(silent, key=lambda place: found[place].since or 0):
         each = found[place]
-        alike = groups.setdefault((each.severity, each.plugin, each.note, each.title.removeprefix(each.nodes[0])), [])
+        alike = groups.setdefault((each.severity, each.plugin, each.note, _remark(each)), [])
         if not alike or (each.since or 0) - (found[alike[-1][0]].since or 0) > _TOGETHER_SECONDS:
             alike.append([])
         alike[-1].append(place)
@@ -46,11 +62,10 @@ def _as_one(found: Sequence[Problem], *, with_ids: bool) -> Problem:
     """Return the problem of several nodes, which come in the order in which they fell silent."""
     ordered = sorted(found, key=lambda each: natural(each.nodes[0]))
     names = [each.nodes[0] + f" ({each.short_id})" * bool(with_ids and each.short_id) for each in ordered]
-    more = f" and {len(names) - _NAMED} more" if names[_NAMED:] else ""
-    first, rest = ordered[0], found[0].title.partition(_SAYS)[2]
+    first, rest = ordered[0], _remark(found[0])
     return replace(
         first,
-        title=f"{len(found)} nodes do not report{rest}: {', '.join(names[:_NAMED])}{more}",
+        title=f"{len(found)} nodes do not report{rest}: {first_few(names, _NAMED)}",
         nodes=tuple(each.nodes[0] for each in ordered),
         detail=f"The state of the LUNs on {listed(each.nodes[0] for each in ordered)} is unknown.",
         meaning="",

@@ -87,6 +87,11 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
         if not self.evidence:
             force_setattr(self, "evidence", older.without_users(self.effect, self.users))
 
+    @property
+    def is_silent(self) -> bool | None:
+        """Whether it is that one node does not report, outside of maintenance. None from releases up to 0.4."""
+        return None if self.down is None else bool(self.silence) and self.maintenance is None
+
 
 class CausesDocument(Struct, frozen=True):
     """What is broken now, the worst first. `unknown`: nodes of which nothing is known now."""

@@ -29,6 +29,7 @@ from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.matrix.matrix import Cell
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag
+from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.report import examination, proxmox
 from pathfleet.core.report.examination import Examination, LocalMatch
 from pathfleet.core.storage.storagecfg import Storages
@@ -337,13 +338,13 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
 def lacking(facts: NodeFacts) -> frozenset[str]:
     """Return the needs of rules that these facts do not meet, or only in part."""
-    unread = {each.what for each in facts.unexamined}
+    unread = {gap.kind for gap in facts.unexamined}
     asked = [disk for disk in facts.disks or () if disk.map and disk.device.startswith("sd")]
     lacks: Mapping[Need, object] = {
         "maps": facts.maps is None,
-        "disks": facts.disks is None or "disks" in unread,
-        "lvm": "LVM" in unread or facts.lvm_skipped,
-        "files": any(what.endswith((".conf", "conf.d")) for what in unread),
+        "disks": facts.disks is None or Unread.DISKS in unread,
+        "lvm": Unread.LVM in unread or facts.lvm_skipped,
+        "files": Unread.CONFIGURATION in unread,
         "wwids": facts.wwids is None,
         "effective": facts.effective is None,
         "answers": facts.disks is None or (asked and not any(disk.answered for disk in asked)),

@@ -80,6 +80,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     it is. `since`: epoch seconds, null if unknown. `settled`: only a further failure can change it.
     `short-id` stands for `id` in commands. `action`: the first step of the remedy. `note`: text that a user typed.
     `as-of`: when the doctor found it in LVM's metadata (epoch seconds), null if it rests on current facts.
+    `silent`: it is that one node does not report. Null from releases up to 0.4.
     """
 
     id: str
@@ -95,6 +96,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     action: str = ""
     note: str = ""
     as_of: int | None = None
+    silent: bool | None = None
 
     @property
     def luns(self) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ from pathfleet.core.doctor.findings import (
     Severity,
 )
 from pathfleet.core.doctor.leaving import if_on_demand
-from pathfleet.core.doctor.rules.now import together
+from pathfleet.core.doctor.rules.now import node_not_reporting, report_stale, together
 from pathfleet.core.fabric.actions import action_of
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.users import used_by
@@ -155,6 +155,7 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
             action=self._action(),
             note=(cause or match).note,
             as_of=self.as_of,
+            silent=cause.is_silent if cause else self.rule in (node_not_reporting, report_stale),
         )
 
     def _title(self, seen: str) -> str:

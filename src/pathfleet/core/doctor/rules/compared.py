@@ -39,9 +39,9 @@ _NO_PARTS = (*OF_UNKNOWN, "lun", "path", "scattered")
 )
 def single_point_of_failure(examined: Examined) -> Iterator[Match]:
     for node, luns, found in _by_node((each for each in examined.weaknesses if each.part), examined):
-        first, *others = dict.fromkeys(each.part or "" for each in found)
+        first, others = found[0].own_part or found[0].part, {each.part for each in found} - {found[0].part}
         way = "one path" if all(each.paths == 1 for each in found) else "one part each" if others else first
-        title = f"{node} reaches {count(len(luns), 'LUN')} only through {way.removesuffix(f' on {node}')}"
+        title = f"{node} reaches {count(len(luns), 'LUN')} only through {way}"
         match = Match("node", node, _evidence(found, luns, examined), (node,), title=title, luns=luns)
         yield _after_causes(match, examined)
 

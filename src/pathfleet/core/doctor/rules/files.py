@@ -15,7 +15,7 @@ from pathfleet.core.config.lint import lint
 from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
 from pathfleet.core.doctor import traits
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
-from pathfleet.core.facts import HIDDEN, ConfFile, MapFacts, NodeFacts
+from pathfleet.core.facts import ConfFile, MapFacts, NodeFacts
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.report import examination
 from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
@@ -23,7 +23,6 @@ from pathfleet.core.storage.storagecfg import volume
 
 _PROBLEMS_SHOWN = 3
 _LONE_STAR = re.compile(r'\b(\w{1,40})[ \t]+("\*"|\*(?!\S))')
-_HIDDEN_KEY = f"{reservations.KEYWORD} cannot be {HIDDEN!r}"
 
 
 def _name(file: ConfFile) -> str:
@@ -94,7 +93,7 @@ def config_lint(examined: Examined) -> Iterator[Match]:
             wrong = [
                 f"line {found.line}: {shortened(found.message)}"
                 for found in lint(_as_read(file.text, facts.effective or ""), versions=versions, is_local=True)
-                if found.severity == "error" and not found.message.startswith(_HIDDEN_KEY)
+                if found.severity == "error" and found.keyword != reservations.KEYWORD  # keys are hidden
             ]
             if wrong:
                 more = f" (and {len(wrong) - _PROBLEMS_SHOWN} more)" if len(wrong) > _PROBLEMS_SHOWN else ""

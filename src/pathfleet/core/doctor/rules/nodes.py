@@ -14,7 +14,7 @@ from pathfleet.core.config.rollout import proves
 from pathfleet.core.doctor.findings import AGENT, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
 from pathfleet.core.expiry import RENEW, expiry
 from pathfleet.core.matrix.column import Column
-from pathfleet.core.matrix.matrix import node_head
+from pathfleet.core.matrix.matrix import proxmox_warnings
 from pathfleet.core.matrix.published import CUT
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.maps import Daemon
@@ -94,7 +94,7 @@ def version_defects(examined: Examined) -> Iterator[Match]:
 )
 def report_unreadable(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        wrong = [text for text in (column.published.trouble, *column.published.warnings) if text and text != CUT]
+        wrong = [text for text in (column.published.trouble, *column.published.invalid_values) if text]
         if wrong and not column.published.torn and not column.is_unheard:
             yield on_node(node, "; ".join(shortened(text) for text in wrong))
 
@@ -125,11 +125,10 @@ def state_unreadable(examined: Examined) -> Iterator[Match]:
 )
 def node_warning(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
-        # these have findings of their own
-        named = {*column.published.warnings, *column.unread_state, column.clock and column.clock.says} - {CUT}
-        found = [text for text in node_head(column).warnings if text not in named]
-        if found:
-            yield replace(on_node(node, "; ".join(found)), severity="info" if found == [CUT] else None)
+        # its other warnings have rules of their own
+        warnings = [*proxmox_warnings(column)]
+        if found := [CUT, *warnings] if column.published.cut else warnings:
+            yield replace(on_node(node, "; ".join(found)), severity=None if warnings else "info")
 
 
 @rule(

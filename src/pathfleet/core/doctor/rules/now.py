@@ -46,6 +46,7 @@ from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems.examined import subject_of
+from pathfleet.core.problems.reasons import NodeDoubt
 from pathfleet.core.problems.remedy import Steps, step, verbatim
 from pathfleet.core.report.examination import mark, split
 from pathfleet.core.report.report import NO_MAP
@@ -631,7 +632,7 @@ luns_read_only = _luns(
 def node_not_reporting(examined: Examined) -> Iterator[Match]:
     for node, column in examined.columns.items():
         if column.online is False:
-            yield on_node(node, "the node is offline, or its agent does not run")
+            yield on_node(node, NodeDoubt("offline").says)
         elif column.online and column.spoke_at is None:
             yield on_node(node, "the node is online and has not reported yet")
 

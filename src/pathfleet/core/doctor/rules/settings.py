@@ -41,8 +41,8 @@ def queues_for_ever(examined: Examined) -> Iterator[Match]:
             if map_.queues and map_.wwid not in queued:
                 found.setdefault(map_.wwid, []).append(node)
     for wwid, nodes in found.items():
-        detail = "its map queues I/O indefinitely"
-        yield Match("lun", wwid, f"{detail} on {listed(nodes)}", tuple(nodes), detail=detail)
+        common = "its map queues I/O indefinitely"
+        yield Match("lun", wwid, f"{common} on {listed(nodes)}", tuple(nodes), common=common)
 
 
 @rule(
