@@ -19,6 +19,8 @@ from pathfleet.lab.node import facts_of
 
 #: As in docs/reference/states.md: a stopped multipathd on a node without LUNs.
 _WARNING_IN_ONE_LINE = ("daemon-not-running", "info")
+#: As in docs/audit.md: this advice is only an info in an audit.
+_HARMLESS = ("version-spread", "nvme-iopolicy-differs")
 
 
 def disagreements(live, status, fabric, line, san=None):
@@ -86,7 +88,7 @@ def audit_disagreements(status, audit):
     # one capture shows that a part comes and goes only by marginal paths
     is_marginal = any("marginal" in cell.flags for cell in live.values())
     worst = {each.severity for each in status.problems if each.code != "part-unsteady" or is_marginal}
-    worst |= {each.severity for each in status.advice} | {
+    worst |= {each.severity for each in status.advice if each.code not in _HARMLESS} | {
         "warning" for each in status.problems if each.code == "single-domain"
     }
     wanted = "error" if "error" in worst else "warning" if "warning" in worst else "healthy"

@@ -66,6 +66,13 @@ def test_an_audit_has_no_action_that_needs_an_agent(action, in_audit):
     assert problem_of(rule, Examined(0, captures={})).action == in_audit
 
 
+def test_different_releases_of_multipath_do_not_fail_an_audit():
+    mixed = healthy(facts={"a": facts("a"), "b": facts("b", version="0.10.4")})
+    rule = rules.BY_CODE["version-spread"]
+    audited = problem_of(rule, replace(mixed, captures={}))
+    assert (problem_of(rule, mixed).severity, audited.severity, audited.plugin) == ("warning", "info", "OK")
+
+
 def test_each_finding_of_the_doctor_names_its_problem():
     single = facts("a", maps=tuple(map_(wwid, None, wwid, paths_active=1, paths_total=1) for wwid in (WWID, OTHER)))
     found = _diagnosis(healthy(facts={"a": replace(single, wwids=None), "b": facts("b", daemon="not-running")}), [])

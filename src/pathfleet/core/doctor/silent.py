@@ -20,7 +20,7 @@ _NAMED: Final = 3
 
 
 class Remarked(Problem, frozen=True, kw_only=True):
-    """A problem whose title ends with a `remark`, such as the state of its alert. Only those with the same one fold."""
+    """A problem whose title ends with a `remark`, such as the state of its alert. Only equal remarks fold."""
 
     remark: str
 

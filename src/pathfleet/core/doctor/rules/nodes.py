@@ -38,6 +38,7 @@ _DEFECTS = (
     "Upgrade multipath-tools on the nodes with the older release, one node at a time.",
     title="Nodes run different releases of multipath-tools",
     action="upgrade the older ones",
+    in_audit="info",
     is_advice=True,
 )
 def version_spread(examined: Examined) -> Iterator[Match]:

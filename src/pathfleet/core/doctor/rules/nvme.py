@@ -130,6 +130,7 @@ def nvme_host_nqn_shared(examined: Examined) -> Iterator[Match]:
     "add `nvme_core.iopolicy=POLICY` to the kernel's command line.",
     title="{nodes} differ in their NVMe I/O policy",
     action="set one policy on all nodes",
+    in_audit="info",
     is_advice=True,
 )
 def nvme_iopolicy_differs(examined: Examined) -> Iterator[Match]:
