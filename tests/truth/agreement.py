@@ -65,8 +65,11 @@ def _comparable(problem):
     return problem.id, problem.short_id, severity, problem.advice, problem.nodes, problem.luns
 
 
-def audit_disagreements(status, audit):
-    """Yield where an audit of all nodes differs from `status`. Its earlier captures are those of the sound SAN."""
+def audit_disagreements(status, audit, unknowable=frozenset()):
+    """Yield where an audit of all nodes differs from `status`. Its earlier captures are those of the sound SAN.
+
+    `unknowable`: the LUNs without a map whose other disks only these captures show, each with its node.
+    """
     live, captured = (
         {(node, lun.wwid): cell for lun in each.luns for node, cell in lun.nodes.items()} for each in (status, audit)
     )
@@ -82,6 +85,8 @@ def audit_disagreements(status, audit):
         yield f"only status has fewer paths for {unnamed}"
     for code in (rule.code for rule in RULES if {*rule.needs} - {"cluster"}):
         hidden = pathless if code == "path-of-another-lun" else set()  # without a path, no disk answers
+        if code == "component-device-in-use":
+            hidden = unknowable
         own, other = (cells_of(each, code) - hidden for each in (status, audit))
         if own != other:
             yield f"{code}: status has {own}, the audit {other}"

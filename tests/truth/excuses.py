@@ -15,7 +15,9 @@ _HISTORIES = 2000
 class Excuse(Enum):
     """Why no program could do better. `ceiling`: how many histories may need it."""
 
-    # causes
+    # states and causes
+    STANDBY_RETURNED = 30, "the kernel has taken the standby paths of a failed LUN back, as at a boot"
+    ONE_DISK_SEEN = 5, "since its upgrade from 0.3, the node has had only one disk of the LUN without a map"
     UNSEEN_CONTROLLER = 200, "no host can tell that the failed ports share a controller"
     # alerts
     REFUSED = 1200, "the service refuses that very message"
@@ -24,7 +26,8 @@ class Excuse(Enum):
     END_UNKNOWN = 850, "a node of the alert does not report, so its end is unknown"
     STILL_FAILS = 1100, "the paths of the alert still fail, as part of another failure"
     UNSEEN_HARM = 150, "no agent could read the LUN while its I/O failed"
-    UNNOTED_HARM = 25, "only an agent of release 0.3 read the LUN while its I/O failed"
+    UNNOTED_HARM = 6, "only an agent of release 0.3 read the LUN while its I/O failed"
+    OLD_NAME_CONFLICT = 8, "an agent of release 0.3 runs, for which equal names of boot LUNs are a conflict"
     NARROW_ESCAPE = 250, "the last path returned between two readings, as the queueing ran out"
     SHOWN_AGAIN = 100, "the store failed while failed I/O was shown, so its agent cannot know who has read it"
     # planned work

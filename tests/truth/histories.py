@@ -382,7 +382,7 @@ class Upgrades(_Chapter):
         has_quirks &= version != "0.3"  # only an examination finds a LUN number that was given away
         super().__init__(cluster, random, directory, has_quirks=has_quirks, reader=ReaderOfReleases)
         self._version, cluster.versions = version, dict.fromkeys(self._san.nodes, version)
-        self._guests.versions = cluster.versions
+        self._guests.versions = self.watcher.versions = cluster.versions
 
     def _steps(self):
         return {self._break: 6, self._other_fault: 4, self._reboot: 2, self._unseen_break: 1, self._restart: 1}
@@ -396,7 +396,6 @@ class Upgrades(_Chapter):
         await self._repair_everything()
 
     async def _settled(self, step, *, is_repair=False):
-        self.watcher.is_examined = "0.3" not in self._cluster.versions.values()
         await History._settled(self, step, is_repair=is_repair)
         await self._cluster.after(*_TURNS, examines=False)
         self._reader.look()

@@ -37,18 +37,24 @@ class Outcome:
     log: list = field(default_factory=list)
 
 
+def _present(status):
+    return replace(status, problems=tuple(found for found in status.problems if found.code not in _OF_THE_PAST))
+
+
 class Watcher:
     """`losses`: the working connections before and after each fault. `allowed`: hardware that can go, by part.
 
     `is_remembered` confirms a problem that is about the past, not about the hardware.
-    `is_examined`: the agents of all nodes examine them, which those of release 0.3 do not.
+    `versions`: the release of each host that has an earlier one.
     """
 
     def __init__(self, cluster):
         self.outcome = Outcome()
         self.losses = []
         self.allowed = {}
-        self.is_examined = True
+        self.versions = {}
+        #: The hosts and WWIDs of LUNs without a map whose other disks no examination has met.
+        self._unknowable = set()
         self.is_remembered = lambda _: False
         self._cluster, self._san = cluster, cluster.san
         self._wired = {cell: len(paths) for cell, paths in hardware.paths(self._san).items()}
@@ -56,7 +62,7 @@ class Watcher:
         self._weak = hardware.weak(self._san)
         self._on_one_disk = {cell for cell, disks in hardware.wiring(self._san).items() if cell[1].mount and disks[1:]}
         self.step = ""
-        self._lost_in_error = set()
+        self._lost_in_error, self._on_standby = set(), set()
         self._ids = None
         self._earlier = []
 
@@ -77,7 +83,7 @@ class Watcher:
         line = verdict(status)
         self.outcome.log += [f"{step}: {line.line.partition('|')[0]}"]
         self.outcome.log += [f"    {cause.severity} {cause.id} {cause.state}" for cause in status.causes]
-        present = replace(status, problems=tuple(each for each in status.problems if each.code not in _OF_THE_PAST))
+        present = _present(status)
         checks = (
             self._past(status),
             self._cells(status, verdict(present).code),
@@ -90,7 +96,7 @@ class Watcher:
             self._recovery(present, fabric, line, is_quiet=is_quiet),
             (
                 ("outputs disagree", text)
-                for text in disagreements(live, status, fabric, line, self.is_examined and self._san)
+                for text in disagreements(live, status, fabric, line, self._is_examined and self._san)
             ),
         )
         for check in checks:
@@ -112,7 +118,7 @@ class Watcher:
         silent = {node for found in status.problems if found.code == "node-not-reporting" for node in found.nodes}
         if blamed := silent & self._cluster.agents.keys():
             self.violated("wrong blame", f"the agents of {blamed} run")
-        for rule, text in self._errors_stay(line.code, is_repair=False):
+        for rule, text in self._errors_stay(verdict(_present(status)).code, is_repair=False):
             self.violated(rule, text)
 
     def violated(self, rule, text):
@@ -122,6 +128,11 @@ class Watcher:
     @property
     def _all_report(self):
         return all(map(hardware.reports, self._san.nodes.values()))
+
+    @property
+    def _is_examined(self):
+        """Whether all agents examine their nodes."""
+        return "0.3" not in self.versions.values()
 
     def _past(self, status):
         for each in status.problems:
@@ -161,14 +172,21 @@ class Watcher:
     def _disk_in_use(self, host, lun, paths, status, code):
         """A LUN without a map has no cell. It is an error if it has other disks, or if its disk does not respond."""
         node = self._san.nodes[host]
+        if self.versions.get(host) == "0.3":
+            self._unknowable.add((host, lun.wwid))
+        elif node.powered and node.agent_runs and len(node.kernel.by_wwid.get(lun.wwid, ())) > 1:
+            self._unknowable.discard((host, lun.wwid))
         if not (node.powered and node.agent_runs and any(path.lun.lun is lun for path in node.kernel.mounts)):
             return
         is_named = (host, lun.wwid) in cells_of(status, "component-device-in-use")
         is_cut_off = any(disk.node == host for cause in status.causes for disk in cause.disks)
         if is_named and (host, lun) not in self._on_one_disk:
             yield "false alarm", f"{lun.name} has only one disk on {host}"
-        is_error = not paths or (self.is_examined and (host, lun) in self._on_one_disk)
+        is_error = not paths or (self._is_examined and (host, lun) in self._on_one_disk)
         if is_error and not (code == CRITICAL and (is_named or is_cut_off)):
+            if paths and (host, lun.wwid) in self._unknowable:
+                self.outcome.excuses.add(Excuse.ONE_DISK_SEEN)
+                return
             yield "no error", f"{lun.name} is mounted on one path of {host}, exit code {code}"
 
     def _dangers(self, status):
@@ -197,9 +215,9 @@ class Watcher:
 
     def _audit(self, status):
         """Compare with an audit of bundles. It cannot know less than status only while all nodes report."""
-        if self._all_report and self.is_examined:
+        if self._all_report and self._is_examined:
             audit = audit_of(self._san, self._earlier)
-            yield from (("audit disagrees", text) for text in audit_disagreements(status, audit))
+            yield from (("audit disagrees", text) for text in audit_disagreements(status, audit, self._unknowable))
         if self._all_report:
             self._earlier = self._earlier or captures_of(self._san)
 
@@ -208,8 +226,14 @@ class Watcher:
         lost = {cell for cell, left in hardware.serving(self._san).items() if not left}
         mounted = {(host, path.lun.lun) for host, node in self._san.nodes.items() for path in node.kernel.mounts}
         lost = {cell for cell in lost if not cell[1].mount or cell in mounted}
+        paths = hardware.paths(self._san)
+        on_standby = {cell for cell in lost if any(getattr(path, "active", False) for path in paths[cell])}
+        returned, self._on_standby = on_standby - self._on_standby, on_standby
         if self._lost_in_error and self._lost_in_error <= lost and code != CRITICAL and not is_repair:
-            yield "error lowered", f"exit code {code}"
+            if returned & self._lost_in_error and self._lost_in_error <= on_standby:
+                self.outcome.excuses.add(Excuse.STANDBY_RETURNED)
+            else:
+                yield "error lowered", f"exit code {code}"
         self._lost_in_error = lost if code == CRITICAL else set()
 
     def _answers(self, fabric):

@@ -342,6 +342,8 @@ class Reader:
         nodes = {*item.nodes} or {*self._san.nodes}
         if not all(hardware.reports(self._san.nodes[name]) for name in nodes):
             return Excuse.END_UNKNOWN
+        if item.kind == "alias-conflict" and "0.3" in map(self._watcher.versions.get, self._cluster.agents):
+            return Excuse.OLD_NAME_CONFLICT
         if item.severity == "error":
             cells = hardware.serving(self._san).items()
             lost = [lun for (host, lun), left in cells if not left and host in nodes]

@@ -13,6 +13,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.cli.one_line import CRITICAL, WARNING
+from pathfleet.core.alerts.record import Item
 from pathfleet.lab import san_file
 from pathfleet.lab.faults import inflict
 from tests.truth import hardware, histories, timelapse
@@ -25,14 +27,16 @@ from tests.truth.removals import Removals, _Guest
 from tests.truth.stepped import stepped
 
 
-def _topology(*, is_nvme):
+def _topology(excuse):
+    is_nvme = excuse is Excuse.UNSEEN_CONTROLLER
+    use = {Excuse.STANDBY_RETURNED: {"in-use": False}, Excuse.ONE_DISK_SEEN: {"mount": "/mnt/data"}}.get(excuse, {})
     content = {
         "name": "site",
         "defaults": {"no_path_retry": 6},
         "switches": [{"name": "switch-a", "fabric": "a"}, {"name": "switch-b", "fabric": "b"}],
         "arrays": [{"name": "array1", "ports": 2} | ({"transport": "nvme-tcp", "native": True} if is_nvme else {})],
         "hosts": [{"name": "pve", "count": 2}],
-        "luns": [{"name": "vm", "size": "9G", "hosts": ["pve1", "pve2"]}],
+        "luns": [{"name": "vm", "size": "9G", "hosts": ["pve1", "pve2"]} | use],
     }
     return san_file.expand(msgspec.convert(content, san_file.TopologyFile))
 
@@ -104,6 +108,40 @@ class _Site:
 
 
 class _Cases(_Site):
+    async def standby_returned(self, applies):
+        """All nodes with failed standby paths reboot, or only one."""
+        self.begin("alua", "vm", "array1=standby")
+        self.begin("break", "array1")
+        await self.passes(1, 25)
+        self.repair("array1")
+        await self.passes(1, 25)
+        assert not [*self.watcher._errors_stay(CRITICAL, is_repair=False)]
+        for host in ("pve1", "pve2") if applies else ("pve1",):
+            self.begin("break", host)
+            await self.passes(2)
+            self.repair(host)
+        await self.passes(1, 25)
+        for found in self.watcher._errors_stay(WARNING, is_repair=False):
+            self.watcher.violated(*found)
+        return "error lowered"
+
+    async def one_disk_seen(self, applies):
+        """At its upgrade, the node has only the mounted disk, or one more."""
+        kernel = self.san.nodes["pve1"].kernel
+        others = [path for path in kernel.paths.values() if path not in kernel.mounts]
+        kernel.delete(others if applies else others[1:])
+        for versions in ({"pve1": "0.3"}, {}):
+            self.watcher.versions = versions
+            for found in self.watcher._cells(replace(self.cluster.live.document(), problems=()), WARNING):
+                self.watcher.violated(*found)
+        return "mounted on one path of pve1"
+
+    async def old_name_conflict(self, applies):
+        self.watcher.versions = {"pve1": "0.3" if applies else "0.4"}
+        self.reader.mail.opened["key"] = Item("key", "alias-conflict:3600", "alias-conflict", "error", "")
+        await self.passes()
+        return "alert never ends"
+
     async def unseen_controller(self, applies):
         """Two causes for one controller are its own ports, or one is a port of the other controller."""
         self.begin("break", "array1-ct0")
@@ -276,7 +314,7 @@ class _Cases(_Site):
 @pytest.mark.parametrize("excuse", Excuse, ids=lambda excuse: excuse.name)
 def test_an_excuse_covers_only_what_it_describes(excuse, applies, tmp_path):
     async def run():
-        async with stepped(_topology(is_nvme=excuse is Excuse.UNSEEN_CONTROLLER), tmp_path, has_files=True) as cluster:
+        async with stepped(_topology(excuse), tmp_path, has_files=True) as cluster:
             cases = _Cases(cluster, tmp_path)
             await cases.reader.start()
             await cluster.after(1, 35)
