@@ -100,3 +100,8 @@ def test_outputs_stay_true_through_outages_and_upgrades(chapter, seed, events):
     assert not found.violations, "\n".join(found.log)
     log = iter(found.log)
     assert all(any(event in line for line in log) for event in events)
+
+
+def test_a_waiting_alert_keeps_its_start_when_an_older_release_drops_it():
+    found = histories.outcome(527, chapters=["upgrades"])
+    assert not found.violations, "\n".join(found.log)

@@ -84,6 +84,8 @@ def _current(condition: Condition, alert: Alert | None, now: Now) -> Alert | Non
         return moved(alert, Sighting.MUTED, now.time)
     if state_of(alert) in UNANNOUNCED:
         alert = replace(_titled(alert, condition), kind=condition.kind, nodes=condition.nodes)
+        if now.is_mixed:  # an older release drops it, and a node that has just started may write it again
+            alert = replace(alert, since=min(alert.since, condition.since or now.time))
     else:
         unshown = (alert.unshown or now.time) if _owed(condition, alert, now.routes) else None
         alert = failed_io.waiting(condition, replace(alert, unshown=unshown), now.time)
