@@ -98,6 +98,25 @@ def in_lab(*shapes):
 
 
 @in_lab((FC,), (ISCSI,), (NVME,))
+async def test_planned_losses_are_no_alert_between_two_writes_of_a_node(site):
+    put = MemoryStore.put
+
+    async def put_and_look(store, key, value):
+        await put(store, key, value)
+        await site.live.read()
+        site.alerts |= {(condition.id, key) for condition in Conditions(site.store, site.live).current()}
+
+    await site.start("fabric:A")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(MemoryStore, "put", put_and_look)
+        inflict(site.cluster.san, "break", "switch-a")
+        await site.passes(10, 10, 10)
+        assert site.live.fabric.planned.windows[0].paths_back == 0
+        await site.repairs("switch-a", 10, 10, 10)
+    assert (site.alerts, site.live.fabric.planned.windows[0].missing) == (set(), ())
+
+
+@in_lab((FC,), (ISCSI,), (NVME,))
 async def test_planned_losses_neither_alert_nor_count_as_flaps(site):
     await site.start("fabric:A")
     for seconds in (1, 1, 700):

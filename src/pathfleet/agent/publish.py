@@ -126,8 +126,12 @@ class Publisher:
     def _take(self, snapshot: Snapshot) -> None:
         fresh = contents(snapshot, self._key, self._details_of)
         self.is_behind = self._is_large() and self._pacing.waits(snapshot, fresh, self._clock())
-        if not self.is_behind:
-            self._snapshot, self._contents = snapshot, fresh
+        if self.is_behind:
+            return
+        if self._snapshot and _has_lost_paths(self._snapshot, snapshot):
+            # connections explain a loss, so readers get them before it, and keep them until the paths are back
+            fresh = {key: fresh[key] for key in (nvme.FABRIC_KEY, report.FABRIC_KEY) if key in fresh} | fresh
+        self._snapshot, self._contents = snapshot, fresh
 
     def _failed_io(self, snapshot: Snapshot, info: NodeInfo, stored: Mapping[str, bytes]) -> Content | None:
         """Return the content of the value about failed I/O, None without any."""
@@ -187,6 +191,13 @@ class Publisher:
         log.info("report-moved from=%s to=%s reason=proxmox-ve-publishes-its-own", report.KEY, report.OWN_KEY)
         self._key, self._snapshot = report.OWN_KEY, None
         self._values.forget(lambda key: key == report.KEY or report.is_chunk(key))
+
+
+def _has_lost_paths(before: Snapshot, now: Snapshot) -> bool:
+    """Return whether the connections are those of the same LUNs, which have fewer usable paths now."""
+    if not (before.connections and now.connections) or before.connections["of"] != now.connections["of"]:
+        return False
+    return sum(lun.active for lun in now.luns.verdicts) < sum(lun.active for lun in before.luns.verdicts)
 
 
 def _is_of_a_report(key: str) -> bool:
