@@ -100,7 +100,9 @@ def test_deleted_on_the_array_first(node: Machine) -> None:
 def test_a_volume_of_a_deleted_lun_is_deactivated_as_the_refusal_says(node: Machine) -> None:
     # an earlier test can leave a partition
     node.run(f"dd if=/dev/zero of={MAP} count=1 conv=fsync && udevadm settle && kpartx -d {MAP} && udevadm settle")
-    node.run(f"vgcreate gone {MAP} && lvcreate -L 8M -n disk gone && udevadm settle && san unmap 1")
+    # else LVM activates the volume on a single path when the rescan below finds the retired LUN
+    node.run(f"vgcreate --setautoactivation n gone {MAP}")
+    node.run("lvcreate -L 8M -n disk gone && udevadm settle && san unmap 1")
     until(node, "pathfleet status | grep -q 'is not served'")
     assert "`dmsetup remove /dev/GROUP/VOLUME`" in text(node, RETIRE)
     node.run(f"multipathd disablequeueing map {WWID} && udevadm settle && dmsetup remove /dev/gone/disk")

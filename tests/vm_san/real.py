@@ -27,6 +27,8 @@ _QUICK_UDEV = 'KERNEL=="sd*", ENV{UDEV_DISABLE_PERSISTENT_STORAGE_BLKID_FLAG}="1
 #: These start several programs at each event of a path. The LUNs have no partitions, and udev reads WWIDs itself.
 _SLOW_RULES = ("55-scsi-sg3_id", "60-kpartx", "68-del-part-nodes", "60-persistent-storage-dm")
 _READ_SECONDS = 3
+#: The guest's `sg_turs` fails before it sends this command.
+_TEST_UNIT_READY = "00 00 00 00 00 00"
 _ASK = (
     'socket(S, 1, 1, 0); connect(S, pack("S Z*", 1, "/run/pathfleet/api.sock")); syswrite(S, join "", <>); print <S>'
 )
@@ -96,6 +98,9 @@ class RealSan(Node):
                 lines.append(
                     f"disk=$(echo {transport.device(nexus, lun)}); test -e $disk || {transport.scan(nexus, lun)}"
                 )
+                if self._has("dead", nexus.host) or self._has("hung", nexus.host):
+                    # without a path checker, the kernel goes on refusing reads by the last ALUA state that it knows
+                    lines.append(f"(cd $disk/block && sg_raw /dev/$(echo *) {_TEST_UNIT_READY})")
                 lines.append("grep -qx 0 $disk/block/*/size && echo 1 > $disk/rescan")
                 if not self._has("offline", self._path(nexus, lun)):
                     lines.append("grep -qx offline $disk/state && echo running > $disk/state")
@@ -140,6 +145,11 @@ class RealSan(Node):
         request = f"GET /api2/json/cluster/multipath/{path} HTTP/1.0\r\nHost: localhost\r\n\r\n"
         reply = self.machine.run(f"perl -e '{_ASK}'", stdin=request.encode(), check=False).stdout
         return json.loads(reply.partition(b"\r\n\r\n")[2])["data"] if reply else None
+
+    def published(self) -> str:
+        """Return the values that the agent has written to its store, for the message of a failure."""
+        rows = 'sqlite3.connect("/var/lib/pathfleet/cluster.db").execute("SELECT key, value FROM node_value")'
+        return self.run(f"python3 -c 'import sqlite3; print(*{rows}, sep=chr(10))'")
 
     def until_status(self, cells: str, *causes: str) -> Any:
         """Return the status once both LUNs are like `degraded 2/4`, and the settled causes have these kinds."""

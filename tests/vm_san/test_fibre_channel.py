@@ -94,8 +94,10 @@ def test_a_transition_that_does_not_end_is_blamed_on_no_port(san):
     san.have([fault("alua one array=transitioning")])
     block_until(lambda: "io-stalled" in watched(san, 1), seconds=SECONDS)
     causes = san.api("status")["causes"]
-    print([each["title"] for each in causes])
-    (cause,) = causes
+    print(json.dumps(causes, indent=1), san.published(), sep="\n")
+    # New priorities can make multipathd reload the map, which waits for the held request. Its own client shows that.
+    hangs = san.machine.run("multipathd show maps", check=False).code != 0
+    (cause,) = [cause for cause in causes if not (hangs and cause["kind"] == "daemon")]
 
     assert (cause["kind"] in ("array", "access"), cause["luns"]) == (True, [san.topology.luns[0].wwid])
     assert "Take no path out" in cause["remedy"]
