@@ -42,6 +42,7 @@ _STATES: Final = """
     nvme-fc nvme-tcp nvme-rdma nvme-loop nvme-pcie automatic manual onboot masked masked-runtime enabled-runtime static
     alias indirect linked linked-runtime generated transient bad wwid file hwhandler target subsysnqn portals
     btrfs cephfs cifs dir esxi glusterfs iscsidirect lvm lvmthin multipath nfs nvmeof pbs rbd zfs zfspool
+    configuration state-file
 """
 _VALUES: Final = frozenset((
     *_STATES.split(), "i/o pending", "i/o timeout", "lvm2-monitor.service", "sbd.service", "sanlock.service",

@@ -18,6 +18,7 @@ from pathfleet.cluster.live import Live
 from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
 from pathfleet.core.alerts import record
+from pathfleet.core.alerts.mixed import own_part
 from pathfleet.core.alerts.overview import without_problem
 from pathfleet.core.doctor import accepting, mutes
 from pathfleet.core.doctor.accepting import How, Plan
@@ -240,7 +241,7 @@ async def refuse_alert(store: Store, name: str, problems: Collection[Problem]) -
     """Raise NotFound with an explanation if an id that no problem has is that of an alert."""
     with suppress(StoreError):
         file = await store.read(record.FILE)
-        if text := without_problem(name, record.decode(file.content if file else None), problems):
+        if text := without_problem(name, own_part(record.decode(file.content if file else None)), problems):
             raise NotFound(text) from None
 
 

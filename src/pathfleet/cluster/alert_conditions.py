@@ -32,7 +32,8 @@ class Conditions:
         """Return all current problems."""
         self._live.review()
         view, now = self._live.view, self._wall_clock()
-        return of_problems(view.problems(now), replace(view.examined(now), noticed=view.noticed), view.records(now))
+        examined = replace(view.examined(now), noticed=view.noticed)
+        return of_problems(view.problems(now), examined, view.for_alerts(now))
 
     def agreed(self, known: Record) -> mixed.Agreed:
         """Return the `current` problems with the ids that they have beside an older release, or had there."""

@@ -29,7 +29,7 @@ from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.matrix.matrix import Cell, Document, NodeRow, State
 from pathfleet.core.problems.examined import Captured, Noticed
 from pathfleet.core.problems.reasons import NodeDoubt
-from pathfleet.core.problems.record import ProblemRecord
+from pathfleet.core.problems.record import ForAlerts
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
@@ -118,7 +118,7 @@ class View:
         self._warnings: tuple[str, ...] = ()
         self._rolls_until = 0.0
         self._problems = ProblemsChange(())
-        self._records: list[ProblemRecord] = []
+        self._for_alerts: Mapping[str, ForAlerts] = {}
         #: The last results of the rules for advice, what they were for, and until when they may stay.
         self._advice: tuple[tuple[Problem, ...], object, float] = (), None, 0
         self._problems_for: object = None
@@ -285,10 +285,10 @@ class View:
         """Return all problems as of the last `update`, the worst first."""
         return self._problems_of(self.examined(now)).problems
 
-    def records(self, now: float) -> list[ProblemRecord]:
-        """Return the records of which the `problems` are made."""
+    def for_alerts(self, now: float) -> Mapping[str, ForAlerts]:
+        """Return by id what alerts need besides the `problems`."""
         self.problems(now)
-        return self._records
+        return self._for_alerts
 
     def findings(self, now: float) -> ProblemsChange:
         """Return the problems with their harm, the advice and what is not examined, as `status` has them."""
@@ -315,8 +315,9 @@ class View:
         )
         if key != self._problems_for:
             examined = replace(examined, noticed=self.noticed)
-            self._records = records(examined)
-            both = in_turn((*(record.problem() for record in self._records), *self._advised(examined)))
+            made = records(examined)
+            self._for_alerts = {record.id: record.for_alerts() for record in made}
+            both = in_turn((*(record.problem() for record in made), *self._advised(examined)))
             found, advice = (tuple(each for each in both if each.advice == kind) for kind in (False, True))
             self._problems = ProblemsChange(found, advice, unchecked(examined), harm(found, examined))
             self._problems_for = key

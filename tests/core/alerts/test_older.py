@@ -49,6 +49,7 @@ def test_an_error_that_eased_while_it_was_muted_ends_on_a_pager():
     story.at(0, ERROR)
     story.at(1, replace(warning, muted=True))
     story.at(600, warning)
+    story.at(660, warning)
     assert [(message.event, message.to) for message in story.messages[1:]] == [
         ("end", ("pager",)),
         ("begin", ("mail",)),

@@ -22,7 +22,7 @@ from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.users import LISTED, affected_users
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.problems.record import ProblemRecord
+from pathfleet.core.problems.record import ForAlerts
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.users import GUEST
 
@@ -154,17 +154,18 @@ def _includes(condition: Condition, kind: str, wwid: str) -> bool:
 
 
 def of_problems(
-    problems: Collection[Problem], examined: Examined, made_of: Iterable[ProblemRecord] | None = None
+    problems: Collection[Problem], examined: Examined, more: Mapping[str, ForAlerts] | None = None
 ) -> tuple[Condition, ...]:
-    """Return the conditions of all errors and warnings in `examined`. Without their records, the rules run again."""
-    by_id = {record.id: record for record in (records(examined) if made_of is None else made_of)}
+    """Return the conditions of all errors and warnings in `examined`. Without `more` by id, the rules run again."""
+    if more is None:
+        more = {record.id: record.for_alerts() for record in records(examined)}
     causes = {cause.id: cause for cause in examined.causes}
     found: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
     for problem in sorted(problems, key=lambda each: each.mute is not None):
         if problem.severity == "info" or problem.advice or problem.code in _OF_STORE:
             continue
-        cause, record = causes.get(problem.cause or ""), by_id.get(problem.id)
+        cause, own = causes.get(problem.cause or ""), more.get(problem.id, ForAlerts(problem.detail))
         kind = cause.kind if cause else problem.code
         whole = Condition(
             problem.id,
@@ -184,7 +185,7 @@ def of_problems(
             problem.short_id,
             problem.action,
             cause.note if cause else problem.note,
-            cause.evidence if cause else _evidence(problem, record.reason if record else problem.detail),
+            cause.evidence if cause else _evidence(problem, own.reason),
             first_loss=min(cause.losses, default=0) if cause else 0,
             down=cause.down if cause else "",
             lost=cause.lost if cause else "",
@@ -192,7 +193,7 @@ def of_problems(
         )
         whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
         is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
-        for each in _lun_by_lun(whole, problem, record.matches if record else (), examined) if is_of_luns else [whole]:
+        for each in _lun_by_lun(whole, problem, own.names, examined) if is_of_luns else [whole]:
             found.setdefault(each.id, _with_guests(each, problem, examined))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
@@ -251,13 +252,12 @@ def _delay(problem: Problem) -> int:
 
 
 def _lun_by_lun(
-    whole: Condition, problem: Problem, matches: Iterable[Match], examined: Examined
+    whole: Condition, problem: Problem, names: Mapping[str, Mapping[str, str]], examined: Examined
 ) -> Iterator[Condition]:
     if len(whole.luns) > _LUNS_ALONE or problem.code in _AS_ONE:
         yield replace(whole, id=f"{problem.code}:cluster")
         return
     rule = BY_CODE[problem.code]
-    names = _names(matches) if rule.is_local else {}
     for wwid in whole.luns:
         cells = [each for each in problem.cells if wwid in each.luns]
         nodes = tuple(sorted({node for each in cells for node in each.nodes}))
@@ -277,14 +277,6 @@ def _lun_by_lun(
             luns=(wwid,),
             by_proxmox=_is_by_proxmox(replace(problem, cells=(Concerned(nodes, (wwid,), ""),)), None, examined),
         )
-
-
-def _names(matches: Iterable[Match]) -> dict[str, Mapping[str, str]]:
-    """Return by WWID the names for the remedy, such as the device, on which all matches of the LUN agree."""
-    found: dict[str, Mapping[str, str]] = {}
-    for match in matches:
-        found[match.subject] = dict(found.get(match.subject, match.names).items() & match.names.items())
-    return found
 
 
 if not TYPE_CHECKING:

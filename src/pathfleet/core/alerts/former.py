@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Final
@@ -57,8 +58,11 @@ class Former:
                 own = replace(condition, title=title(code, (), [node])) if condition.nodes[1:] else condition
                 yield self._of_node(own, f"{code}:{node}", code, node)
         elif code == "luns-non-optimal" and len(condition.luns) <= _LUNS_ALONE:
+            by_lun = defaultdict[str, list[str]](list)
+            for cell in (cell for cell in self._examined.broken if cell.code == code):
+                by_lun[cell.wwid].append(cell.node)
             for wwid in condition.luns:
-                nodes = tuple(cell.node for cell in self._examined.broken if (cell.code, cell.wwid) == (code, wwid))
+                nodes = tuple(by_lun[wwid])
                 text = title(code, [self._examined.labels.get(wwid, wwid)], nodes)
                 yield replace(condition, id=f"{code}:{wwid}", title=text, nodes=nodes, luns=(wwid,))
         elif code in ("luns-without-map", "daemon-not-running"):  # without multipathd, it knows nothing of LUNs

@@ -47,11 +47,14 @@ def agreed(
     """Return the conditions as the release of a `member` has them, or the one that has announced them."""
     announced = {name for name, alert in own_part(record).alerts.items() if alert.message}
     kept, followed, withheld = inherited(record), list[Condition](), list[Condition]()
+
+    def continues(twin: Condition) -> bool:
+        # a stand-in has no nodes, to save room
+        return twin.id in kept and not {*(record.alerts[twin.id].nodes or twin.nodes)}.isdisjoint(twin.nodes)
+
     for condition in conditions:
-        choices = ((former.release, [*former.twins(condition)]) for former in formers)
-        fitting = (
-            of for release, of in choices if release == member or kept & {twin.id for twin in of} - {condition.id}
-        )
+        choices = ([*former.twins(condition)] for former in formers if member in (None, former.release))
+        fitting = (of for of in choices if member or any(twin.id != condition.id and continues(twin) for twin in of))
         twins = [replace(twin, muted=twin.muted or condition.muted) for twin in next(fitting, ())]
         is_worse = condition.severity == "error" and all(twin.severity != "error" for twin in twins)
         is_sent = condition.id in announced and all(twin.id != condition.id for twin in twins)
@@ -95,6 +98,9 @@ def own_part(record: Record) -> Record:
 
 def follow_shared(record: Record, now: Now, withheld: Iterable[Condition]) -> Record:
     """Return the next record as the store must have it."""
+    if not now.is_mixed:  # the mutes that only the last older node has noted count from now on
+        noted = {name: replace(alert, silenced=alert.muted) for name, alert in record.alerts.items() if alert.muted}
+        record = replace(record, alerts=record.alerts | noted)
     after = follow(own_part(record), now)
     alerts = {name: replace(alert, silenced=alert.muted) for name, alert in after.alerts.items()}
     alerts |= {name: replace(alerts[name], down=None) for name in inherited(record) & alerts.keys()}
@@ -111,5 +117,5 @@ def _shared(alert: Alert, stored: Alert) -> Alert:
 
 
 def _stand_in(twin: Condition, known: Mapping[str, Alert], now: Now) -> Alert:
-    alert = known.get(twin.id) or Alert(twin.title, twin.kind, twin.severity, now.time, twin.nodes, _STAND_IN)
+    alert = known.get(twin.id) or Alert(twin.title, twin.kind, twin.severity, now.time, message=_STAND_IN)
     return replace(alert, severity=twin.severity)

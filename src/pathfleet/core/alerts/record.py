@@ -183,8 +183,12 @@ def due(record: Record, now: int) -> dict[str, Message]:
 
 def _brief(message: Message) -> Message:
     text = shortened_to(message.text, lambda text: len(text) <= _BRIEF, message.outline)
+    if message.outline is None:
+        return replace(message, text=text)
+    before, after = dict(enumerate(message.text.split("\n\n"))), text.split("\n\n")
+    places = {key: after.index(before[n]) for key, n in message.outline.places.items() if before.get(n) in after}
     # the users to check are now in its summary
-    return replace(message, text=text, outline=message.outline and Outline(message.outline.summary))
+    return replace(message, text=text, outline=Outline(message.outline.summary, places=places))
 
 
 def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:
@@ -348,7 +352,7 @@ def encode(record: Record) -> bytes:
         record = replace(record, alerts=alerts, messages=messages)
     if len(msgspec.json.encode(record.alerts)) > _SIZE_LIMIT * 0.8:
         alerts = {name: each if each.items[1:] else replace(each, items=()) for name, each in record.alerts.items()}
-        alerts |= {name: replace(alert, down="") for name, alert in alerts.items() if alert.down and alert.message}
+        alerts |= {name: replace(alert, down=None) for name, alert in alerts.items() if alert.message}
         record = replace(record, alerts=alerts)
     while len(content := msgspec.json.encode(record, order="sorted")) > _SIZE_LIMIT and record.messages:
         record = _without_oldest(record, len(record.messages) // 10 + 1)

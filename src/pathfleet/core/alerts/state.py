@@ -50,7 +50,6 @@ _NEXT: Final[Mapping[State, tuple[State | None, ...]]] = {
 # fmt: on
 #: After these transitions, the time in the former state still counts.
 _CONTINUED: Final = (
-    (_MUTED, Sighting.MILDER),
     (_FADING, Sighting.MILDER),
     (_FADING, Sighting.UNKNOWN),
     (_ENDING, Sighting.HARMLESS),

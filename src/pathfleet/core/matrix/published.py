@@ -73,7 +73,10 @@ class Published(Struct, frozen=True):
     @property
     def doubt(self) -> NodeDoubt | None:
         """The `trouble` with its kind."""
-        return NodeDoubt(self.trouble_kind or older.doubt_kind(self.trouble), self.trouble) if self.trouble else None
+        if not self.trouble:
+            return None
+        is_unaccepted = not self.trouble_kind and older.doubt_kind(self.trouble) == "unaccepted"
+        return NodeDoubt("unaccepted" if is_unaccepted else self.trouble_kind or "error", self.trouble)
 
     @property
     def is_unaccepted(self) -> bool:

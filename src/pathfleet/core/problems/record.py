@@ -29,12 +29,22 @@ from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.examined import subject_of
 from pathfleet.core.problems.outputs import Concerned, Plugin, Problem, concerned
-from pathfleet.core.problems.remedy import Step, Steps, asked_by_agent, is_plain, step, verbatim, worded
+from pathfleet.core.problems.remedy import Names, Step, Steps, asked_by_agent, is_plain, step, verbatim, worded
 from pathfleet.core.typed import in_order
 
 _PLUGIN: Final[Mapping[Severity, Plugin]] = {"error": "CRITICAL", "warning": "WARNING", "info": "OK"}
 #: An audit adds the evidence of this many nodes.
 _CAPTURES_NAMED: Final = 3
+
+
+class ForAlerts(Struct, frozen=True):
+    """What alerts need of a record besides its problem. A view keeps only this, because a record has every cell.
+
+    `names`: by WWID the names for the remedy, such as the device, on which all matches of that LUN agree.
+    """
+
+    reason: str
+    names: Mapping[str, Names] = {}
 
 
 class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `dict`
@@ -157,6 +167,13 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
             as_of=self.as_of,
             silent=cause.is_silent if cause else self.rule in (node_not_reporting, report_stale),
         )
+
+    def for_alerts(self) -> ForAlerts:
+        """Return what its problem lacks for an alert about each LUN."""
+        names: dict[str, Names] = {}
+        for match in self.matches if self.rule.is_local else ():
+            names[match.subject] = dict(names.get(match.subject, match.names).items() & match.names.items())
+        return ForAlerts(self.reason, names)
 
     def _title(self, seen: str) -> str:
         luns = {cell.wwid for cell in self.whole.broken}.union(self.whole.luns)

@@ -13,6 +13,7 @@ from pathfleet.core.problems.outputs import concerned
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import and_more
 
 IO_FAILED: Final = "io-failed"
 _USERS_NAMED: Final = 200
@@ -37,7 +38,7 @@ def to_check(found: Mapping[str, FailedIo]) -> str:
 def _check(found: Mapping[str, FailedIo]) -> str:
     names = by_name((node, user) for node, each in found.items() for user in each.users)
     more = len(names[_USERS_NAMED:]) + sum(each.cut for each in found.values())
-    return f"Check {', '.join(names[:_USERS_NAMED])}{f' and {more} more' if more else ''}"
+    return f"Check {', '.join(names[:_USERS_NAMED])}{and_more(more)}"
 
 
 def _moment(time: int) -> str:

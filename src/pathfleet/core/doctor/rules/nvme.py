@@ -14,6 +14,7 @@ from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.nvme import ENDED_ON_FC, Controller
 from pathfleet.core.report.nvme import NvmeInfo
 from pathfleet.core.typed import in_order
+from pathfleet.core.words import and_more
 
 #: Two NQNs have up to 446 characters.
 _COMMAND_LIMIT = 1000
@@ -86,7 +87,7 @@ def nvme_controller_gone(examined: Examined) -> Iterator[Match]:
         commands = [each.command for each in told.given_up]
         steps, on_purpose = "`nvme connect`", f" {filled(_ON_PURPOSE, found)}" if examined.captures is None else ""
         if all(each.isprintable() and "`" not in each and len(each) < _COMMAND_LIMIT for each in commands):
-            steps = " and ".join(f"`{each}`" for each in commands) + (f" and {told.more} more" if told.more else "")
+            steps = " and ".join(f"`{each}`" for each in commands) + and_more(told.more)
             remedy = f"Repair the connection, then run on {node} {steps}. Add the keys if the array needs any."
             found = replace(found, remedy=f"{remedy} {_LASTING}{on_purpose}")
         if node in on_fc:
