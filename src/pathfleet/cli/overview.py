@@ -13,7 +13,7 @@ from pathfleet.cli.problem_lines import problem_lines, unexamined_lines
 from pathfleet.cli.remarks import ONLINE, daemon_of, needs_attention, number, short, tally
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core.matrix.matrix import Document, Lun, NodeRow, is_calm
-from pathfleet.core.view import Status, status_of
+from pathfleet.core.status import Status
 
 #: With more LUNs or nodes than this, only those with problems are shown, in at most this many rows.
 _ROWS = 30
@@ -40,7 +40,10 @@ def overview(document: Document, choice: Choice, width: int | None) -> Iterator[
     if not document.nodes:
         yield _plain("no node has reported yet; start the service pathfleet-agent on each node")
         return
-    document = status_of(document)
+    if not isinstance(document, Status):
+        from pathfleet.core.view import status_of  # noqa: PLC0415 - the answer of an agent needs no view
+
+        document = status_of(document)
     yield _headline(document)
     yield from _problems(document, choice, width)
     yield _plain("")

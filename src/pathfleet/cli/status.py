@@ -19,11 +19,11 @@ from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
     from pathfleet.cli.overview import Choice
-    from pathfleet.core.view import Status
+    from pathfleet.core.status import Status
 
 
 def _complete_lun(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    from pathfleet.core.view import Status
+    from pathfleet.core.status import Status
 
     try:
         found = Asker(local.settings(ctx)).of_agent("status", Status)
@@ -89,7 +89,7 @@ def status(
     if is_plugin:
         _answer_monitoring(ctx, skip_known=skip_known)
     from pathfleet.cli.overview import Choice, overview
-    from pathfleet.core.view import Status
+    from pathfleet.core.status import Status
 
     current = local.settings(ctx)
     choice, asker = Choice(everything, problems, details=details), Asker(current)

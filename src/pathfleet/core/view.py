@@ -33,6 +33,7 @@ from pathfleet.core.problems.record import ForAlerts
 from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.status import Status as Status  # noqa: PLC0414 - also a name of this module
 
 Values = Mapping[str, Mapping[str, bytes]]
 
@@ -43,20 +44,6 @@ _EXAMINED_SECONDS: Final = 10
 #: Advice about many cells is renewed less often: one second later for each this many of them.
 _ADVISED_CELLS: Final = 100
 _ADVISED_SECONDS: Final = 600
-
-
-class Status(Document, frozen=True, kw_only=True, rename="kebab"):
-    """The matrix with all `problems`, the worst first. `name`: what an admin called the cluster.
-
-    `advice` has lost no redundancy and endangers no data yet. `unexamined`: what agents could not examine. `harm`:
-    what the problems mean for LUNs and their users.
-    """
-
-    problems: tuple[Problem, ...]
-    name: str | None = None
-    advice: tuple[Problem, ...] = ()
-    unexamined: tuple[Unchecked, ...] = ()
-    harm: tuple[Harm, ...] = ()
 
 
 class ProblemsChange(Struct, frozen=True):

@@ -1,0 +1,21 @@
+"""The document that a view returns. A command that only prints it needs no view."""
+
+from __future__ import annotations
+
+from pathfleet.core.doctor.harm import Harm
+from pathfleet.core.doctor.problems import Problem, Unchecked
+from pathfleet.core.matrix.matrix import Document
+
+
+class Status(Document, frozen=True, kw_only=True, rename="kebab"):
+    """The matrix with all `problems`, the worst first. `name`: what an admin called the cluster.
+
+    `advice` has lost no redundancy and endangers no data yet. `unexamined`: what agents could not examine. `harm`:
+    what the problems mean for LUNs and their users.
+    """
+
+    problems: tuple[Problem, ...]
+    name: str | None = None
+    advice: tuple[Problem, ...] = ()
+    unexamined: tuple[Unchecked, ...] = ()
+    harm: tuple[Harm, ...] = ()
