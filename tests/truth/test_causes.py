@@ -12,13 +12,16 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.capture.audit import Audited
 from pathfleet.cluster import live
 from pathfleet.lab import san_file
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.store import open_store
 from tests.truth import timelapse
+from tests.truth.captured import captures_of
 from tests.truth.rehearsal import SEEN_SECONDS
+from tests.truth.stepped import stepped
 from tests.truth.topology import san
 
 _NAMED_SECONDS = 2.0
@@ -63,3 +66,14 @@ async def _kinds(directory: Path) -> tuple[str, ...]:
     async with open_store(f"sqlite://{directory}/store/cluster.db") as store:
         causes = (await live.look(store)).fabric.causes(time.time()).causes
     return tuple(cause.kind for cause in causes)
+
+
+def test_an_audit_blames_no_part_for_a_host_that_it_could_not_read(tmp_path):
+    async def captured():
+        topology = san_file.load(san(transport="fc"))
+        async with stepped(topology, tmp_path) as cluster:
+            return captures_of(cluster.san)
+
+    earlier = timelapse.run(captured())
+    audit = Audited(earlier[1:], earlier).document(["fabric:A"])
+    assert (audit.causes, audit.impact.answer) == ((), "cannot-tell")

@@ -152,7 +152,8 @@ def values(capture: Capture, peers: Peers, before: Capture | None, now: int) -> 
     found, reader = snapshot(capture, peers, before), _Reader(capture, now - 2 * wire.STALE)
     connections = Connections(reader, clock=lambda: reader.now)
     # another kind of source can have other names for the same ports, which would look lost
-    if before and "ports" not in capture.lacks and ("links" in before.lacks) == ("links" in capture.lacks):
+    has_ports = not capture.unread and "ports" not in capture.lacks
+    if before and has_ports and ("links" in before.lacks) == ("links" in capture.lacks):
         connections.assume(peers.lost.known(before))
         reader.show(before, snapshot(before, peers), connections)
     else:
