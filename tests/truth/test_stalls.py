@@ -89,6 +89,7 @@ async def test_a_stall_is_found_while_multipathd_hangs(site):
     inflict(watch.san, "drop", "pve1-hba1")
     worst, *others = await watch.after(400)
     assert (worst.code, worst.plugin) == ("last-report-failed", "CRITICAL")
+    assert "`systemctl status multipathd`" in worst.remedy
     assert [each.code for each in others] == ["part-down", "daemon-cannot-tell"]
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.conditions import Condition
@@ -349,3 +350,26 @@ def test_a_slow_part_is_only_resolved_by_a_measurement() -> None:
         story.at(5)
         assert story.at(OVER_SECONDS, is_unmeasured=unmeasured.__contains__) == [f"{word}: Port 1 is slow"]
         assert ("may still be slow" in story.messages[-1].text) == bool(unmeasured)
+
+
+def test_a_muted_problem_does_not_end_with_the_wider_one_that_replaced_its_alert():
+    story, port, switch = Story(), replace(PORT, delay=0), replace(SWITCH, delay=0)
+    story.at(0, port)
+    story.at(5, muted := replace(port, muted=True))
+    story.at(5, switch, heir=lambda _: switch.id)
+    for conditions in ([muted], [muted], [muted], [], []):
+        story.at(OVER_SECONDS, *conditions)
+    ends = [[item.id for item in message.alerts] for message in story.messages if message.event == "end"]
+    assert (ends, len(story.messages)) == ([[switch.id], [port.id]], 4)
+
+
+@pytest.mark.parametrize(("is_repaired", "title"), [(True, "Resolved: last"), (False, "Closed: last")])
+def test_the_failed_luns_of_a_last_report_are_resolved_only_if_they_work(is_repaired, title):
+    story, last = (
+        Story(),
+        Condition("last-report-failed:a", "last-report-failed", "error", "last", "", "", nodes=("a",)),
+    )
+    left = [] if is_repaired else [replace(last, id="luns-failed:W", kind="luns-failed", muted=True)]
+    story.at(0, last)
+    story.at(5, *left)
+    assert story.at(OVER_SECONDS, *left) == [title]

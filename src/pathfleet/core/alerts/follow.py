@@ -241,7 +241,7 @@ def _ended(alerts: Mapping[str, Alert], now: Now) -> tuple[dict[str, Alert], lis
     """Return the alerts that are not over, and the messages about those that are."""
     alerts = _outlived(_handed_over(alerts, now), now)
     due = _lasted(alerts, CLOSING, now)
-    alerts = _handed_back(alerts, due, now)
+    alerts = _still_muted(_handed_back(alerts, due, now), due, now)
     left = {name: each for name, each in alerts.items() if name not in due}
     return left, [*_ends({name: alerts[name].to for name in due}, alerts, now)]
 
@@ -294,14 +294,28 @@ def _handed_back(alerts: Mapping[str, Alert], ending: Collection[str], now: Now)
         own, wider, is_error = after.get(item.id), after[name], item.severity == "error"
         is_eased = own is not None and is_error and own.severity != "error"
         if own and state_of(own) in UNANNOUNCED and (is_eased or name in ending):
-            to = tuple(
-                each for each in wider.to if is_error or each not in now.routes or not now.routes[each].only_errors
-            )
-            told = replace(own, severity=item.severity, message=wider.message, to=to, items=(item,))
+            told = _as_announced(own, item, wider, now)
             eased = State.FADING if state_of(own) is State.HIDDEN else State.EASING
             after[item.id] = in_state(told, eased, now.time) if is_eased else told
             after[name] = replace(wider, items=tuple(each for each in wider.items if each != item))
     return after
+
+
+def _still_muted(alerts: Mapping[str, Alert], ending: Collection[str], now: Now) -> dict[str, Alert]:
+    """Reopen the replaced alerts whose problems are muted, so that they do not end with the wider one."""
+    after, muted = dict(alerts), {found.id: found for found in now.conditions if found.muted}
+    for name, item in _replaced(alerts):
+        if name in ending and item.id not in after and (found := muted.get(item.id)):
+            own = _titled(Alert("", item.kind, item.severity, found.since or alerts[name].since, item.nodes), found)
+            after[item.id] = in_state(_as_announced(own, item, alerts[name], now), State.MUTED, now.time)
+    return after
+
+
+def _as_announced(own: Alert, item: Item, wider: Alert, now: Now) -> Alert:
+    """Return an alert as it was announced before a wider one replaced it."""
+    pagers = {name for name, route in now.routes.items() if route.only_errors}
+    to = tuple(route for route in wider.to if item.severity == "error" or route not in pagers)
+    return replace(own, severity=item.severity, message=wider.message, to=to, items=(item,))
 
 
 def _ends(wanted: Mapping[str, Collection[str]], alerts: Mapping[str, Alert], now: Now) -> Iterator[Message]:

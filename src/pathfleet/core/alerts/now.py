@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.alerts import older
-from pathfleet.core.alerts.conditions import Condition
+from pathfleet.core.alerts.conditions import Condition, is_harming
 from pathfleet.core.alerts.record import Alert, Expected, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SILENCE
@@ -63,6 +63,7 @@ class Ending(Enum):
     UNSURE = auto()
     UNMEASURED = auto()
     NOT_REPEATED = auto()
+    STILL_FAILED = auto()
 
 
 def items_of(name: str, alert: Alert, now: Now) -> tuple[Item, ...]:
@@ -93,6 +94,8 @@ def ending_of(alert: Alert, now: Now) -> Ending:
     is_of_nodes = alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in LOCAL
     if is_of_nodes and any(map(now.is_removed, alert.nodes)):
         return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
+    if alert.kind == "last-report-failed" and is_harming(alert.nodes, now.conditions):
+        return Ending.STILL_FAILED
     # error counters need no I/O, but latency does
     if older.with_claims(alert).is_slow and any(now.is_unmeasured(item.id) for item in alert.items[:1]):
         return Ending.UNMEASURED

@@ -390,7 +390,11 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
             *(examined.notes.lun_name(wwid) or column.name_of(wwid) or wwid for wwid in luns),
             *sorted(_cut_off(column) - explained),
         ]:
-            yield on_node(node, f"LUNs: {listed(names)}")
+            found = on_node(node, f"LUNs: {listed(names)}")
+            if column.broken_daemon and not examined.is_audit:  # its agent reports
+                remedy = step("On NODE, check `systemctl status multipathd`, and the connections of these LUNs.")
+                found = replace(found, steps=(remedy,), action="check multipathd and the connections")
+            yield found
 
 
 def _cut_off(column: Column) -> set[str]:
