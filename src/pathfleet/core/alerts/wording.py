@@ -34,7 +34,7 @@ _ENDINGS: Final = {
         "Closed: ",
         "This is no longer a problem: {title}.\nWhat was missing is back, or is no longer expected",
     ),
-    Ending.STILL_FAILED: ("Closed: ", "The state of {nodes} is known again, and LUNs there still have no path"),
+    Ending.STILL_FAILED: ("Closed: ", "The state of {nodes} is known again, and it still cannot use some LUNs"),
     Ending.UNMEASURED: ("Closed: ", "{title}.\nIt has too little I/O to be measured, so it may still be slow"),
     Ending.NOT_REPEATED: (failed_io.PREFIX, "{title}.\n" + failed_io.ENDING),
 }
