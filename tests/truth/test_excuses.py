@@ -113,10 +113,13 @@ class _Cases(_Site):
         self.begin("alua", "vm", "array1=standby")
         self.begin("break", "array1")
         await self.passes(1, 25)
+        for host in ("pve1", "pve2"):
+            self.guests.switch(host, self.san.topology.luns[0], on=True)
         self.repair("array1")
         await self.passes(1, 25)
         assert not [*self.watcher._errors_stay(CRITICAL, is_repair=False)]
         for host in ("pve1", "pve2") if applies else ("pve1",):
+            self.guests.switch(host, self.san.topology.luns[0], on=False)
             self.begin("break", host)
             await self.passes(2)
             self.repair(host)

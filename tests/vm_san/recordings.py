@@ -37,7 +37,7 @@ _OF_MAPS = (
 )
 CASES = {
     "fc": (*_EVERYWHERE, *_OF_MAPS),
-    "iscsi": (*_EVERYWHERE, *_OF_SESSIONS, *_OF_MAPS),
+    "iscsi": (*_EVERYWHERE, *_OF_SESSIONS, *_OF_MAPS, "alua two ct2=standby, break ct1"),
     "nvme-tcp": (*_EVERYWHERE, *_OF_SESSIONS),
 }
 

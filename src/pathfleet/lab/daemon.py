@@ -188,8 +188,8 @@ class Daemon:
         found = self.checker.found(path)
         path.marginal = self.checker.is_marginal(path)
         map_.changed()
-        # with implicit ALUA, a standby path returns only beside another one
-        if found == "faulty" or (found == "ghost" and not map_.usable):
+        # a standby path returns, but I/O that has no other path fails it again at once
+        if found == "faulty" or (found == "ghost" and map_.open and not map_.usable):
             self._path_lost(map_, path)
         else:
             self._path_regained(map_, path, found)
@@ -199,7 +199,10 @@ class Daemon:
             self.kernel.fail(map_, path)  # which calls path_failed
         elif path.usable:
             path.check = "faulty"
-            if not map_.usable:
+        if not map_.usable:
+            if any(self.checker.found(each) == "ghost" for each in map_.paths):
+                self.queueing.regained_path(map_)  # each return of that path restarts the countdown
+            elif not map_.exhausted:
                 self.queueing.lost_last_path(map_)
         self._fail_back(map_)
 
