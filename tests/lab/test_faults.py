@@ -331,3 +331,21 @@ def test_a_repaired_daemon_does_not_start_on_a_host_without_power() -> None:
 def test_a_needless_value_is_rejected() -> None:
     with pytest.raises(SettingsError, match="takes no value"):
         inflict(Bench().san, "break", "switch-a", "hard")
+
+
+def test_standby_paths_of_an_unused_lun_return_after_an_outage():
+    bench = Bench()
+    bench.inflict("unused", "vm1")
+    bench.inflict("alua", "vm1", "array1=standby")
+    bench.inflict("break", "array1")
+    assert bench.verdict().active == 0
+    bench.relieve("break", "array1")
+    assert bench.verdict().standby == 4
+
+
+def test_a_lun_in_use_queues_for_as_long_as_standby_paths_answer():
+    bench = Bench()
+    bench.inflict("alua", "vm1", "array1=standby", seconds=600)
+    assert (bench.verdict().active, bench.map().queueing != "off") == (0, True)
+    bench.inflict("break", "array1", seconds=60)
+    assert bench.map().queueing == "off"
