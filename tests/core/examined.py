@@ -87,9 +87,7 @@ def healthy(**more: object) -> Examined:
 
 def found(examined: Examined, code: str | None = None) -> list[Finding]:
     """Return the findings of all rules, or of one. Each example also checks the shortcuts of all rules."""
-    missed = {*missed_by_shortcuts(examined, RULES)}
-    # the one known difference, which `test_record.py` states
-    assert missed <= ({"alias-differs"} if any(one.name == one.wwid for one in examined.maps()) else set()), missed
+    assert not missed_by_shortcuts(examined, RULES)
     rules = [BY_CODE[code]] if code else RULES
     return [finding for rule in rules for finding, _ in rule.findings(examined, examined.aliases())]
 
@@ -106,7 +104,7 @@ def missed_by_shortcuts(examined, rules):
     view, reported = View(), replace(examined, columns=columns, facts={}, noticed=None)
     for change in (*view.matrix.expect(examined.expectations), *view.matrix.place(*columns.values())):
         view._notice(change)
-    both = reported, replace(reported, noticed=view.noticed)
+    both = reported, replace(reported, noticed=replace(view.noticed, partly_named=view.matrix.partly_named))
     matches = ((rule.code, [sorted(map(repr, rule.findings(one, {}))) for one in both]) for rule in rules)
     return [code for code, (slow, quick) in matches if slow != quick]
 

@@ -179,3 +179,20 @@ def test_a_lun_that_a_node_never_had_stays_an_error_when_the_node_goes_offline()
     view.online = {"a": False, "b": False}
     _, word, alerts = told(view)
     assert (word, [name for name in alerts if name.startswith("last")]) == ("CRITICAL", ["last-report-failed:b"])
+
+
+def test_an_alias_that_a_node_lacks_is_advice_until_that_node_has_it():
+    named = values() | {detail.KEY: stamp({"maps": {"w": {"name": "data"}}}, NOW)}
+    view = view_of({"a": named, "b": named}, NOW)
+    for of_b, is_advised in (
+        (values(), True),
+        ({report.KEY: named[report.KEY]}, False),  # its names are unknown
+        (values(), True),
+        (named, False),
+    ):
+        view = view.copy()
+        view.take({"b": of_b})
+        view.update(NOW)
+        status = view.status(NOW)
+        assert ("alias-differs" in [each.code for each in status.advice]) is is_advised
+        assert "alias-differs" not in [each.code for each in status.problems]

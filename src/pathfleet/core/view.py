@@ -116,7 +116,9 @@ class View:
         """Return a view that can be updated while this one is read."""
         other, noticed = copy(self), self.noticed
         cells = {node: dict(of_node) for node, of_node in noticed.cells.items()}
-        other.noticed = Noticed(cells, {*noticed.disputed}, dict(noticed.aliases), {*noticed.luns})
+        other.noticed = Noticed(
+            cells, {*noticed.disputed}, dict(noticed.aliases), {*noticed.luns}, noticed.partly_named
+        )
         other.matrix, other.fabric, other.files = self.matrix.copy(), copy(self.fabric), copy(self.files)
         other._published, other._changes, other._pinned = dict(self._published), [*self._changes], None  # noqa: SLF001
         return other
@@ -177,6 +179,9 @@ class View:
         changes += [WarningsChange(self._warnings)] if self._warnings != before else []
         for change in changes:
             self._notice(change)
+        if self.matrix.partly_named != self.noticed.partly_named:
+            self.noticed = replace(self.noticed, partly_named=frozenset(self.matrix.partly_named))
+            self._problems_for = None
         return [*changes]
 
     def _forgotten(self) -> dict[str, bool | None]:

@@ -31,7 +31,6 @@ def test_a_rule_over_all_maps_misses_none_in_a_view():
     assert missed_by_shortcuts(healthy(), [made(lambda examined: per_lun(examined.disputed_maps(), "seen"))])
 
 
-@pytest.mark.xfail(strict=True, reason="only the doctor finds it: the matrix compares aliases, not their absence")
 def test_a_view_finds_a_lun_that_has_an_alias_on_one_node_only():
     assert not missed_by_shortcuts(healthy(facts={"a": facts("a", maps=(map_(WWID, "data"),))}), rules.RULES)
 

@@ -105,6 +105,8 @@ class Matrix:
         self._twins: dict[str, set[str]] = {}
         self._expectations: Expectations = {}
         self._names: Mapping[str, str] = {}
+        #: The LUNs that have an alias on some nodes, and their WWID as the name on others. No row shows that.
+        self.partly_named: set[str] = set()
 
     @property
     def columns(self) -> Mapping[str, Column]:
@@ -123,6 +125,7 @@ class Matrix:
         other._rows = {wwid: replace(row, cells=dict(row.cells)) for wwid, row in self._rows.items()}
         other._aliases = {alias: {*luns} for alias, luns in self._aliases.items()}
         other._twins, other._names = dict(self._twins), self._names
+        other.partly_named = {*self.partly_named}
         return other
 
     def place(self, *columns: Column) -> list[Change]:
@@ -180,6 +183,8 @@ class Matrix:
         if old is None or not _is_refresh(old, column) or (old.misled, old.stalled) != (column.misled, column.stalled):
             self._fill(node, cells(column, self._expectations), touched)
             touched.rows |= _luns_with_new_facts(old, column, touched.rows) if old else frozenset()
+        if old and old.published.has_names != column.published.has_names:
+            touched.rows.update(self._cells[node])
 
     def _fill(self, node: str, new: dict[str, Cell], touched: _Touched) -> None:
         """Set the cells of a node. Equal cells stay the same objects."""
@@ -254,6 +259,7 @@ class Matrix:
 
     def _reheaded(self, wwid: str, said: LunFacts) -> LunChange | None:
         row, expected = self._rows[wwid], self._expectations.get(wwid)
+        (self.partly_named.add if said.is_partly_named else self.partly_named.discard)(wwid)
         if not row.cells and not (expected and expected.anywhere):
             del self._rows[wwid]
             return LunChange(wwid, None) if row.head else None

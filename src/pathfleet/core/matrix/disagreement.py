@@ -24,12 +24,13 @@ _NODES_SHOWN = 4
 
 
 class LunFacts(Struct, frozen=True):
-    """Each reported value with the nodes that report it."""
+    """Each reported value with the nodes that report it. `is_partly_named`: some use an alias, and some the WWID."""
 
     names: dict[str, list[str]]
     sizes: dict[int, list[str]]
     transports: dict[str, list[str]]
     arrays: dict[str, list[str]]
+    is_partly_named: bool = False
 
 
 def lun_facts(wwid: str, nodes: Iterable[str], columns: Mapping[str, Column]) -> LunFacts:
@@ -71,11 +72,13 @@ def lun_facts(wwid: str, nodes: Iterable[str], columns: Mapping[str, Column]) ->
             answers.transports.setdefault(transport, []).extend(who)
         if name:
             answers.names.setdefault(name, []).extend(who)
+    unnamed = (node for (is_sure, _, _, name), who in alike.items() if is_sure and not name for node in who)
     return LunFacts(
         sure.names or doubted.names,
         sure.sizes or doubted.sizes,
         sure.transports or doubted.transports,
         sure.arrays or doubted.arrays,
+        bool(sure.names) and any(columns[node].published.has_names for node in unnamed),
     )
 
 

@@ -58,13 +58,14 @@ class Noticed(Struct, frozen=True):
     """What stands out in a matrix, so that the shortcuts of `Examined` skip all healthy maps. No rule reads it.
 
     `cells`, by node and WWID, are not optimal, have flags or have one path. Nodes disagree on `disputed` LUNs. `luns`
-    has all of them.
+    has all of them. The `partly_named` ones lack their alias on some nodes.
     """
 
     cells: dict[str, dict[str, Cell]] = {}
     disputed: set[str] = set()
     aliases: dict[str, str] = {}
     luns: set[str] = set()
+    partly_named: frozenset[str] = frozenset()
 
 
 class LostPort(Struct, frozen=True):
@@ -291,7 +292,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
     def disputed_maps(self, also: Iterable[str] = ()) -> Iterator[NodeMap]:
         """Yield at least the maps of the LUNs about whose size or name nodes disagree, and `also` of these LUNs."""
-        return self.maps(self.noticed.disputed.union(also) if self.noticed else None)
+        return self.maps(self.noticed.disputed.union(self.noticed.partly_named, also) if self.noticed else None)
 
     def single_path_maps(self) -> Iterator[NodeMap]:
         """Yield every map that has one path."""

@@ -331,8 +331,11 @@ def alias_conflict(examined: Examined) -> Iterator[Match]:
 )
 def alias_differs(examined: Examined) -> Iterator[Match]:
     for wwid, maps in by_lun(map_ for map_ in examined.disputed_maps() if map_.name).items():
-        if len({map_.name for map_ in maps}) > 1:
-            yield of_lun(wwid, maps, _names(maps) + _outside_nodes(examined, wwid, maps))
+        if len(names := {map_.name for map_ in maps}) > 1:
+            found = of_lun(wwid, maps, _names(maps) + _outside_nodes(examined, wwid, maps))
+            if len(names - {wwid}) == 1:  # each rollout of a first alias passes through this state
+                found = replace(found, is_advice=True, severity="info" if examined.is_audit else None)
+            yield found
 
 
 def _outside_nodes(examined: Examined, wwid: str, maps: list[NodeMap]) -> str:
