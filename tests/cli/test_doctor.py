@@ -2,7 +2,9 @@ from __future__ import annotations
 
 import json
 import re
+import sqlite3
 import time
+from contextlib import closing
 from pathlib import Path
 
 import click
@@ -253,3 +255,12 @@ async def test_an_alert_without_a_problem_is_explained_and_not_accepted(node: No
             assert (ran.code, text in ran.err) == (69, True), ran.err
         ran = await node.run("host-port:b/1", "--yes", command="accept")
     assert (ran.code, 'the problem "Port 1 is down" is no longer found' in ran.err) == (69, True)
+
+
+async def test_a_command_that_writes_does_not_count_as_the_agent_of_its_node(node):
+    await node.report("b", {LUN: MapReport("optimal", 2, 2)})
+    with closing(sqlite3.connect(node.directory / "cluster.db")) as store, store:
+        store.execute("UPDATE member SET seen = seen - 60 WHERE node = 'a'")
+    async with node.daemon():
+        ran = await node.run("report:a", "--yes", command="accept")
+    assert (ran.code, ran.out.splitlines()[-1:]) == (0, ["done"]), ran.err

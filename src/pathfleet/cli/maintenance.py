@@ -155,7 +155,8 @@ def start(
     _warn(*(() if no_guests else found.guests), *found.warnings, *opened, *of_ha)
 
     async def work(store: Store) -> Started:
-        return await windows.start(store, Live(store), parts, seconds, reason, force=force, no_guests=no_guests)
+        view = Live(store, node=store.node)
+        return await windows.start(store, view, parts, seconds, reason, force=force, no_guests=no_guests)
 
     if not (found.refusal(force=force, no_guests=no_guests) or dry_run):
         confirm.ask("Start the maintenance?", yes=yes, output=output)
@@ -234,7 +235,7 @@ def extend(ctx: click.Context, window: str | None, length: str, output: str) -> 
     seconds = windows.seconds_of(length)
 
     async def work(store: Store) -> MaintenanceWindow:
-        seen = await live.look(store)
+        seen = await live.look(store, node=store.node)
         return await windows.extend(store, seen, windows.find(seen.fabric, window).id, seconds)
 
     found = local.in_store(ctx, work)
@@ -289,7 +290,7 @@ def end(
     deadline = time.monotonic() + timeout
 
     async def work(store: Store) -> tuple[MaintenanceWindow, str | None]:
-        seen = await live.look(store)
+        seen = await live.look(store, node=store.node)
         found, why, is_told = windows.find(seen.fabric, window), None, False
         while True:
             if not force:

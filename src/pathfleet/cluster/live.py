@@ -50,7 +50,8 @@ class Live:
 
     `ready`: everything has been read once. `trouble`: why the matrix may be out of date, None if it is not.
     `on_own` is called with this node's own values when they may have changed. `file_changes` grows with each change of
-    the store's files. `name` is that of the cluster, if it has one. `node` is where a reader runs.
+    the store's files. `name` is that of the cluster, if it has one. `node` is where a command runs. Unlike an
+    agent, a command is no evidence that its node is online.
     """
 
     def __init__(
@@ -76,7 +77,7 @@ class Live:
         self._store = store
         self._wall_clock = wall_clock
         self._on_own = on_own
-        self._presence = Presence(store.node, clock)
+        self._presence = Presence(None if node else store.node, clock)
         self._unheard: str | None = None
         self._refusal: str | None = None
         self._damaged: tuple[str, ...] = ()
