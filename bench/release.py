@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import compileall
-import io
 import subprocess
-import tarfile
 from pathlib import Path
 
 _REPOSITORY = Path(__file__).parents[1]
@@ -15,8 +13,8 @@ _RELEASE = "bad5276"
 def sources(directory: Path) -> dict[str, Path]:
     """Unpack the release into a directory. Return both source trees, compiled, for PYTHONPATH."""
     archive = subprocess.run(["git", "archive", _RELEASE, "src"], cwd=_REPOSITORY, stdout=subprocess.PIPE, check=True)
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(directory, filter="data")
+    directory.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "--no-same-owner", "-C", directory], input=archive.stdout, check=True)
     found = {"0.3": directory / "src", "now": _REPOSITORY / "src"}
     for each in found.values():
         compileall.compile_dir(each, quiet=2)

@@ -41,7 +41,8 @@ def data(request, tmp_path):
 
 def unpacked(file, tmp_path):
     with tarfile.open(file) as archive:
-        archive.extractall(tmp_path, filter="data")
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # the Python of Debian 12 has none
+        archive.extractall(tmp_path)
     (tmp_path / "pve1.toml").write_text(
         f'node = "pve1"\nstore = "sqlite://{tmp_path}/store/cluster.db"\nstate-directory = "{tmp_path}/pve1"\n'
         f'api-socket = "{tmp_path}/api"\nexecutor-socket = "{tmp_path}/executor"\n'
