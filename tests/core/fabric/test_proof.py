@@ -68,6 +68,19 @@ def test_the_answer_stays_no_while_io_fails_the_standby_paths_of_a_lun(profile):
     assert asked([node("n1", iscsi(), {"a": profile, "b": "uu"})], "fabric:A").answer == "no"
 
 
+def test_standby_paths_that_io_fails_are_an_effect_of_the_lost_controller():
+    (cause,) = told([node("n1", fc(), {"lun": "dbdb"}, down=[0, 2])]).values()
+    assert (cause.id, cause.severity, "failover" in cause.remedy) == ("controller:array/1", "error", True)
+    assert told([node("n1", fc(), {"lun": "rbrb"})]) == {}
+
+
+def test_a_lun_in_standby_at_all_controllers_keeps_its_cause_beside_lost_ports():
+    one_port = [node("n1", fc(), {"lun": "dbbb"}, down=[0])]
+    one_node = [node("n1", fc(), {"lun": "dbdb"}, down=[0, 2]), node("n2", fc(), {"lun": "bbbb"})]
+    for nodes in (one_port, one_node):
+        assert {"lun", "path"} & {cause.kind for cause in told(nodes).values()}
+
+
 def test_luns_on_their_last_path_come_first():
     found = told([node("n1", fc("down"), down=[0, 1, 2]), node("n2", fc(), down=[0, 2])])
     assert (

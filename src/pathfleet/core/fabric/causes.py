@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.cover import Suspect, explained, smallest, suspect
 from pathfleet.core.fabric.flapping import Flapping, flapping
-from pathfleet.core.fabric.graph import Graph, Part, members, union
+from pathfleet.core.fabric.graph import Graph, LunGroup, Part, members, union
 from pathfleet.core.fabric.parts import AT_ARRAY, DIRECT_CABLES
 from pathfleet.core.fabric.slow import SLOW, Slowness, slow_parts
 from pathfleet.core.fabric.suspects import Evidence, suspects
@@ -136,8 +136,10 @@ def _cause(found: Suspect, state: State, others: tuple[Part, ...]) -> Cause:
 def failing_alone(graph: Graph) -> dict[str, tuple[int, int]]:
     """Return the LUNs that fail over working connections, with these and the connections over which they work.
 
-    Right after a repair, paths still fail because their checkers have not tested them again.
+    Right after a repair, paths still fail because their checkers have not tested them again. A LUN that only waits
+    for a failover has no cause of its own.
     """
+    alone = set[str]()
     failing: dict[str, int] = defaultdict(int)
     working: dict[str, int] = defaultdict(int)
     unanswered = graph.down | graph.held_up_by(graph.stalled | graph.silent)
@@ -145,10 +147,21 @@ def failing_alone(graph: Graph) -> dict[str, tuple[int, int]]:
         fails = group.paths & ~group.usable & ~unanswered & ~group.returning & ~group.untried
         for wwid in group.luns if fails else ():
             failing[wwid] |= fails
+        if fails and fails & ~awaiting_failover(group, graph):
+            alone.update(group.luns)
     for group in graph.luns if failing else ():
         for wwid in failing.keys() & group.luns:
             working[wwid] |= group.usable & ~graph.down
-    return {wwid: (fails, working[wwid]) for wwid, fails in failing.items()}
+    return {wwid: (fails, working[wwid]) for wwid, fails in failing.items() if wwid in alone}
+
+
+def awaiting_failover(group: LunGroup, graph: Graph) -> int:
+    """Return the standby paths that I/O has failed because the connections to another controller are lost."""
+    standby = dict(group.refused).get("standby", 0) & ~graph.down
+    if not standby or group.usable & ~group.standby & ~graph.down:
+        return 0
+    passive = union(through for through in graph.of_controllers if through & standby)
+    return standby if group.paths & (graph.down | group.returning) & ~passive else 0
 
 
 def _of_luns(graph: Graph, served: Mapping[str, int]) -> Iterator[Cause]:

@@ -178,6 +178,11 @@ class Graph(Struct, frozen=True, dict=True):
             yield from self._groups.get(node, ())
 
     @cached_property
+    def of_controllers(self) -> tuple[int, ...]:
+        """The connections of each controller."""
+        return tuple(part.through for part in self.parts.values() if part.kind == "controller")
+
+    @cached_property
     def _groups(self) -> Mapping[str, list[LunGroup]]:
         found: dict[str, list[LunGroup]] = {}
         for group in self.luns:

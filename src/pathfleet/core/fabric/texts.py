@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from msgspec.structs import replace
 
 from pathfleet.core.fabric import slow, untried
-from pathfleet.core.fabric.causes import LOGIN, Cause
+from pathfleet.core.fabric.causes import LOGIN, Cause, awaiting_failover
 from pathfleet.core.fabric.effects import Affected, Left, affected
 from pathfleet.core.fabric.graph import Graph, Part, members, union
 from pathfleet.core.fabric.naming import Names, disk_use, gap_name, part_name
@@ -283,6 +283,7 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
         # another failure hides its other ports
         hidden = (each for each in cause.also_possible if each.kind == "controller" and each.through != part.through)
         text += "".join(f" It can also be {part_name(each, graph, names)}." for each in hidden)
+    text += _or_failover(cause, graph) if graph else ""
     if graph and medium != "ip" and _has_gone_controller(cause, graph):
         text += f" {nvme.ENDED_ON_FC} If not, run `nvme connect`."
     elif graph and _has_gone_controller(cause, graph):
@@ -291,6 +292,12 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     of_fabrics = [each for each in causes if each.kind in ("switch", "fabric") and each.state != "unsteady"]
     is_alone = of_fabrics == [cause] == [each for each in causes if each.state != "unsteady"]
     return f"{text} Leave the other fabric alone." if is_alone and cause.state == "down" else text
+
+
+def _or_failover(cause: Cause, graph: Graph) -> str:
+    refused = (group for group in graph.luns if group.refused and group.paths & cause.through)
+    helps = any(awaiting_failover(group, graph) for group in refused)
+    return " Other paths are in standby, so a failover of the array helps too." if helps else ""
 
 
 def _has_gone_controller(cause: Cause, graph: Graph) -> bool:
