@@ -54,6 +54,19 @@ class Guests:
                 name, active = f"vm-{number}-disk-0", {host} if lun.in_use else set()
                 group.volumes[name] = Volume(name, 1 << 30, (f"pve-vm-{number}",), active, guest=True)
         self._open()
+        for node in san.nodes.values():
+            self._watch_standby_paths(node.kernel)
+
+    def _watch_standby_paths(self, kernel):
+        """Note when I/O fails the last standby path. At a giveback, other paths return before the next reading."""
+        fail = kernel.fail
+
+        def noted(map_, path):
+            fail(map_, path)
+            if kernel.carries(path) and not any(each.active for each in map_.paths):
+                self._note()
+
+        kernel.fail = noted
 
     def _volume(self, host, lun):
         return self.groups.on(lun.wwid).volumes[f"vm-{self._numbers[host, lun]}-disk-0"]
