@@ -221,6 +221,19 @@ def with_package(base: Image, package: Path) -> Image:
     return _cached(replace(base, directory=directory), lambda new: _install(new, base, package))
 
 
+def with_journal(base: Image) -> Image:
+    """Return an image for guests that lose their power. Without a journal, ext4 then loses data despite fdatasync."""
+
+    def fill(new: Image) -> None:
+        for file in (base.kernel, base.key):
+            shutil.copy(file, new.directory)
+        for command in (["cp", "--sparse=always", base.disk, new.disk], ["tune2fs", "-j", new.disk]):
+            subprocess.run(command, env={"PATH": _search_path()}, check=True, capture_output=True, timeout=300)
+
+    directory = cache_directory() / f"{_kind(base)}+journal-{_digest(base.directory.name)}"
+    return _cached(replace(base, directory=directory), fill)
+
+
 def _kind(of: Image) -> str:
     return of.directory.name.rpartition("-")[0]
 

@@ -38,7 +38,7 @@ def running() -> Iterator[Cluster]:
         yield kept
         keep.detach(kept)
         return
-    with clusters.started(image.image(suite)) as started:
+    with clusters.started(image.with_journal(image.image(suite))) as started:
         clusters.assemble(started)
         yield started
 

@@ -80,5 +80,6 @@ def test_a_node_without_power_is_unknown_and_the_store_still_works(cluster: Clus
         began = time.monotonic()
         power.on(victim.guest)
         log_in(victim)
+    victim.guest.run("until systemctl -q is-active etcd; do sleep 1; done", deadline=120)
     reader.until(cluster.all_optimal(), HEALTHY_SECONDS)
     say(f"power restored: all optimal after {time.monotonic() - began:.1f} s")
