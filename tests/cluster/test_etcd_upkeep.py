@@ -184,9 +184,10 @@ async def test_the_check_advises_new_settings_after_members_came_or_went(tmp_pat
 
 async def test_no_member_pauses_while_the_quorum_needs_it(tmp_path, caplog):
     async with own_etcd(tmp_path, 3, SMALL) as own, writer(own.url()) as store, AsyncExitStack() as stack:
-        await fill(store)
         dead = next(int(name[1]) for name, each in (await own.state()).items() if not each.leads)
         own.servers.kill(dead)
+        await takes_writes(store)
+        await fill(store)  # files differ in size, and the full one must be that of a running member
         for member in own.servers.running:
             upkeep = await stack.enter_async_context(keeping(own.url(member), f"m{member}", tmp_path))
         await upkeep.goes_on()
