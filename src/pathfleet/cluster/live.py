@@ -50,8 +50,8 @@ class Live:
 
     `ready`: everything has been read once. `trouble`: why the matrix may be out of date, None if it is not.
     `on_own` is called with this node's own values when they may have changed. `file_changes` grows with each change of
-    the store's files. `name` is that of the cluster, if it has one. `node` is where a command runs. Unlike an
-    agent, a command is no evidence that its node is online.
+    the store's files. `name` is that of the cluster, if it has one. `node` is where a command runs. With it,
+    this node is online only if the store says so.
     """
 
     def __init__(

@@ -297,7 +297,7 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
 def _or_failover(cause: Cause, graph: Graph) -> str:
     refused = (group for group in graph.luns if group.refused and group.paths & cause.through)
     helps = any(awaiting_failover(group, graph) for group in refused)
-    return " Other paths are in standby, so a failover of the array helps too." if helps else ""
+    return " Other paths are in standby, so a failover of the array can also help." if helps else ""
 
 
 def _has_gone_controller(cause: Cause, graph: Graph) -> bool:
