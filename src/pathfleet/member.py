@@ -37,6 +37,7 @@ from pathfleet.cluster.forgotten import end_with_returns, follow_kept_users
 from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live, NoView
 from pathfleet.cluster.maintenance import end_expired
+from pathfleet.cluster.platform import platform_of
 from pathfleet.cluster.scaled_live import ScaledLive
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
@@ -143,7 +144,7 @@ class Member:
             "last-users": partial(follow_kept_users, store, live),
             "maintenance": partial(end_expired, store, live),
         }
-        if store.is_proxmox:
+        if platform_of(store).keeps_members:
             duties["forgotten"] = partial(end_with_returns, store, live)
         on_store: dict[str, Body] = {"live": live.run, **duties}
         record: Body = recorder.run

@@ -20,6 +20,7 @@ from pathfleet.cluster import backup, config_record, forgotten, restore, store_f
 from pathfleet.cluster.author import written_by
 from pathfleet.cluster.check import check
 from pathfleet.cluster.config_effects import Changed
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core import typed
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.guests import last_known
@@ -200,7 +201,7 @@ def forget_(ctx: click.Context, node: str, *, dry_run: bool, yes: bool, force: b
             return await _drop_users(opened, name, kept[name], dry_run=dry_run, yes=yes)
         if name not in members:
             raise not_a_member(name, typed.hint(name, members))
-        if opened.is_proxmox:
+        if platform_of(opened).keeps_members:
             return await _forget_agent(
                 opened, name, members[name], local.settings(ctx), dry_run=dry_run, yes=yes, force=force
             )

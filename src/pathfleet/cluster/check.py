@@ -13,6 +13,7 @@ from msgspec import Struct
 from pathfleet.cluster import store_files
 from pathfleet.cluster.etcd_node import Record
 from pathfleet.cluster.etcd_upkeep import check_disk, own_record
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core import typed
 from pathfleet.core.config import configuration
 from pathfleet.core.etcd_upkeep import (
@@ -193,8 +194,7 @@ async def _read(store: Store) -> str:
 
 
 async def _files(store: Store) -> str:
-    has_private = not store.is_proxmox or os.geteuid() == 0
-    names = tuple(name for name in store_files.ALL if has_private or not name.startswith("priv/"))
+    names = tuple(filter(platform_of(store).can_read, store_files.ALL))
     files = await store_files.read(store, names)
     if damaged := [name for name, file in files.items() if store_files.is_damaged(name, file.content)]:
         raise StoreError(
@@ -208,7 +208,9 @@ async def _files(store: Store) -> str:
     for name in later:
         store_files.FORMS[name].read(files[name].content)
     of_later = f", of a later release: {', '.join(later)}" if later else ""
-    return f"files: {len(files)}{of_later}" + ("" if has_private else ", without those that only root can read")
+    return f"files: {len(files)}{of_later}" + (
+        "" if len(names) == len(store_files.ALL) else ", without those that only root can read"
+    )
 
 
 async def _write(store: Store) -> str:

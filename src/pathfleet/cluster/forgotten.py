@@ -11,8 +11,8 @@ import logging
 from collections.abc import Mapping
 from typing import Final
 
-from pathfleet.cluster import guests
 from pathfleet.cluster.live import Live, look
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core import forgotten
 from pathfleet.core.guests import last_known
 from pathfleet.core.guests.last_known import LastKnown
@@ -52,7 +52,7 @@ async def last_users(store: Store, name: str) -> LastKnown:
     """Return the guests, mounts and pools that may still use LUNs on a node. Raises StoreError, Malformed."""
     columns = dict((await look(store)).columns)
     last = last_known.of_node(columns.pop(name, None), (await kept_users(store)).get(name))
-    configured = await guests.configured(store)
+    configured = await platform_of(store).guests()
     groups = last_known.unexplained_groups(last, configured)
     last = last_known.remaining({name: last}, columns.values(), configured)[name]
     return LastKnown(last.time, tuple(user for user in last.users if user.kind != GROUP or user in groups))
@@ -86,7 +86,7 @@ async def _drop_moved(store: Store, live: Live) -> bool:
     """Return whether the store had kept users."""
     if not (kept := await kept_users(store)):
         return False
-    configured = await guests.configured(store)
+    configured = await platform_of(store).guests()
     if (rest := last_known.still_kept(kept, live.columns, configured)) != kept:
         await change_file(
             store,
@@ -99,7 +99,7 @@ async def _drop_moved(store: Store, live: Live) -> bool:
 
 async def is_removed(store: Store, name: str) -> bool:
     """Return whether a node was removed, and its agent has not reported since. Raises StoreError."""
-    file = None if store.is_proxmox else await store.read(forgotten.FILE)
+    file = None if platform_of(store).keeps_members else await store.read(forgotten.FILE)
     return file is not None and name in forgotten.salvage(file.content) and KEY not in await store.values(name)
 
 
@@ -136,7 +136,7 @@ async def current(
 
     A forgotten node stays while it is online and Proxmox VE reports it.
     """
-    file = await store.read(forgotten.FILE) if store.is_proxmox else None
+    file = await store.read(forgotten.FILE) if platform_of(store).keeps_members else None
     nodes, members, values = forgotten.salvage(file.content if file else None), dict(members), dict(values)
     for name in nodes:
         if forgotten.is_forgotten(name, nodes, forgotten.last_report(values.get(name, {}))):

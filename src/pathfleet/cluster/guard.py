@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 from pathfleet.cluster import forgotten, guests, live
 from pathfleet.cluster.nodes import InUse, Nodes, ask, by_node, names, users_by_node
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core import typed
 from pathfleet.core.fabric.graph import members
 from pathfleet.core.guests import last_known
@@ -90,7 +91,7 @@ def _holders(target: Target, replies: Iterable[Mapping[str, MapUse]]) -> dict[st
 
 
 async def _records(store: Store, view: live.Live | None = None) -> _Records:
-    view, configured = view or await live.look(store), await guests.configured(store)
+    view, configured = view or await live.look(store), await platform_of(store).guests()
     storages = view.files.storages.storages
     try:  # after the view, because `store forget` writes the file before it removes the values
         return _Records(view, storages, configured, await forgotten.kept_users(store))

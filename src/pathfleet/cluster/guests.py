@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from pathfleet._released import names_of
 from pathfleet.cluster.nodes import Step
-from pathfleet.core.guests import configs
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core.guests.configs import Guests
 from pathfleet.core.guests.references import (
     VOLUME,
@@ -19,7 +19,6 @@ from pathfleet.core.guests.references import (
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.words import listed
 from pathfleet.store import Store
-from pathfleet.store.guest_files import GuestStore
 
 _RESIZE: Final = {"VM": "qm disk resize", "CT": "pct resize"}
 #: The disks that these commands grow.
@@ -29,12 +28,7 @@ _UNITS: Final = ((40, "T"), (30, "G"), (20, "M"), (0, ""))
 
 async def read(store: Store) -> Guests:
     """Return the guests as they are now. Other stores than Proxmox VE's have none. Raises StoreError."""
-    return configs.parse(await store.guest_files()) if isinstance(store, GuestStore) else Guests()
-
-
-async def configured(store: Store) -> Guests | None:
-    """Return all guests, None if the store does not have their configurations. Raises StoreError."""
-    return await read(store) if isinstance(store, GuestStore) else None
+    return await platform_of(store).guests() or Guests()
 
 
 def of_volume(guests: Guests, storages: Mapping[str, Storage], volume: str) -> list[Reference]:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from pathfleet.cluster import store_files
 from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.journal import Journal
+from pathfleet.cluster.platform import platform_of
 from pathfleet.cluster.presence import Presence
 from pathfleet.core.alerts import record
 from pathfleet.core.cluster_files import FILES, ClusterFiles
@@ -26,7 +27,6 @@ from pathfleet.core.view import Change as ViewChange
 from pathfleet.core.view import Source, Status, Values, View
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Change, Members, Store
-from pathfleet.store.guest_files import GuestStore
 from pathfleet.store.large import extras
 
 #: The delay until a node counts as offline grows by up to this time. A query costs 3 ms with etcd.
@@ -82,7 +82,7 @@ class Live:
         self._refusal: str | None = None
         self._damaged: tuple[str, ...] = ()
         self._failing_routes: tuple[tuple[str, str], ...] = ()
-        self._guests = store if isinstance(store, GuestStore) else None
+        self._platform = platform_of(store)
         self._guests_revision: str | None = None
         # keeps the order of readings
         self._reading = asyncio.Lock()
@@ -177,17 +177,17 @@ class Live:
 
     async def read_guests(self) -> None:
         """Read the configurations of guests if they changed, so that answers name the stopped ones. Never raises."""
-        if self._guests is None:
+        if not self._platform.has_guests:
             return
         from pathfleet.core.guests import configs, stopped  # noqa: PLC0415 - not needed while all LUNs work
 
         before = self.fabric.stopped
         try:
-            revision = await self._guests.guests_revision()
+            revision = await self._platform.guests_revision()
             if before and revision and revision == self._guests_revision:
                 guests = before.guests
             else:
-                guests = configs.parse(await self._guests.guest_files())
+                guests = await self._platform.guests() or configs.Guests()
         except StoreError:
             revision, guests = None, configs.parse({"nodes": None})
         self._guests_revision, storages = None if guests.unread else revision, self.files.storages.storages
@@ -195,7 +195,7 @@ class Live:
             self.fabric.stopped = stopped.Stopped(guests, storages)
 
     async def _follow_guests(self) -> None:
-        if self._guests and self.view.has_lost_luns(self._wall_clock()):
+        if self._platform.has_guests and self.view.has_lost_luns(self._wall_clock()):
             await self.read_guests()
 
     async def refresh(self) -> None:

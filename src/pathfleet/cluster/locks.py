@@ -12,6 +12,7 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
 from typing import Final
 
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.tasks import TASK_SECONDS
 from pathfleet.errors import Conflict, LockBusy
@@ -60,11 +61,10 @@ async def of_group(store: Store, vgname: str) -> AsyncIterator[Held]:
 async def of_lun(store: Store, wwid: str) -> AsyncIterator[Held]:
     """Lock a LUN, to create a volume group on it. Raises StoreError.
 
-    Proxmox VE wipes and initializes a LUN under `domain-san-WWID` (`with_lun_lock` in PVE::Storage::SAN). Releases up
-    to 0.4 take only `lun-WWID`.
+    It takes the lock of the platform too. Releases up to 0.4 take only `lun-WWID`.
     """
-    key = re.sub(rb"[^A-Za-z0-9_.:-]", lambda found: b"=%02x" % found[0][0], wwid.encode()).decode()
-    theirs = store.lock(f"domain-san-{key}"[:250], wait_seconds=_TURN_SECONDS) if store.is_proxmox else None
+    name = platform_of(store).lun_lock(wwid)
+    theirs = store.lock(name, wait_seconds=_TURN_SECONDS) if name else None
     async with theirs or nullcontext():
         held = Held() if theirs else None
         async with store.lock(f"lun-{_part(wwid)}", wait_seconds=_TURN_SECONDS):

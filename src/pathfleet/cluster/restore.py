@@ -18,6 +18,7 @@ from pathfleet.cluster.caution import cautions
 from pathfleet.cluster.config_effects import Changed, preview
 from pathfleet.cluster.config_plan import Current, Plan
 from pathfleet.cluster.nodes import Nodes, Tell
+from pathfleet.cluster.platform import platform_of
 from pathfleet.cluster.storage import removal
 from pathfleet.cluster.unfinished import tracked
 from pathfleet.core.alerts import routes
@@ -112,7 +113,7 @@ async def plan(store: Store, nodes: Nodes, backup: Backup, *, force: bool = Fals
             warnings.append(
                 f"{name} is not restored: a later release wrote it; restore it on a node with that release"
             )
-        elif name == storagecfg.FILE and store.is_proxmox:
+        elif name == storagecfg.FILE and platform_of(store).owns_storages:
             warnings += _left_to_proxmox(each)
         else:
             others.append(each)

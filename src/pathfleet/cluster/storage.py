@@ -12,6 +12,7 @@ from pathfleet.cluster import config, guard, guests, live, locks, luns, namespac
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import Nodes, Step, Stopped, ask, names, refuse_silent
+from pathfleet.cluster.platform import platform_of
 from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
 from pathfleet.core.config import configuration, properties
@@ -86,7 +87,7 @@ async def _changed_by_proxmox(store: Store, nodes: Nodes, edit: Callable[[str], 
 def _edited(store: Store, before: Current, edit: Callable[[str], str]) -> str:
     """Return the changed text. Raises BadValue on Proxmox VE for a new value that it rejects."""
     text = edit(before.text)
-    if store.is_proxmox:
+    if platform_of(store).owns_storages:
         for each in _changes(before, text):
             storagecfg.check_for_proxmox(each.values, each.id)
     return text
@@ -129,7 +130,7 @@ async def add(
     store: Store, nodes: Nodes, kind: str, name: str, properties: Mapping[str, str], *, digest: str | None = None
 ) -> Current:
     """Add a storage. Raises BadRequest, Conflict, StoreError, and Refused for a multipath storage on Proxmox VE."""
-    if store.is_proxmox and kind == "multipath":
+    if platform_of(store).owns_storages and kind == "multipath":
         raise Refused(
             "Proxmox VE does not support multipath storages and would delete this one; use the LUN directly:"
             " `pathfleet storage add lvm ID --base WWID --vgname GROUP`"
@@ -240,7 +241,14 @@ async def make(
         held.begin()
         made = await nodes.do(plan.node, tasks.CreateGroup(wwid, plan.vgname))
         try:
-            await add(store, nodes, "lvm", plan.name, plan.properties(on_proxmox=store.is_proxmox), digest=digest)
+            await add(
+                store,
+                nodes,
+                "lvm",
+                plan.name,
+                plan.properties(on_proxmox=platform_of(store).owns_storages),
+                digest=digest,
+            )
         except PathfleetError as error:
             raise Stopped(
                 f"created group {plan.vgname} on LUN {wwid}, but cannot add storage {plan.name}: {error}. Fix the"
@@ -274,7 +282,7 @@ async def _base(store: Store, plan: Plan) -> str:
     if colon and below in known:
         return f"{below}:{await luns.wwid_of(store, lun)}"
     wwid = await luns.wwid_of(store, plan.base)
-    if store.is_proxmox or storagecfg.volume(wwid):
+    if platform_of(store).owns_storages or storagecfg.volume(wwid):
         return wwid
     fitting = [
         each.id
@@ -292,10 +300,10 @@ async def _base(store: Store, plan: Plan) -> str:
 async def _fitting(store: Store, plan: Plan, digest: str | None) -> str:
     """Check that the storage can be added, and return the WWID of its base."""
     current = await _unchanged(store, digest)
-    given = plan.properties(on_proxmox=store.is_proxmox)
+    given = plan.properties(on_proxmox=platform_of(store).owns_storages)
     _edited(store, current, lambda text: storagecfg.add(text, "lvm", plan.name, given))
     known, below = current.storages.storages, plan.base.partition(":")[0]
-    if store.is_proxmox and below not in known:
+    if platform_of(store).owns_storages and below not in known:
         wwid = properties.check_wwid(plan.base)
     else:
         wwid = storagecfg.base_of(known, plan.base)

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from pathfleet.cluster import config, guard, guests, left_out, live, locks, namespaces, storage
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.nodes import InUse, Nodes, Step, Stopped, Tell, ask, names, refuse_silent
+from pathfleet.cluster.platform import platform_of
 from pathfleet.cluster.unfinished import tracked
 from pathfleet.core import typed
 from pathfleet.core.guests.usage import Target
@@ -258,7 +259,9 @@ class Volumes:
     def _rate(self, place: Storage) -> int | None:
         if place.properties.get("saferemove") != "1":
             return None
-        return volumes.wiping_rate(place.properties.get("saferemove_throughput"), on_proxmox=self._store.is_proxmox)
+        return volumes.wiping_rate(
+            place.properties.get("saferemove_throughput"), on_proxmox=platform_of(self._store).owns_storages
+        )
 
     async def _overwrite(self, group: str, name: str, rate: int | None, tell: Tell) -> None:
         reached = Zeroed(0, 1)

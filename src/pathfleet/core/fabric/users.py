@@ -15,7 +15,6 @@ from pathfleet.core.report.users import (
     GROUP,
     GUEST,
     HIDEPID,
-    KINDS,
     MOUNT,
     OLD,
     POOL,
@@ -23,6 +22,7 @@ from pathfleet.core.report.users import (
     UNTRUSTED,
     User,
     Users,
+    rank,
 )
 from pathfleet.core.typed import in_order, natural
 from pathfleet.core.words import count, listed
@@ -54,7 +54,7 @@ _UNSEEN: Final = {
     STARTING: "The guests and mounts on {} are not reported yet.",
     OLD: "The guests and mounts on {} are unknown until pathfleet is upgraded there.",
 }
-_RANK: Final = {fate: rank for rank, fate in enumerate(_WORDS)}
+_RANK: Final = {fate: place for place, fate in enumerate(_WORDS)}
 
 
 class AffectedUser(Struct, frozen=True):
@@ -94,7 +94,7 @@ def affected_users(hits: Iterable[Hit], known: Mapping[str, Users]) -> tuple[Aff
             if not user.luns.isdisjoint(luns[fate, node]):
                 found.setdefault((node, user.kind, user.name), fate)
     users = (AffectedUser(*key, fate) for key, fate in found.items())
-    return tuple(sorted(users, key=lambda each: (_RANK[each.effect], KINDS.index(each.kind), natural(each.node))))
+    return tuple(sorted(users, key=lambda each: (_RANK[each.effect], rank(each.kind), natural(each.node))))
 
 
 def hits_of(found: Affected, graph: Graph, *, is_unsteady: bool) -> Iterator[Hit]:
@@ -142,19 +142,19 @@ def used_by(cells: Iterable[tuple[str, Collection[str]]], known: Mapping[str, Us
 
 def by_name(users: Iterable[tuple[str, User]]) -> list[str]:
     """Return each user once with its nodes, guests first. Each is given with a node."""
-    ordered = sorted(users, key=lambda each: (KINDS.index(each[1].kind), natural(each[1].name)))
+    ordered = sorted(users, key=lambda each: (rank(each[1].kind), natural(each[1].name)))
     return _names([AffectedUser(node, user.kind, user.name, "no-path") for node, user in ordered])
 
 
 def summary(users: Collection[tuple[str, str, str]]) -> str:
     """Return a few users by name and others counted. Each is a node, a kind and a name."""
     parts = []
-    for kind in KINDS:
+    for kind in sorted({kind for _, kind, _ in users}, key=lambda kind: (rank(kind), kind)):
         names = [name for _, of, name in users if of == kind]
         if len(names) <= (_GUESTS_NAMED if kind == GUEST else 1):
             parts += [_PREFIXES.get(kind, "") + name for name in sorted(names, key=natural)]
         else:
-            noun = _NOUNS.get(kind) or ("VM" if all(name.startswith("VM ") for name in names) else "guest")
+            noun = _NOUNS.get(kind) or ("VM" if all(name.startswith("VM ") for name in names) else kind)
             parts.append(count(len(names), noun))
     return ", ".join(parts)
 

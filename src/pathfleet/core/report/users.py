@@ -61,9 +61,14 @@ def guest(kind: str, number: str | None, name: str | None) -> str:
     return f"{kind} {number} ({name})" if number and name else f"{kind} {number or name}"
 
 
+def rank(kind: str) -> int:
+    """Return the place of a kind in a list of users. The kinds of later releases come last."""
+    return KINDS.index(kind) if kind in KINDS else len(KINDS)
+
+
 def encode(users: Iterable[User], start: int, unseen: str | None = None, *, limit: int = wire.VALUE_LIMIT) -> bytes:
     """Return the value. Where room is short, guests are kept first."""
-    kept = everyone = sorted(users, key=lambda user: (KINDS.index(user.kind), natural(user.name)))
+    kept = everyone = sorted(users, key=lambda user: (rank(user.kind), natural(user.name)))
     while True:
         places = {wwid: place for place, wwid in enumerate(sorted({wwid for user in kept for wwid in user.luns}))}
         rows = tuple(
@@ -81,9 +86,9 @@ _decoder = msgspec.json.Decoder(_Value)
 
 
 def decode(value: bytes) -> Users:
-    """Decode the value, without the kinds of later releases. Raises Malformed."""
+    """Decode the value. It can have kinds of later releases. Raises Malformed."""
     found = wire.read(_decoder, value, KEY)
     if any(place >= len(found.luns) for _, _, places in found.users for place in places):
         raise Malformed(f"`{KEY}` names a LUN that it does not have")
     users = (User(kind, name, frozenset(found.luns[each] for each in places)) for kind, name, places in found.users)
-    return Users(found.start, tuple(user for user in users if user.kind in KINDS), found.cut, found.unseen)
+    return Users(found.start, tuple(users), found.cut, found.unseen)
