@@ -48,15 +48,18 @@ class Asker:
         more_seconds: float = 0,
     ) -> _T | _U:
         """Return the answer of the agent if it vouches for one, else that of `of_store`. Raises StoreError."""
-        if (told := self.of_agent(route, kind, query, more_seconds=more_seconds)) is not None:
-            return told
+        told = self.of_agent(route, kind, query, more_seconds=more_seconds)
+        return self.of_store(of_store) if told is None else told
+
+    def of_store(self, compute: Callable[[Store], Awaitable[_U]]) -> _U:
+        """Return an answer from the store. Raises StoreError."""
         import asyncio
 
         from pathfleet.store import open_store
 
         async def computed() -> _U:
             async with self._opens() if self._opens else open_store(self._current.store_url) as store:
-                return await of_store(store)
+                return await compute(store)
 
         return asyncio.run(computed())
 

@@ -20,6 +20,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
 from pathfleet.core import typed
 from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.guest_status import FoundGuests
 from pathfleet.core.lun_status import LunStatus
 from pathfleet.core.matrix.matrix import is_calm
 from pathfleet.core.view import Status
@@ -81,6 +82,13 @@ class LunQuery(Struct, frozen=True):
     name: str
 
 
+class GuestQuery(Struct, frozen=True):
+    """The `name` or ID of a guest. `partly`: if no guest has it, a part of a name is enough."""
+
+    name: str
+    partly: bool = False
+
+
 @operation("GET", "/version", needs=None, summary="Show the version of pathfleet", tag="cluster")
 async def version(call: Call) -> VersionDocument:  # noqa: ARG001 - every operation has its call
     """Return the version. This needs no token."""
@@ -134,6 +142,13 @@ async def one_lun(call: Call, query: LunQuery) -> LunStatus:
     """Return a LUN with its paths, ports, users and problems, as `pathfleet status LUN` prints it."""
     ready(call.service.live)
     return await call.service.live.lun_status(query.name)
+
+
+@operation("GET", "/cluster/multipath/guests", needs=Role.AUDITOR, summary="Find guests by name or ID", tag="cluster")
+async def guests(call: Call, query: GuestQuery) -> FoundGuests:
+    """Return guests with their LUNs, paths and problems, as `pathfleet status GUEST` prints them."""
+    ready(call.service.live)
+    return await call.service.live.find_guests(query.name, partly=query.partly)
 
 
 def ready(live: Live) -> None:
@@ -224,4 +239,4 @@ class _Matrix:
 
 _matrices: WeakKeyDictionary[Live, _Matrix] = WeakKeyDictionary()
 
-OPERATIONS = (version, members, status, one_lun)
+OPERATIONS = (version, members, status, one_lun, guests)

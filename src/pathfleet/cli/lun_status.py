@@ -1,4 +1,4 @@
-"""The page of `pathfleet status LUN`: its problems, its nodes with their users, and its paths with their ports."""
+"""The pages of `pathfleet status LUN` and `status GUEST`: the problems, and the paths with their ports."""
 
 from __future__ import annotations
 
@@ -20,10 +20,11 @@ from pathfleet.core.matrix.matrix import State
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths.health import rank
 from pathfleet.core.words import listed
-from pathfleet.errors import NotFound, StoreError
+from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.settings import Settings
 
 if TYPE_CHECKING:
+    from pathfleet.core.guest_status import FoundGuests
     from pathfleet.store import Store
 
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
@@ -33,29 +34,66 @@ _PREFIXES: Final = {"volume-group": "volume group ", "zfs-pool": "ZFS pool ", "s
 
 
 def show(current: Settings, name: str, output: str, *, everything: bool, details: bool) -> None:
-    """Print a LUN as the agent or else the store has it. Raises StoreError, NotFound, BadRequest."""
+    """Print a LUN or else a guest, as the agent or else the store has it. Raises StoreError, NotFound, BadRequest."""
     asker = Asker(current)
 
-    async def of_store(store: Store) -> LunStatus:
+    async def of_store(store: Store) -> LunStatus | FoundGuests:
         from pathfleet.cli.peers import Peers  # noqa: PLC0415 - the answer of an agent needs neither
         from pathfleet.cluster import luns  # noqa: PLC0415
 
+        view = await asker.view(store)
         try:
-            return await (await asker.view(store)).lun_status(name)
-        except NotFound as error:
+            return await view.lun_status(name)
+        except (NotFound, BadRequest) as error:
+            if (guests := await view.find_guests(name)).guests:
+                return guests
+            if isinstance(error, BadRequest):
+                raise
             if told := await luns.without_map(store, Peers(current).disks, name):
                 raise NotFound(told) from error
             raise
 
     try:
-        found = asker.ask("lun", LunStatus, of_store, {"name": name})
+        found = asker.of_agent("lun", LunStatus, {"name": name}) or _guests(asker, name) or asker.of_store(of_store)
     except (NotFound, StoreError):
         from pathfleet.cli import disk  # noqa: PLC0415
 
         if typed.is_disk(name) and disk.show(current, name, output):
             return
         raise
-    render.show(found, output, lambda: _print(found, everything=everything, details=details))
+    if isinstance(found, LunStatus):
+        render.show(found, output, partial(_print, found, everything=everything, details=details))
+    else:
+        render.show(found, output, partial(_print_guests, found, details=details))
+
+
+def _guests(asker: Asker, name: str) -> FoundGuests | None:
+    from pathfleet.core.guest_status import FoundGuests  # noqa: PLC0415
+
+    found = asker.of_agent("guests", FoundGuests, {"name": name})
+    return found if found and found.guests else None
+
+
+def _print_guests(found: FoundGuests, *, details: bool) -> None:
+    width = render.terminal_width()
+    for guest in found.guests:
+        if guest is not found.guests[0]:
+            render.put("")
+        style = STYLES[guest.health.value].removeprefix("bold ") if guest.health else ""
+        lines = [*_text(guest.title, width, f"bold {style}".strip())]
+        lines += problem_lines((*guest.problems, *guest.advice), (), width, details=details, rest=None)
+        lines += unexamined_lines(guest.luns[0].unexamined if guest.luns else (), width, details=details)
+        lines += (line for text in guest.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
+        render.print_lines([*lines, *_text(" ".join(guest.elsewhere), width)] if guest.elsewhere else lines)
+        for lun in guest.luns:
+            render.put("")
+            here = lun.nodes[0] if lun.nodes else None
+            state = f"{here.state.value}, {here.reason}" if here else f"{guest.node} reports no map of it"
+            render.print_lines(_text(f"LUN {lun.label}: {state}", width))
+            if here and here.paths:
+                _print_paths(lun.nodes, lun.names)
+    if found.more:
+        render.print_lines(_text(f"and {number(found.more, 'more guest')} of that name", width, "dim"))
 
 
 def _print(found: LunStatus, *, everything: bool, details: bool) -> None:

@@ -61,7 +61,8 @@ def status(
     """Show the health of every LUN on every node. Starts with the harm, and one line for each problem.
 
     With a LUN, show its paths, ports, users and problems on all nodes. LUN is a name, an alias, a storage, a WWID or
-    a piece of one. With a disk of this node, such as `sdc`, show why it has no map, or which one.
+    a piece of one. With the name or ID of a guest, show its LUNs, and the other nodes that reach them. With a disk of
+    this node, such as `sdc`, show why it has no map, or which one.
 
     Asks the agent on this node, or else reads the store. With many LUNs or nodes, healthy ones are only counted.
 

@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from msgspec.structs import replace
 
@@ -28,6 +28,9 @@ from pathfleet.core.view import Source, Status, Values, View
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.store import Change, Members, Store
 from pathfleet.store.large import extras
+
+if TYPE_CHECKING:
+    from pathfleet.core.guest_status import FoundGuests
 
 #: The delay until a node counts as offline grows by up to this time. A query costs 3 ms with etcd.
 _MEMBERS_SECONDS = 5.0
@@ -156,6 +159,14 @@ class Live:
         await self.read_guests()
         self.review()
         return lun_status(self.view, name, self._wall_clock())
+
+    async def find_guests(self, name: str, *, partly: bool = False) -> FoundGuests:
+        """Return all that is known of the guests with a typed name or ID."""
+        from pathfleet.core.guest_status import find_guests  # noqa: PLC0415
+
+        await self.read_guests()
+        self.review()
+        return find_guests(self.view, name, self._wall_clock(), partly=partly)
 
     def heartbeat(self, error: StoreError | None) -> None:
         """Record whether the store accepted this node's heartbeat and report. If not, others fare no better."""

@@ -6,6 +6,7 @@ import shlex
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
+from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import asdict, replace
@@ -14,6 +15,7 @@ from pathfleet.core import typed
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Problem, Unchecked
+from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric import users
 from pathfleet.core.fabric.lookup import find_lun
 from pathfleet.core.fabric.lun_paths import LunPath
@@ -24,6 +26,8 @@ from pathfleet.core.report.users import Users
 from pathfleet.core.view import View
 from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, NotFound
+
+_ASTRAY: Final = {rule.code for rule in RULES if rule.harm == "other-lun"}
 
 
 class LunUser(Struct, frozen=True):
@@ -69,13 +73,14 @@ class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
     absent: tuple[str, ...] = ()
 
 
-def lun_status(view: View, name: str, now: float) -> LunStatus:
-    """Return the LUN with a typed name. Raises NotFound, and BadRequest if the name fits several."""
+def lun_status(view: View, name: str, now: float, *, only: str | None = None) -> LunStatus:
+    """Return the LUN with a typed name, on all nodes or `only` one. Raises NotFound, BadRequest if several fit."""
     lun = view.matrix.lun(name, int(now)) or view.matrix.lun(_wwid(view, name), int(now))
     if lun is None:
         raise NotFound(_not_found(view, name))
     found, examined = view.findings(now), replace(view.examined(now), noticed=view.noticed)
-    cells = _cells(lun, examined)
+    everywhere = _cells(lun, examined)
+    cells = {node: cell for node, cell in everywhere.items() if only in (None, node)}
     blocked = examined.blocking((node, [lun.wwid]) for node in cells) if examined.blocking else users.Blocked()
     known, paths = reported_users(examined.columns[node] for node in cells), view.fabric.paths(lun.wwid)
     nodes = tuple(
@@ -93,7 +98,8 @@ def lun_status(view: View, name: str, now: float) -> LunStatus:
         for node, cell in cells.items()
     )
     problems, advice = (
-        tuple(each for each in of if _concerns(each, lun, cells, examined)) for of in (found.problems, found.advice)
+        tuple(each for each in of if _concerns(each, lun, cells, examined) and _is_on(each, lun.wwid, only))
+        for of in (found.problems, found.advice)
     )
     ids = {part for node in nodes for each in node.paths for part in (each.fabric, each.controller, *each.switches)}
     return LunStatus(
@@ -107,8 +113,14 @@ def lun_status(view: View, name: str, now: float) -> LunStatus:
         ),
         unknown=(*_unknown(nodes, known, examined), *blocked.doubts),
         names={part: own for part, own in view.fabric.own_names.items() if part in ids},
-        absent=tuple(node for node in examined.nodes if node not in cells),
+        absent=tuple(node for node in examined.nodes if node not in everywhere),
     )
+
+
+def _is_on(problem: Problem, wwid: str, node: str | None) -> bool:
+    """Return whether a problem of a LUN matters on a node. One that sends writes astray does on all."""
+    nodes = [name for cells in problem.cells if wwid in cells.luns for name in cells.nodes] or problem.nodes
+    return node is None or not nodes or node in nodes or problem.code in _ASTRAY
 
 
 def _counts(problem: Problem) -> bool:
@@ -143,7 +155,12 @@ def _not_found(view: View, name: str) -> str:
     hint = typed.lun_hint(text, [*known, *((wwid, given[wwid]) for wwid, _ in known if wwid in given)])
     silent = listed(typed.in_order(node for node, each in columns.items() if each.doubt or each.gap))
     doubts = silent and f"the LUNs of {silent} are not all known", view.fabric.trouble
-    parts = f"no node reports a LUN {text!r}{hint}", *doubts, "`pathfleet status --all` lists all LUNs"
+    parts = (
+        f"no node reports a LUN {text!r}{hint}",
+        "no known guest has that name",
+        *doubts,
+        "`pathfleet status --all` lists all LUNs",
+    )
     return "; ".join(filter(None, parts))
 
 

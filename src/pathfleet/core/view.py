@@ -171,7 +171,7 @@ class View:
         if (expected := self.files.follow(columns.values())) is not None:
             changes += self.matrix.expect(expected)
         is_lost = bool(self.source.troubles) or not self.source.quorate
-        self.fabric.forgotten = gone
+        self.fabric.forgotten, self.fabric.expectations = gone, self.matrix.expectations
         of_san = {node: each for node, each in columns.items() if node not in gone} if gone else columns
         began, ended = self.fabric.follow(of_san, now, is_first=not self.source.is_complete, is_store_lost=is_lost)
         changes += [CausesChange(began, ended)] if began or ended else []

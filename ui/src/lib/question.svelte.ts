@@ -3,6 +3,7 @@ export class Question<T> {
   found = $state.raw<T | null>(null);
   why = $state("");
   asking = $state(false);
+  #isDue = false;
   readonly #answer: () => Promise<T>;
 
   constructor(answer: () => Promise<T>) {
@@ -17,6 +18,15 @@ export class Question<T> {
       this.why = error instanceof Error ? error.message : String(error);
     } finally {
       this.asking = false;
+    }
+  };
+
+  /** Ask now, or after the running request, so that an older answer cannot replace a newer one. */
+  renew = async (): Promise<void> => {
+    this.#isDue = true;
+    while (this.#isDue && !this.asking) {
+      this.#isDue = false;
+      await this.ask();
     }
   };
 }

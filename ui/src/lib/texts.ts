@@ -365,7 +365,10 @@ export const texts = {
     alike: (luns: number, nodes: number) =>
       `Shown for ${counted(luns, "LUN")} on ${counted(nodes, "node")} with the same state.`,
     problems: "Problems only",
-    text: "LUN, WWID, storage, array or node",
+    text: "LUN, guest, storage, array or node",
+    guests: "Guests",
+    moreGuests: (count: number) => `${count} more guests match, and their LUNs are not shown. Type more of the name.`,
+    guestsUnread: "Cannot search the guests",
     storage: "Storage",
     anyStorage: "Any storage",
     noStorage: "no storage",

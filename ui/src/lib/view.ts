@@ -37,8 +37,11 @@ export interface Selection {
   columns: Column[];
 }
 
-/** Return the LUNs and nodes that match. With a search for nodes or with a cause, only the LUNs of these nodes match. */
-export function matching(all: Selection, chosen: Filters, cause: Cause | undefined): Selection {
+/**
+ * Return the LUNs and nodes that match. With a search for nodes or with a cause, only the LUNs of these nodes match.
+ * `ofGuests` are the WWIDs of the guests that the search finds.
+ */
+export function matching(all: Selection, chosen: Filters, cause: Cause | undefined, ofGuests = new Set<string>()): Selection {
   const { problems } = chosen;
   const words = searched(all, chosen.text);
   const nodes = all.columns.filter(
@@ -53,7 +56,7 @@ export function matching(all: Selection, chosen: Filters, cause: Cause | undefin
       (!luns || luns.has(row.wwid)) &&
       !(problems && row.calm) &&
       hasProperties(row, chosen) &&
-      isFound(about(row)) &&
+      (isFound(about(row)) || ofGuests.has(row.wwid)) &&
       (nodes.length === all.columns.length || nodes.some((column) => isShown(column, row, problems))),
   );
   const troubled = problems ? nodes.filter((column) => !column.calm || rows.some((row) => isShown(column, row, true))) : nodes;

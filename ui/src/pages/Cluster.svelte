@@ -3,6 +3,7 @@
   import { SvelteSet } from "svelte/reactivity";
   import { untrack } from "svelte";
   import Notice from "../components/Notice.svelte";
+  import type { Schema } from "../lib/api";
   import { feed } from "../lib/feed.svelte";
   import { lab } from "../lib/lab.svelte";
   import { route } from "../lib/route.svelte";
@@ -12,6 +13,7 @@
   import { lines, nodeGroups } from "./cluster/alike";
   import Detail from "./cluster/Detail.svelte";
   import Filters from "./cluster/Filters.svelte";
+  import Guests from "./cluster/Guests.svelte";
   import Lab from "./cluster/Lab.svelte";
   import Matrix from "./cluster/Matrix.svelte";
   import Summary from "./cluster/Summary.svelte";
@@ -27,13 +29,15 @@
   const chosen = $derived(filters(route.query));
   /** The first node or LUN of each opened group. */
   const opened = new SvelteSet<string>();
+  let guests = $state.raw<Schema["GuestStatus"][]>([]);
   const cause = $derived(status.causes.find((each) => each.id === chosen.cause));
   const found = $derived.by(() => {
     void status.version;
     const all = { rows: [...status.rows.values()], columns: [...status.columns.values()] };
     const [wanted, only, old] = [chosen, cause, held ? before : null];
+    const ofGuests = new Set(guests.flatMap((guest) => guest.luns.map((lun) => lun.wwid)));
     // Each event changes the version, so thousands of cells need not be tracked.
-    const { rows, columns } = untrack(() => matching(all, wanted, only));
+    const { rows, columns } = untrack(() => matching(all, wanted, only, ofGuests));
     before = untrack(() => ordered(rows, old));
     return { rows: before, columns, all };
   });
@@ -73,13 +77,14 @@
     <Summary chosen={cause?.id ?? null} />
     <Filters {chosen} {cause} luns={found.rows.length} nodes={found.columns.length} />
     <div class="line"><Today /><Offer /></div>
+    <Guests text={chosen.text} onfound={(matches) => (guests = matches)} />
     {#if !status.known}
       <p class="empty dim" role="status">{feed.state === "lost" ? "" : texts.cluster.loading}</p>
     {:else if route.query.has("lun") && !open}
       <div class="empty"><Notice kind="warning">{texts.detail.noSuch(route.query.get("lun") ?? "")}</Notice></div>
     {:else if status.rows.size === 0}
       <div class="empty"><Notice>{texts.cluster.empty}</Notice></div>
-    {:else if found.rows.length === 0}
+    {:else if found.rows.length === 0 && !guests.length}
       <div class="empty"><Notice>{texts.cluster.nothingLeft}</Notice></div>
     {/if}
     {#if status.known}

@@ -20,6 +20,7 @@ from pathfleet.core.fabric.causes import STALLED, UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.naming import listed
 from pathfleet.core.fabric.users import LISTED, affected_users
+from pathfleet.core.guests import last_known
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.record import ForAlerts
@@ -200,6 +201,10 @@ def of_problems(
 
 
 def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> Condition:
+    if problem.silent:
+        last = last_known.of_node(examined.columns.get(problem.nodes[0]), None)
+        guests = listed((user.name for user in last.users if user.kind == GUEST), LISTED)
+        return replace(condition, guests=guests and f"Guests in its last report: {guests}.")
     if condition.severity != "error" or not _is_of_paths(condition):
         return condition
     luns = frozenset(condition.luns)

@@ -19,6 +19,7 @@ from pathfleet.core.fabric.users import (
     LISTED,
     AffectedUser,
     Blocking,
+    Destinations,
     Fate,
     affected_users,
     caveats,
@@ -95,6 +96,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     Proxmox VE that could not start; null if that was not checked. `stopped_unknown`: why others may be missing.
     `after_reboot`: what the nodes among the components lack after a reboot; null if none of them has LUNs. It does not
     change the `answer`. `after_reboot_unknown`: why more may be lacking.
+    `destinations`: where up to 200 guests of these nodes have paths. It does not change the `answer` either.
     """
 
     components: tuple[str, ...]
@@ -124,6 +126,7 @@ class Impact(Struct, frozen=True, rename="kebab"):
     stopped_unknown: tuple[str, ...] = ()
     after_reboot: tuple[AfterReboot, ...] | None = None
     after_reboot_unknown: tuple[Doubt, ...] = ()
+    destinations: tuple[Destinations, ...] = ()
 
     @property
     def is_safe(self) -> bool:

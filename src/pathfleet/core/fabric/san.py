@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from functools import partial
@@ -32,7 +32,7 @@ from pathfleet.core.fabric.residents import Silent, guests_on, runs_guests
 from pathfleet.core.fabric.slow import SLOW
 from pathfleet.core.fabric.successor import CLOSED, GIVEN_UP, successor, unresolved
 from pathfleet.core.fabric.untried import with_luns
-from pathfleet.core.fabric.users import Blocking
+from pathfleet.core.fabric.users import LISTED, Blocking, Destinations
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
 from pathfleet.core.matrix.column import Column, reported_users
@@ -48,6 +48,7 @@ from pathfleet.errors import BadRequest, Malformed, NotFound
 
 if TYPE_CHECKING:
     from pathfleet.core.guests.stopped import Stopped
+    from pathfleet.core.matrix.expectation import Expectations
 
 
 class Fabric:
@@ -83,6 +84,8 @@ class Fabric:
         self.last_users: Mapping[str, tuple[str, ...]] = {}
         #: The guests of Proxmox VE by their configurations, None unless these were read.
         self.stopped: Stopped | None = None
+        #: Where files expect LUNs.
+        self.expectations: Expectations = {}
         self._placed: tuple[Window, ...] = ()
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
@@ -317,12 +320,46 @@ class Fabric:
 
     def _worded(self, seen: Seen, now: float) -> CausesDocument:
         others = [_entry(trouble, seen.since.get(trouble.id)) for trouble in self._troubles]
-        found = document.entries(seen, self._graph, self.names, now)
+        found = map(self._with_way_out, document.entries(seen, self._graph, self.names, now))
         by_id = {cause.id: cause for cause in seen.causes}
         cut_off = self._silent().cut_off()
         marked = (self._maintenance.marked(each, by_id.get(each.id), cut_off) for each in (*found, *others))
         order = ("error", "warning", "info")
         return CausesDocument(tuple(sorted(marked, key=lambda cause: order.index(cause.severity))), self.unknown)
+
+    def _with_way_out(self, cause: CauseEntry) -> CauseEntry:
+        """Return a cause whose remedy has the other nodes for its guests, if it leaves one node without paths."""
+        cut_off = [user for user in cause.users if user.kind == users.GUEST and user.effect == "no-path"]
+        if len(nodes := {user.node for user in cut_off}) != 1:
+            return cause
+        from pathfleet.core.guests.destinations import remedy  # noqa: PLC0415 - not needed while all LUNs work
+
+        names = {user.name for user in cut_off}
+        found = [guest for guest in self.destinations(nodes) if guest.guest in names]
+        return replace(cause, remedy=" ".join((cause.remedy, *remedy(found))))
+
+    def destinations(self, nodes: Iterable[str], without: Sequence[Part] = ()) -> tuple[Destinations, ...]:
+        """Return where the guests of these nodes have paths, once the parts `without` are taken out."""
+        from pathfleet.core.guests import destinations, located  # noqa: PLC0415
+
+        guests = located.Whereabouts(self._columns, self.stopped)
+        evidence = destinations.Evidence(
+            self._columns,
+            self._graph,
+            self.expectations,
+            {*self.forgotten, *(self._columns if self._distrust else ())},
+            union(cause.through for cause in (self._seen or Seen()).causes if cause.state == "unsteady"),
+            set[str]().union(*guests.reported.groups.values()),
+        )
+        return destinations.destinations((guest for node in nodes for guest in guests.on(node)), evidence, without)
+
+    def _with_destinations(self, found: Impact, parts: Sequence[Part]) -> Impact:
+        if not (nodes := [part.name for part in parts if part.kind == "node"]):
+            return found
+        from pathfleet.core.guests.destinations import sentences  # noqa: PLC0415
+
+        guests = self.destinations(nodes, parts)
+        return replace(found, destinations=guests[:LISTED], affected=(*found.affected, *sentences(guests)))
 
     def successor(self, former: str) -> str | None:
         """Return the successor of a former cause, as `core.fabric.successor` does."""
@@ -377,6 +414,7 @@ class Fabric:
         found = with_reboots(
             found, (_rebooting(self._columns[node], self._graph) for node in nodes if node in self._columns), names
         )
+        found = self._with_destinations(found, parts)
         unheard = self.guests(part.id for part in parts if part.kind == "node" and part.name in self.unknown)
         unseen = *unheard, *self._unseen, *self._left_behind()
         found = replace(found, limits=(*(f"{text}." for text in unseen), *found.limits))

@@ -28,6 +28,7 @@ from pathfleet.core.typed import in_order, natural
 from pathfleet.core.words import count, listed
 
 Fate = Literal["no-path", "stalled", "offline", "standby", "unsteady", "last-path", "no-spare", "fewer-paths"]
+GuestState = Literal["running", "stopped", "unknown"]
 #: A fate, a node, and the LUNs that have it there.
 Hit = tuple[Fate, str, Collection[str]]
 
@@ -64,6 +65,21 @@ class AffectedUser(Struct, frozen=True):
     kind: str
     name: str
     effect: Fate
+
+
+class Destinations(Struct, frozen=True):
+    """The other nodes that are `able` to reach all LUNs of a guest now, that are `unable` to, and that are `unknown`.
+
+    It covers only multipath. `reasons` has a word by node, such as `no-path`; for an able one it can be `last-path`.
+    """
+
+    guest: str
+    node: str
+    state: GuestState
+    able: tuple[str, ...]
+    unable: tuple[str, ...]
+    unknown: tuple[str, ...]
+    reasons: Mapping[str, str]
 
 
 class Blocked(Struct, frozen=True):

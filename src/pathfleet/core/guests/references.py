@@ -74,13 +74,17 @@ class Reported:
 
     def marks(self, node: str, luns: Collection[str]) -> set[Mark]:
         """Return the marks that these LUNs have on a node."""
-        found = {(NAME, wwid) for wwid in luns}
-        found |= {(GROUP, name) for name, of in self.groups.items() if not of.isdisjoint(luns)}
+        wanted = {*luns}
+        return {mark for mark, of in self.marked(node, luns) if not wanted.isdisjoint(of)}
+
+    def marked(self, node: str, luns: Collection[str]) -> Iterator[tuple[Mark, Collection[str]]]:
+        """Yield marks on a node with their LUNs: the names of these LUNs, and all groups, pools and mounts."""
+        yield from (((NAME, wwid), [wwid]) for wwid in luns)
+        yield from (((GROUP, name), of) for name, of in self.groups.items())
         if column := self._columns.get(node):
-            found |= {(NAME, name) for wwid in luns if (name := column.name_of(wwid))}
+            yield from (((NAME, name), [wwid]) for wwid in luns if (name := column.name_of(wwid)))
             # every path is below `/`, also those on other file systems
-            found |= {mark for mark, of in _on_luns(column) if not of.isdisjoint(luns)} - {(MOUNT, "/")}
-        return found
+            yield from ((mark, of) for mark, of in _on_luns(column) if mark != (MOUNT, "/"))
 
 
 def _on_luns(column: Column) -> Iterator[tuple[Mark, frozenset[str]]]:

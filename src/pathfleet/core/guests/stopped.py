@@ -36,10 +36,10 @@ class Stopped:
         gone = {node: reported.marks(node, luns) for node, luns in lost.items() if luns}
         stopped, unsure = [], []
         for node, wanted in gone.items():
-            running = _running(columns.get(node), known.get(node))
+            running = running_on(columns.get(node), known.get(node))
             for guest, needs in self._of_node.get(node, ()):
                 if not needs.isdisjoint(wanted) and (guest.kind, guest.number) not in (running or ()):
-                    if running is None or _is_hidden(guest):
+                    if running is None or is_hidden(guest):
                         unsure.append(f"{guest.title} on {node}")
                     else:
                         stopped.append(AffectedUser(node, GUEST, guest.title, "no-path"))
@@ -52,23 +52,26 @@ class Stopped:
         if files := [path for path in unread if path == "nodes" or path.startswith(places)]:
             yield f"Stopped guests may be missing: {listed(f'/etc/pve/{path} {unread[path]}' for path in files)}."
         needed = {mark for node in nodes for _, needs in self._of_node.get(node, ()) for mark in needs}
-        unplaced = (
-            each.id
-            for each in self.storages.values()
-            if each.shared and (GROUP, each.vgname) in needed and each.vgname not in reported.groups
-            if storagecfg.base_lun(self.storages, each.base) is None
-        )
+        unplaced = (each.id for each in without_luns(self.storages, reported) if (GROUP, each.vgname) in needed)
         if names := listed(unplaced):
             yield f"Stopped guests may be missing: no node reports the LUNs of storage {names}."
 
 
-def _running(column: Column | None, found: Users | None) -> set[tuple[str, ...]] | None:
+def without_luns(storages: Mapping[str, Storage], reported: Reported) -> Iterator[Storage]:
+    """Yield the shared volume groups whose LUNs neither a node nor storage.cfg names."""
+    for storage in storages.values():
+        is_unreported = storage.shared and storage.vgname and storage.vgname not in reported.groups
+        if is_unreported and storagecfg.base_lun(storages, storage.base) is None:
+            yield storage
+
+
+def running_on(column: Column | None, found: Users | None) -> set[tuple[str, ...]] | None:
     """Return kind and number of the guests that run on LUNs of a node, None if it does not tell them all."""
     if column is None or column.doubt or column.by_proxmox or (found and (found.unseen or found.cut)):
         return None
     return {tuple(each.name.split()[:2]) for each in (found.users if found else ()) if each.kind == GUEST}
 
 
-def _is_hidden(guest: Guest) -> bool:
+def is_hidden(guest: Guest) -> bool:
     """Return whether agents miss a guest while it runs: they find containers only by the names of their volumes."""
     return guest.kind == "CT" and any(disk.is_needed and disk.source.startswith("/") for disk in guest.disks)

@@ -25,19 +25,10 @@
   const problems = $derived((found?.problems ?? []).toSorted((a, b) => Number(Boolean(a.mute)) - Number(Boolean(b.mute))));
   const nodes = $derived((found?.nodes ?? []).toSorted((a, b) => RANK[a.state] - RANK[b.state] || b.flags.length - a.flags.length));
 
-  /** One request runs at a time, so that an older answer cannot replace a newer one. */
-  let isDue = false;
-  async function read() {
-    isDue = true;
-    while (isDue && !question.asking) {
-      isDue = false;
-      await question.ask();
-    }
-  }
   $effect(() => {
     void [row.head, row.cells, status.problems, status.warnings, feed.state];
-    untrack(() => void read());
-    const timer = setInterval(read, AGAIN_MS);
+    untrack(() => void question.renew());
+    const timer = setInterval(question.renew, AGAIN_MS);
     return () => clearInterval(timer);
   });
 </script>

@@ -1,0 +1,93 @@
+"""Guests by their name or ID, each with its LUNs, paths and problems."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.fabric.users import Destinations, GuestState
+from pathfleet.core.guests import destinations
+from pathfleet.core.guests.located import Located, Whereabouts
+from pathfleet.core.lun_status import LunStatus, lun_status
+from pathfleet.core.matrix.matrix import WORST_FIRST, State
+from pathfleet.core.view import View
+
+_LISTED: Final = 10
+_WHERE: Final = {"running": " runs on", "stopped": " is stopped on", "unknown": " on"}
+
+
+class GuestStatus(Struct, frozen=True, rename="kebab"):
+    """A guest with its `luns`, each as its node has it.
+
+    `health`: the worst state of its LUNs there, null if it has none. `elsewhere`: its `destinations` in sentences.
+    `title`: its node and health in words. `unknown`: sentences about what is left out.
+    """
+
+    name: str
+    node: str
+    state: GuestState
+    health: State | None
+    title: str
+    luns: tuple[LunStatus, ...]
+    problems: tuple[Problem, ...]
+    advice: tuple[Problem, ...]
+    destinations: Destinations | None
+    elsewhere: tuple[str, ...]
+    unknown: tuple[str, ...]
+
+
+class FoundGuests(Struct, frozen=True):
+    """Up to 10 guests, because several can have one name. `more` counts the rest."""
+
+    guests: tuple[GuestStatus, ...]
+    more: int = 0
+
+
+def find_guests(view: View, name: str, now: float, *, partly: bool = False) -> FoundGuests:
+    """Return the guests with a typed name or ID. `partly`: without any, those that have all its words in theirs."""
+    everyone = [*Whereabouts(view.matrix.columns, view.fabric.stopped).everywhere()]
+    found, words = [guest for guest in everyone if guest.is_called(name)], name.casefold().split()
+    if partly and words and not found:
+        found = [guest for guest in everyone if all(word in guest.name.casefold() for word in words)]
+    return FoundGuests(tuple(_status(guest, view, now) for guest in found[:_LISTED]), len(found[_LISTED:]))
+
+
+def _status(guest: Located, view: View, now: float) -> GuestStatus:
+    known = [wwid for wwid in sorted(guest.luns) if view.matrix.lun(wwid, int(now))]
+    luns = tuple(lun_status(view, wwid, now, only=guest.node) for wwid in known)
+    column = view.matrix.columns.get(guest.node)
+    is_heard = bool(column and not column.doubt)
+    is_partial = guest.is_partial or len(known) < len(guest.luns)
+    absent = State.MISSING if is_heard else State.UNKNOWN
+    states = {lun.nodes[0].state if lun.nodes else absent for lun in luns}
+    if is_partial or (not luns and (column is None or column.doubt or column.by_proxmox)):
+        states.add(State.UNKNOWN)
+    health = next((state for state in WORST_FIRST if state in states), None)
+    moves = [found for found in view.fabric.destinations([guest.node]) if found.guest == guest.name]
+    return GuestStatus(
+        guest.name,
+        guest.node,
+        guest.state,
+        health,
+        f"{guest.name}{_WHERE[guest.state]} {guest.node}: {health.value if health else 'no disk on a known LUN'}",
+        luns,
+        _once(problem for lun in luns for problem in lun.problems),
+        _once(problem for lun in luns for problem in lun.advice),
+        moves[0] if moves else None,
+        tuple(destinations.sentences(moves)),
+        tuple(_unknown(guest, is_heard=is_heard, is_partial=is_partial)),
+    )
+
+
+def _once(problems: Iterable[Problem]) -> tuple[Problem, ...]:
+    return tuple({problem.id: problem for problem in problems}.values())
+
+
+def _unknown(guest: Located, *, is_heard: bool, is_partial: bool) -> Iterator[str]:
+    if not is_heard:
+        yield f"There is no current report of the LUNs on {guest.node}. The guest may still run there."
+    if is_partial:
+        yield "Not all of its disks can be traced to a LUN. Some storages show theirs only while a guest runs."

@@ -1,0 +1,173 @@
+"""Guests as subjects, and the nodes to which they can go, in the lab with real agents."""
+
+import asyncio
+import json
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from pathfleet.cluster import live
+from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.core.fabric import notes
+from pathfleet.core.guests import configs
+from pathfleet.core.guests.located import Located
+from pathfleet.core.guests.stopped import Stopped
+from pathfleet.core.report import node, users
+from pathfleet.core.storage import storagecfg
+from pathfleet.lab.demo import Demo
+from pathfleet.lab.faults import inflict
+from pathfleet.store import open_store
+from tests.cli.commands import run
+from tests.core.fabric import san
+from tests.core.fabric.san import Fault, stored
+from tests.fakes import MemoryStore
+from tests.truth import timelapse
+from tests.truth.test_maintenance import FC, ISCSI, NVME, in_lab, topology
+
+
+def test_commands_and_alerts_follow_a_guest():
+    with tempfile.TemporaryDirectory() as directory:
+        timelapse.run(_commands(Path(directory)))
+
+
+async def _commands(directory):
+    demo = Demo.prepared(topology(), directory)
+    async with demo.running(), open_store(f"sqlite://{directory}/store/cluster.db", node="pve1") as store:
+
+        async def out(*words, code=0):
+            ran = await timelapse.beside(lambda: run(*words, config=str(demo.settings_file("pve1"))))
+            assert ran.code == code, ran
+            return " ".join((ran.out + ran.err).split())
+
+        await asyncio.sleep(20)
+        for name in ("103", "wiki"):
+            assert (await out("status", name)).startswith("VM 103 (wiki) runs on pve3: optimal")
+        assert "no known guest has that name" in await out("status", "wik", code=69)
+        for port in ("pve3-hba0", "pve3-hba1"):
+            inflict(demo.san, "break", port)
+        await asyncio.sleep(30)
+        assert "runs on pve3: failed" in await out("status", "wiki")
+        (mail,) = json.loads(await out("status", "mail", "-o", "json"))["guests"]
+        assert (mail["health"], mail["problems"]) == ("optimal", [])
+        moves = "Other nodes for VM 102 (mail): pve1; not pve3 (no working path). This covers only multipath"
+        assert moves in await out("impact", "pve2")
+        assert "Other nodes for VM 103 (wiki): pve1 and pve2." in await out("status", "--details")
+        assert moves in await out("maintenance", "start", "pve2", "--for", "1h", "--reason", "kernel", "--yes")
+        inflict(demo.san, "break", "pve3")
+        await asyncio.sleep(120)
+        told = [condition.guests for condition in Conditions(store, await live.look(store)).current()]
+        assert "Guests in its last report: VM 103 (wiki)." in told
+        assert (await out("status", "wiki")).startswith("VM 103 (wiki) on pve3: unknown")
+        await out("name", "set", mail["luns"][0]["wwid"], "wiki")
+        assert "nodes" in json.loads(await out("status", "wiki", "-o", "json"))
+
+
+@pytest.mark.parametrize(
+    ("title", "names", "others"),
+    [
+        (
+            "VM 103 (wiki)",
+            ["103", " WIKI ", "vm:103", "VM  103", "vm103", "VM 103 (wiki)"],
+            ["10", "ct:103", "vm", ""],
+        ),
+        ("CT 200", ["200", "ct:200"], ["vm:200"]),
+        ("VM Büro (old)", ["büro (old)", "vm:Büro (old)"], ["old", "Büro"]),
+    ],
+)
+def test_the_names_of_a_guest(title, names, others):
+    guest = Located(title, "pve1", "running", frozenset(), frozenset())
+    assert [*filter(guest.is_called, names + others)] == names
+
+
+async def _runs(site, name="VM db", *more):
+    """Let pve1 report a guest of libvirt on vm1, and return that WWID."""
+    wwid = min(site.live.columns["pve1"].maps)
+    start = node.decode((await site.store.values("pve1"))[node.KEY]).start
+    found = [users.User(kind, title, frozenset([wwid])) for kind, title in [(users.GUEST, name), *more]]
+    await site.store.put(users.KEY, users.encode(found, start))
+    await site.live.read()
+    return wwid
+
+
+def _answer(site, *parts):
+    (found,) = site.live.fabric.impact(["pve1", *parts]).destinations
+    return found.able, found.unable, found.unknown, found.reasons
+
+
+@in_lab((FC,), (ISCSI,), (NVME,))
+async def test_paths_that_are_down_or_planned_do_not_count(site):
+    await _runs(site)
+    assert _answer(site) == (("pve2", "pve3"), (), (), {})
+    assert _answer(site, "pve2") == (("pve3",), (), (), {})
+    await site.breaks(
+        next(name for name in site.cluster.san.fabric.kinds if name.startswith("pve2-") and name[-1] == "1")
+    )
+    assert _answer(site)[0] == ("pve2", "pve3")
+    assert _answer(site, "fabric:A") == (("pve3",), ("pve2",), (), {"pve2": "no-path"})
+    await site.start("pve3")
+    assert _answer(site) == (("pve2",), ("pve3",), (), {"pve3": "maintenance"})
+    await site.breaks("pve2")
+    assert _answer(site)[:3] == ((), ("pve3",), ("pve2",))
+
+
+@in_lab()
+async def test_a_suspended_map_takes_no_guest(site):
+    await _runs(site)
+    for lun in ("vm1", "vm2"):
+        inflict(site.cluster.san, "suspend", lun, "pve2")
+    await site.passes()
+    assert _answer(site) == (("pve3",), ("pve2",), (), {"pve2": "stalled"})
+
+
+@in_lab()
+async def test_a_name_is_no_command_in_a_remedy(site):
+    await _runs(site, "VM `reboot`")
+    await site.breaks("pve1-hba0", "pve1-hba1")
+    (cause,) = site.live.document().causes
+    assert "Other nodes for VM 'reboot': pve2 and pve3." in cause.remedy
+
+
+@in_lab()
+async def test_users_of_a_later_kind_are_named(site):
+    await _runs(site, "VM db", ("pod", "shop/db-0"))
+    await site.breaks("pve1-hba0", "pve1-hba1")
+    assert site.live.document().harm[0].text.endswith(": VM db, shop/db-0")
+
+
+@in_lab()
+async def test_configurations_add_the_guests_that_do_not_run(site):
+    await _runs(site, "VM 100 (old-name)", (users.GROUP, "san"))
+    storages = "lvm: san\n\tvgname san\n\tshared 1\n\nlvm: idle\n\tvgname idle\n\tshared 1\n\npurestorage: pure\n"
+    disks = {100: "san:a", 101: "san:b", 102: "idle:c", 103: "pure:d", 104: "local:104/e.raw"}
+    files = {f"nodes/pve1/qemu-server/{vmid}.conf": f"scsi0: {disk}\n".encode() for vmid, disk in disks.items()}
+    site.live.fabric.stopped = Stopped(configs.parse(files), storagecfg.parse(storages).storages)
+    both = ("pve2", "pve3")
+    assert [(one.guest, one.state, one.able, one.unknown) for one in site.live.fabric.destinations(["pve1"])] == [
+        ("VM 100", "running", both, ()),
+        ("VM 101", "stopped", both, ()),
+        ("VM 102", "unknown", (), both),
+        ("VM 103", "unknown", (), both),
+    ]
+    found = await site.live.find_guests("10", partly=True)
+    assert [guest.health for guest in found.guests] == ["optimal", "optimal", "unknown", "unknown", None]
+
+
+async def with_guest(*faults, lun="scratch"):
+    """Return the store of the demo's SAN with a guest on pve1. Only pve1 and pve2 have the LUN scratch."""
+    memory, wwid = await stored(*faults), next(one.wwid for one in san.topology("demo").luns if one.name == lun)
+    async with MemoryStore("pve1", memory) as store:
+        start = node.decode((await store.values("pve1"))[node.KEY]).start
+        await store.put(users.KEY, users.encode([users.User(users.GUEST, "VM 103 (wiki)", frozenset([wwid]))], start))
+    return memory
+
+
+async def test_a_lun_on_demand_needs_only_its_array():
+    async with MemoryStore(
+        "pve1", await with_guest(Fault("break", "pve3-hba0"), Fault("break", "pve3-hba1"))
+    ) as store:
+        (before,) = (await live.look(store)).fabric.destinations(["pve1"])
+        await store.swap(notes.FILE, notes.encode(notes.Notes(on_demand=(notes.CLUSTER,))), None)
+        (after,) = (await live.look(store)).fabric.destinations(["pve1"])
+    assert (before.able, before.reasons) == (("pve2",), {"pve3": "no-map", "pve4": "no-map"})
+    assert (after.able, after.reasons) == (("pve2", "pve4"), {"pve3": "no-array"})

@@ -1,0 +1,23 @@
+"""The search of the matrix finds guests."""
+
+from playwright.async_api import expect
+
+from tests.api.site import site
+from tests.core.fabric.san import Fault
+from tests.truth.test_guests import with_guest
+from tests.ui.conftest import accessible_in_both_themes, picture, signed_in
+
+
+async def test_a_guest_is_found_with_its_luns_and_problems(page):
+    async with site(name="pve1", memory=await with_guest(Fault("break", "switch-a"))) as here:
+        await signed_in(page, here, "#/cluster")
+        search, guests = page.get_by_role("searchbox"), page.get_by_role("region", name="Guests")
+        await search.press_sequentially("Wik")
+        await expect(guests).to_contain_text("VM 103 (wiki) runs on pve1: degraded")
+        await expect(guests).to_contain_text("not pve3 and pve4 (no map)")
+        await expect(page.get_by_role("rowheader")).to_have_count(1)
+        await picture(page, "guest")
+        await accessible_in_both_themes(page)
+        await search.fill("nobody")
+        await expect(page.get_by_text("No LUN matches the filters.")).to_be_visible()
+        await expect(guests).to_have_count(0)
