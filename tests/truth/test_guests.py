@@ -60,6 +60,7 @@ async def _commands(directory):
         assert "Guests in its last report: VM 103 (wiki)." in told
         assert (await out("status", "wiki")).startswith("VM 103 (wiki) on pve3: unknown")
         await out("name", "set", mail["luns"][0]["wwid"], "wiki")
+        await asyncio.sleep(5)
         assert "nodes" in json.loads(await out("status", "wiki", "-o", "json"))
 
 

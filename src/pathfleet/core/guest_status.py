@@ -16,6 +16,7 @@ from pathfleet.core.matrix.matrix import WORST_FIRST, State
 from pathfleet.core.view import View
 
 _LISTED: Final = 10
+_NO_LUN: Final = "none of its disks is known to be on a LUN"
 _WHERE: Final = {"running": " runs on", "stopped": " is stopped on", "unknown": " on"}
 
 
@@ -72,7 +73,7 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
         guest.node,
         guest.state,
         health,
-        f"{guest.name}{_WHERE[guest.state]} {guest.node}: {health.value if health else 'no disk on a known LUN'}",
+        f"{guest.name}{_WHERE[guest.state]} {guest.node}: {health.value if health else _NO_LUN}",
         luns,
         _once(problem for lun in luns for problem in lun.problems),
         _once(problem for lun in luns for problem in lun.advice),
