@@ -67,7 +67,7 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     if is_partial or (not luns and (column is None or column.doubt or column.by_proxmox)):
         states.add(State.UNKNOWN)
     health = next((state for state in WORST_FIRST if state in states), None)
-    moves = [found for found in view.fabric.destinations([guest.node]) if found.guest == guest.name]
+    moves = view.fabric.destinations([guest.node], only=[guest.name])
     return GuestStatus(
         guest.name,
         guest.node,

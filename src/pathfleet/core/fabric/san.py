@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from functools import partial
@@ -334,12 +334,16 @@ class Fabric:
             return cause
         from pathfleet.core.guests.destinations import remedy  # noqa: PLC0415 - not needed while all LUNs work
 
-        names = {user.name for user in cut_off}
-        found = [guest for guest in self.destinations(nodes) if guest.guest in names]
+        found = self.destinations(nodes, only={user.name for user in cut_off})
         return replace(cause, remedy=" ".join((cause.remedy, *remedy(found))))
 
-    def destinations(self, nodes: Iterable[str], without: Sequence[Part] = ()) -> tuple[Destinations, ...]:
-        """Return where the guests of these nodes have paths, once the parts `without` are taken out."""
+    def destinations(
+        self, nodes: Iterable[str], without: Sequence[Part] = (), *, only: Collection[str] = ()
+    ) -> tuple[Destinations, ...]:
+        """Return where the guests of these nodes have paths, once the parts `without` are taken out.
+
+        `only` has the names of the guests, unless all are wanted.
+        """
         from pathfleet.core.guests import destinations, located  # noqa: PLC0415
 
         guests = located.Whereabouts(self._columns, self.stopped)
@@ -351,7 +355,8 @@ class Fabric:
             union(cause.through for cause in (self._seen or Seen()).causes if cause.state == "unsteady"),
             set[str]().union(*guests.reported.groups.values()),
         )
-        return destinations.destinations((guest for node in nodes for guest in guests.on(node)), evidence, without)
+        wanted = (guest for node in nodes for guest in guests.on(node) if not only or guest.name in only)
+        return destinations.destinations(wanted, evidence, without)
 
     def _with_destinations(self, found: Impact, parts: Sequence[Part]) -> Impact:
         if not (nodes := [part.name for part in parts if part.kind == "node"]):
