@@ -9,6 +9,9 @@ OPEN_COMMAND = re.compile(r"`(pathfleet|multipathd?|dmsetup|wipefs|chmod|chown|m
 #: Words of pathfleet itself, and names that were checked or quoted before.
 PLAIN = {
     ("api/forward.py", "rule"),
+    ("cli/maintenance.py", "ended.id"),
+    ("cli/maintenance_ha.py", "ended.id"),
+    ("cli/maintenance_ha.py", "window.id"),
     ("cluster/maintenance.py", "number"),
     ("cluster/maintenance.py", "other.id"),
     ("core/fabric/maintenance.py", "number"),

@@ -133,6 +133,7 @@ async def test_the_agent_reads_and_changes_the_routes_of_alerts(agent: PmxcfsAge
         tasks.SetValue(f"{report.KEY}.99", b'{"digest":"a","packed":"a"}'),
         tasks.SwapFile("user.cfg", b"", None),
         tasks.SwapFile("priv/shadow.cfg", b"", None),
+        tasks.SwapFile("priv/pathfleet-ha.json", b"{}", None),
         tasks.SwapFile("nodes/a/config", b"", None),
         tasks.SwapFile("../a.json", b"{}", None),
         tasks.SwapFile(rollout.FILE, b"no JSON", None),

@@ -14,12 +14,14 @@ import signal
 import sys
 import tempfile
 import time
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from pathfleet import cli
 from pathfleet.core.storage import storagecfg
+from pathfleet.errors import StoreError
 from pathfleet.executor.proxmox import ProxmoxWork
 from pathfleet.lab import executor, san_file
 from pathfleet.lab.demo import Demo
@@ -33,7 +35,7 @@ from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Ended
 from pathfleet.system.pvesh import Pvesh
 from pathfleet.system.wwids import Wwids
-from tests.proxmox import CYCLE_SECONDS, pvesh
+from tests.proxmox import CYCLE_SECONDS, ha, pvesh
 from tests.proxmox.node import Pvestatd
 
 DIRECTORY = Path(tempfile.gettempdir(), f"pathfleet-proxmox-{os.getuid()}")
@@ -79,7 +81,9 @@ class Cluster(Demo):
             ),
             pvesh.ENTRIES: f"wwid: {vm}\n\talias vm-prod\n\tpaths-expected 4\n\n"
             + "".join(f"wwid: {self.san.fabric.lun(name).wwid}\n\n" for name in ("vm3", "backup", "old")),
+            **ha.CONFIGURATION,
         }
+        ha.install(DIRECTORY / "bin", self._settings("pve1").store_url)
         async with self.store_of("pve1") as store:
             for name, content in files.items():
                 before = await store.read(name)
@@ -110,8 +114,17 @@ class Cluster(Demo):
             reporter(node.name).touch()
         async with self.store_of(node.name) as store, asyncio.TaskGroup() as tasks:
             tasks.create_task(self._pvestatd(node, store))
+            if node.name == "pve1":
+                tasks.create_task(self._ha(store))
             if node.name in INSTALLED:
                 await self._proxmox_executor(node, store)
+
+    async def _ha(self, store: SQLiteStore) -> None:
+        master = ha.Master(store, DIRECTORY / "pve", self.groups)
+        while True:
+            await asyncio.sleep(self.cycle_seconds)
+            with suppress(StoreError):
+                await master.cycle({name: node.powered for name, node in self.san.nodes.items()})
 
     async def _pvestatd(self, node: Node, store: SQLiteStore) -> None:
         assert node.directory is not None
@@ -178,6 +191,7 @@ def main() -> None:
     sqlite.SQLiteStore = Shared  # type: ignore[misc]
     if sys.argv[1:]:
         os.environ.setdefault("PATHFLEET_CONFIG", str(DIRECTORY / "pve1.toml"))
+        os.environ["PATH"] = f"{DIRECTORY / 'bin'}:{os.environ['PATH']}"
         cli.main()
     topology = san_file.find(str(Path(__file__).with_suffix(".toml")))
     asyncio.run(run(Cluster.prepared(topology, DIRECTORY)))

@@ -492,7 +492,7 @@ async def test_a_window_that_outlasts_the_timer_warns_and_its_nodes_are_one_prob
 def test_the_procedures_of_the_manual_work(title):
     lines = PAGE.partition(f"### {title}")[2].split("```")[1].splitlines()[1:]
     with tempfile.TemporaryDirectory() as directory:  # the lab has no HA manager
-        timelapse.run(_follow([line for line in lines if "ha-manager" not in line], Path(directory)))
+        timelapse.run(_follow([line.replace(" --ha", "") for line in lines], Path(directory)))
 
 
 async def _follow(lines, directory):

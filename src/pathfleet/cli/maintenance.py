@@ -12,16 +12,17 @@ from msgspec.structs import replace
 
 from pathfleet.api.ask import Asker
 from pathfleet.api.own_agent import CURRENT_SECONDS
-from pathfleet.cli import causes, confirm, impact, local, render
+from pathfleet.cli import causes, confirm, impact, local, maintenance_ha, render
 from pathfleet.cli.arguments import Duration
 from pathfleet.cli.peers import Peers
 from pathfleet.cluster import ha, in_use, live
 from pathfleet.cluster import maintenance as windows
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import Started, WindowProgress
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
 from pathfleet.core.fabric.naming import PORTS_NAMED, listed
-from pathfleet.errors import Busy, StoreError
+from pathfleet.errors import Busy, PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 
 F = TypeVar("F", bound=Callable[..., None])
@@ -119,6 +120,8 @@ def maintenance() -> None:
 @click.option("--reason", required=True, help="Tell other admins why.")
 @click.option("--force", is_flag=True, help="Start even if it is not safe.")
 @click.option("--no-guests", is_flag=True, help="Start only if no guest runs on the node.")
+@click.option("--ha", "with_ha", is_flag=True, help="Let Proxmox VE's HA manager move its guests off the node.")
+@click.option("--timeout", type=Duration(), default="15min", show_default=True, help="Wait this long with --ha.")
 @confirm.yes_option
 @confirm.dry_run_option
 @render.output_option()
@@ -131,6 +134,8 @@ def start(
     reason: str,
     force: bool,
     no_guests: bool = False,
+    with_ha: bool = False,
+    timeout: int = 0,
     yes: bool,
     dry_run: bool,
     output: str,
@@ -139,17 +144,28 @@ def start(
 
     From now on they count as gone for other checks, and their loss sends no warning. No path is changed.
 
+    With --ha, root turns on HA's maintenance mode of one node if all nodes that HA may choose reach the LUNs of its
+    guests, and waits for them to leave. After a timeout the window stays open, and the same command continues.
+
     Exit code: 0 started; 2 not safe, or guests run; 3 cannot tell; 69 a part is unknown or has a window.
     """
     seconds, reason, current = windows.seconds_of(length), windows.reason_of(reason), local.settings(ctx)
     san = asyncio.run(causes.fabric(current))
     found = told = windows.preview(san, parts, seconds)
+    node = parts[0].removeprefix("node:")  # as typed, because the agent can change what other names mean
+    if with_ha and found.impact.components != (f"node:{node}",):
+        raise Refused("`--ha` needs one node, by its name in Proxmox VE")
     machines = asyncio.run(in_use.machines(found.impact, Peers(current))) if no_guests and not found.guests else ()
     found = replace(found, guests=found.guests or machines)
     if output == "table":
         render.print_lines(impact.lines(impact.with_use(found.impact, san, current), san, has_warnings=True))
         covers = f"covers {listed(found.ports, PORTS_NAMED)}" if found.ports else "covers no known port"
         render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
+    if with_ha:
+        asked = maintenance_ha.Emptying(
+            node=node, seconds=seconds, reason=reason, force=force, no_guests=no_guests, timeout=timeout
+        )
+        ctx.exit(_start_with_ha(ctx, asked, output, yes=yes, dry_run=dry_run))
     of_ha = _of_ha(ctx, ha.before_work, found.impact.components)
     opened = asyncio.run(in_use.unidentified(found.impact, Peers(current))) if no_guests and not found.guests else ()
     _warn(*(() if no_guests else found.guests), *found.warnings, *opened, *of_ha)
@@ -173,6 +189,24 @@ def start(
     if no_guests and found.guests and answer != "no":
         answer = "no" if machines or san.has_guests(found.impact.components) else "cannot-tell"
     ctx.exit(impact.EXIT[answer] if refusal else 0)
+
+
+def _start_with_ha(
+    ctx: click.Context, asked: maintenance_ha.Emptying, output: str, *, yes: bool, dry_run: bool
+) -> int:
+    """Return the exit code."""
+    found = told = local.in_store(ctx, asked.check, writing=False)
+    if output == "table" and found.moved and not found.obstacles:
+        _say(f"HA will move {listed(found.moved, len(found.moved))}.")
+    _warn(*found.warnings)
+    if not (found.obstacles or dry_run):
+        confirm.ask("Start the maintenance, and let HA move its guests?", yes=yes, output=output)
+        found = local.in_store(ctx, lambda store: asked.run(store, Peers(local.settings(ctx))))
+        _warn(
+            *(text for text in found.warnings if text not in told.warnings), *(() if found.obstacles else found.guests)
+        )
+    render.show(found, output, lambda: _say(*maintenance_ha.outcome(found, asked.node, dry_run=dry_run)))
+    return min((impact.EXIT[obstacle.answer] for obstacle in found.obstacles), default=0)
 
 
 def _of_ha(
@@ -202,7 +236,13 @@ def _warn(*texts: str) -> None:
 @click.pass_context
 def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
     """Show the open windows and their working paths."""
-    known = local.in_store(ctx, live.look, writing=False).fabric.all_windows()
+
+    async def work(store: Store) -> Sequence[MaintenanceWindow]:
+        san = (await live.look(store)).fabric
+        _warn(*await maintenance_ha.left_on(store, san))
+        return san.all_windows()
+
+    known = local.in_store(ctx, work, writing=False)
     found = [each for each in known if everything or each.ended is None]
     rows = [
         (
@@ -283,9 +323,11 @@ def end(
     """Wait until all paths are back and steady, then end the window.
 
     WINDOW is its number or one of its parts. Without it, the only open window is meant. If the part was never down,
-    the command asks on a terminal, and warns elsewhere.
+    the command asks on a terminal, and warns elsewhere. Without --force, it turns off HA's maintenance mode if
+    `start --ha` turned it on, even if the window has ended already.
 
-    Exit code: 0 ended; 2 paths are not back, and the window stays open; 3 a node does not report.
+    Exit code: 0 ended; 2 paths are not back, and the window stays open; 3 a node does not report, or HA does not
+    confirm.
     """
     deadline = time.monotonic() + timeout
 
@@ -316,7 +358,7 @@ def end(
             else:
                 return ended, None
 
-    _conclude(ctx, *local.in_store(ctx, work), output, expect_outage=expect_outage)
+    _conclude(ctx, *local.in_store(ctx, work), output, expect_outage=expect_outage, hands_back=not force)
 
 
 async def _read_again(seen: Live, deadline: float) -> None:
@@ -331,7 +373,13 @@ async def _read_again(seen: Live, deadline: float) -> None:
 
 
 def _conclude(
-    ctx: click.Context, found: MaintenanceWindow, why: str | None, output: str, *, expect_outage: bool
+    ctx: click.Context,
+    found: MaintenanceWindow,
+    why: str | None,
+    output: str,
+    *,
+    expect_outage: bool,
+    hands_back: bool = False,
 ) -> None:
     state = "is still open" if found.ended is None else "has ended"
     fine = f"all paths work, but {found.no_outage}" if found.never_down else "all paths are back"
@@ -341,12 +389,30 @@ def _conclude(
         *(f"  {each.text}" for each in found.missing),
         *([_way_out(found, expect_outage=expect_outage)] if why else []),
     ]
-    if found.ended is not None and not (why or found.abandoned):
-        texts += _of_ha(ctx, ha.after_work, found.components)
+    of_ha, has_failed = list[str](), False
+    if hands_back and not (why or found.abandoned) and any(name.startswith("node:") for name in found.components):
+        of_ha, has_failed = _hand_back(ctx, found)
+    elif found.ended is not None:
+        of_ha = _of_ha(ctx, ha.after_work, found.components)
     _warn(*found.warnings)
-    render.show(found, output, lambda: _say(*texts))
+    render.show(found, output, lambda: _say(*texts, *of_ha))
+    for text in of_ha if output != "table" else ():
+        render.say(text, err=True)
+    if has_failed:
+        ctx.exit(impact.EXIT["cannot-tell"])
     is_unknown = found.missing and not any(each.initiator or each.paths for each in found.missing)
     ctx.exit(0 if why is None else impact.EXIT["cannot-tell" if is_unknown else "no"])
+
+
+def _hand_back(ctx: click.Context, ended: MaintenanceWindow) -> tuple[list[str], bool]:
+    """Return the lines about HA's maintenance mode, and whether it should be off but may be on."""
+    if not platform_of(local.patient_store(local.settings(ctx))).has_ha:
+        return [], False
+    try:
+        return local.in_store(ctx, lambda store: maintenance_ha.hand_back(store, ended)), False
+    except PathfleetError as error:
+        again = f"See `ha-manager status`, and run `pathfleet maintenance end {ended.id}` again."
+        return [f"HA's maintenance mode may still be on: {error}. {again}"], True
 
 
 def _way_out(found: MaintenanceWindow, *, expect_outage: bool) -> str:

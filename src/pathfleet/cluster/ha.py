@@ -2,38 +2,115 @@
 
 It moves guests back to a preferred node, or to an idle one, without a look at the paths. Its maintenance mode, once
 requested, keeps them away even over a reboot.
+
+HA records no owner of that mode. So pathfleet stores a claim before its request, and removes it when the mode is off.
+The claim is not a part of the window, which the agent can change and older releases rewrite.
 """
 
 from __future__ import annotations
 
-import re
+import time
 from collections.abc import Iterable
+from contextlib import AbstractAsyncContextManager
 from typing import Final
 
 import msgspec
 from msgspec import Struct
 
-from pathfleet.core.pasting import argument
+from pathfleet.cluster.live import Live, look
+from pathfleet.cluster.platform import platform_of
+from pathfleet.core.fabric.maintenance import MaintenanceWindow
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.ha import FILES, Manager, command
+from pathfleet.core.ha_plan import Plan
 from pathfleet.decoding import decoded
-from pathfleet.store import Store
+from pathfleet.errors import Refused
+from pathfleet.store import Store, change_file
+from pathfleet.stored import Form
+from pathfleet.system import ha
 
-_RESOURCES: Final = "ha/resources.cfg"
-_STATUS: Final = "ha/manager_status"
-_RESOURCE: Final = re.compile(rb"^(vm|ct):", re.MULTILINE)
-
-
-class _Request(Struct, frozen=True):
-    maintenance: int = 0
+_FILE: Final = "priv/pathfleet-ha.json"
 
 
-class _Status(Struct, frozen=True):
-    node_request: dict[str, _Request] = {}
+class Claim(Struct, frozen=True):
+    """The node whose mode pathfleet has requested, with the number and the start of its window."""
+
+    node: str
+    window: int
+    start: int
+    version: int = 1
+
+    def window_in(self, san: Fabric) -> MaintenanceWindow | None:
+        """Return its window, unless the node has a later one."""
+        own = (window for window in san.all_windows() if f"node:{self.node}" in window.components)
+        latest = max(own, key=lambda window: window.id, default=None)
+        return latest if latest and (latest.id, latest.start) == (self.window, self.start) else None
+
+
+_FORM: Final = Form(_FILE, lambda content: decoded(content, Claim), "the owner of HA's maintenance mode is unknown")
+
+
+async def manager(store: Store) -> Manager:
+    """Return the state of HA. Raises StoreError."""
+    names = FILES if platform_of(store).has_ha else ()
+    return Manager({name: file.content for name in names if (file := await store.read(name))})
+
+
+async def plan(store: Store, live: Live, node: str) -> Plan:
+    """Read the store again, and return what the mode means for a node. Raises StoreError."""
+    await live.read()
+    await live.read_guests()
+    return Plan(node, await manager(store), live.fabric, time.time())
+
+
+async def claim(store: Store) -> Claim | None:
+    """Return the claim. A damaged one claims nothing. Raises StoreError, also for another user than root."""
+    file = await store.read(_FILE) if platform_of(store).has_ha else None
+    return _FORM.salvage(file.content if file else None)
+
+
+def locked(store: Store) -> AbstractAsyncContextManager[None]:
+    """Hold the lock for a check and its request. It outwaits that of a killed command, which lasts two minutes."""
+    return store.lock(_FILE, wait_seconds=150)
+
+
+async def turn_on(store: Store, new: Claim) -> None:
+    """While `locked`, claim and request the mode unless it is requested. Raises Refused, NotDone, StoreError."""
+    if (await manager(store)).is_requested(new.node):
+        return
+    await change_file(store, _FILE, lambda _: msgspec.json.encode(new), form=_FORM)
+    try:
+        await ha.request(new.node, on=True)
+    except Refused:
+        await _remove(store, new)
+        raise
+
+
+async def turn_off(store: Store, own: Claim) -> bool:
+    """Request the end of the mode if a claim still holds, and return that. Raises Refused, NotDone, StoreError.
+
+    It does so even if the mode seems off, because the master takes a request before it writes its status.
+    """
+    async with locked(store):
+        if holds := await claim(store) == own and own.window_in((await look(store)).fabric) is not None:
+            await ha.request(own.node, on=False)
+        return holds
+
+
+async def release(store: Store, own: Claim) -> None:
+    """Remove a claim, unless another one has replaced it. Raises StoreError."""
+    async with locked(store):
+        await _remove(store, own)
+
+
+async def _remove(store: Store, own: Claim) -> None:
+    await change_file(store, _FILE, lambda content: None if _FORM.salvage(content) == own else content, form=_FORM)
 
 
 async def before_work(store: Store, components: Iterable[str]) -> list[str]:
     """Return a warning for each node among these parts to which HA may move guests. Raises StoreError."""
     return [
-        f"HA can move guests back to {node} before its paths work; first run `{_command('enable', node)}`"
+        f"HA can move guests back to {node} before its paths work; add `--ha`, or run `{command('enable', node)}`"
         for node, is_held in (await _held(store, components)).items()
         if not is_held
     ]
@@ -42,7 +119,7 @@ async def before_work(store: Store, components: Iterable[str]) -> list[str]:
 async def after_work(store: Store, components: Iterable[str]) -> list[str]:
     """Return the last step for each node among these parts that HA may keep empty. Raises StoreError."""
     return [
-        f"To let HA move guests back to {node}, run `{_command('disable', node)}`."
+        f"To let HA move guests back to {node} once its paths work, run `{command('disable', node)}`."
         for node, is_held in (await _held(store, components)).items()
         if is_held is not False
     ]
@@ -51,16 +128,6 @@ async def after_work(store: Store, components: Iterable[str]) -> list[str]:
 async def _held(store: Store, components: Iterable[str]) -> dict[str, bool | None]:
     """Return by node whether its maintenance mode is requested, None if that is unknown. Empty without HA."""
     nodes = [name.removeprefix("node:") for name in components if name.startswith("node:")]
-    resources = await store.read(_RESOURCES) if nodes and store.is_proxmox else None
-    if not (resources and _RESOURCE.search(resources.content)):
+    if not (nodes and (found := await manager(store)).is_used):
         return {}
-    status = await store.read(_STATUS)
-    try:
-        requests = decoded(status.content if status else b"{}", _Status, strict=False).node_request
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        return dict.fromkeys(nodes)
-    return {node: bool(requests.get(node, _Request()).maintenance) for node in nodes}
-
-
-def _command(verb: str, node: str) -> str:
-    return f"ha-manager crm-command node-maintenance {verb} {argument(node, 'NODE')}"
+    return {node: found.is_requested(node) if found.is_readable else None for node in nodes}
