@@ -121,3 +121,30 @@ def test_limits_count_only_for_requests_that_can_complete(state, features, is_na
     tree.write("block/dm-1/queue", max_sectors_kb="512")
     tree.write("block/sdba/queue", max_sectors_kb="64")
     assert bool(facts_of("a", 0, tree, Outputs("running", maps=maps)).maps[0].lower_limits) == is_named
+
+
+@pytest.mark.parametrize(
+    ("states", "flags", "is_named"),
+    [((UP, UP), "01", True), ((UP, DOWN), "01", True), ((DOWN, UP), "01", False), ((UP, UP), "11", False)],
+)
+def test_a_read_only_path_beside_a_writable_one_is_named(tmp_path, states, flags, is_named):
+    files = {"-kshow maps json": listing(*states, name="erp")}
+    files |= {"sys/block/sdba/ro": flags[0], "sys/block/sdbb/ro": flags[1]}
+    audit, *_ = kept(tmp_path, captured(a=host(tmp_path / "root", files)))
+    found = found_in(audit).get("path-read-only")
+    assert bool(found) == is_named
+    assert not found or ("read-only: sdbb" in found.seen and "reload map erp`" in found.remedy)
+
+
+@pytest.mark.parametrize(("other", "name"), [("erp", "erp"), ("crm", "MAP")])
+@pytest.mark.parametrize("code", [GROUPS, "luns-read-only"])
+def test_a_remedy_names_the_map_if_its_nodes_agree(code, other, name):
+    a, b = (
+        listing(*[UP] * 4, name=alias).replace("prio=10", "prio=50").replace("=rw", "=ro") for alias in ("erp", other)
+    )
+    assert f"`multipathd reload map {name}`" in found_in(audit_of(a=a, b=b))[code].remedy
+
+
+def test_maps_with_their_own_names_are_published_together():
+    maps = tuple(MapFacts(wwid(lun), f"lun{lun}", idle_paths=("sda",)) for lun in range(9))
+    assert [match.code for match in examination(NodeFacts("a", 0, maps=maps)).matches].count(GROUPS) == 1

@@ -165,7 +165,9 @@ def test_only_a_lun_of_a_san_needs_a_second_path(host, bus, code):
     assert found(host.capture(policy="no")).keys() & {"local-disk-in-map", "single-path"} == {code}
 
 
-@pytest.mark.parametrize("model", ["ATA,Some SSD", "VMware,Virtual disk", "DELL,PERC H730P", "HP,LOGICAL VOLUME"])
+@pytest.mark.parametrize(
+    "model", ["ATA,Some SSD", "VMware,Virtual disk", "DELL,PERC H730P", "HP,LOGICAL VOLUME", "Linux,scsi_debug"]
+)
 def test_pasted_text_shows_a_local_disk_by_its_model(model):
     audit = audit_of(n1=listing(UP).replace("ACME,Box", model))
     assert [problem.code for problem in (*audit.problems, *audit.advice)] == ["local-disk-in-map"]

@@ -4,6 +4,7 @@ import pytest
 
 from pathfleet.capture.anonymize import Anonymizer
 from pathfleet.capture.audit import Audited
+from pathfleet.core.boot.forecast import forecast
 from pathfleet.core.boot.logins import Logins
 from tests.capture.hosts import DOWN, UP, audit_of, captured, cells, listing, wwid
 
@@ -279,3 +280,48 @@ def test_the_array_may_refuse_a_changed_initiator_name(name, returns):
 def test_a_login_is_the_first_step_if_only_the_other_controller_has_sessions():
     actions = {one.code: one.action for one in told(host(record(A2)).replace("prio=50", "prio=10"))}
     assert actions["no-optimized-path"] == "log in to the missing portals"
+
+
+def test_a_lun_that_needs_a_scan_names_its_node_and_the_portal():
+    (problem,) = told(SHORT["luns-not-scanned"][0])
+    assert (problem.kind, problem.subject) == ("node", "n1")
+    assert f"connections to {A2}:3260." in problem.remedy
+
+
+@pytest.mark.parametrize(
+    ("line", "severity", "is_doubt"),
+    [
+        (f"/dev/mapper/{wwid(2)} /srv xfs _netdev", "warning", True),
+        (f"/dev/disk/by-id/dm-uuid-part1-mpath-{wwid(2)} /srv xfs _netdev,nofail", "warning", True),
+        (f"/dev/mapper/{wwid(2)} /srv xfs _netdev,noauto", "info", False),
+        ("/dev/mapper/erp /srv xfs _netdev", "info", True),
+        ("/dev/mapper/erp /srv xfs _netdev,nofail", "info", False),
+        ("nas:/srv /srv nfs _netdev", "info", False),
+    ],
+)
+def test_fstab_can_need_a_map_that_is_absent(line, severity, is_doubt):
+    text = host({"boot /etc/fstab": line}, BOTH)
+    assert [problem.severity for problem in told(text) if problem.code == "disks-without-map"] == [severity]
+    assert ("line 1 of /etc/fstab" in forecast(captured(n1=text)[0].facts).doubt) == is_doubt
+
+
+@pytest.mark.parametrize(("state", "first"), [("running", "check the disks' state"), ("offline", "check ports")])
+def test_running_in_a_listing_leaves_open_whether_the_connection_works(state, first):
+    (problem,) = told(listing(*[f"failed faulty {state}"] * 2, name="erp"))
+    assert problem.action.startswith(first)
+
+
+@pytest.mark.parametrize(
+    ("text", "action"),
+    [
+        (f"# multipath -ll\n{listing(UP, DOWN)}# multipath -ll\n{listing(UP, UP)}", "keep one listing for each host"),
+        (listing(UP, DOWN) + listing(UP, UP), "keep one listing for each host"),
+        (
+            "# multipath -ll\n7.5 | /etc/multipath.conf does not exist, blacklisting all devices.\n",
+            "create /etc/multipath.conf",
+        ),
+    ],
+    ids=["prompts", "bare", "rhel"],
+)
+def test_a_new_capture_is_not_the_step_if_it_would_show_the_same(text, action):
+    assert [problem.action for problem in told(text) if problem.code == "capture-unread"] == [action]

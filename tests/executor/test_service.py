@@ -154,6 +154,17 @@ async def test_a_map_that_queues_is_not_resized(host):
         await host.executor.do(tasks.ResizeMap(WWID))
 
 
+async def test_a_low_request_limit_is_named_as_the_reason(host):
+    host.grow_paths(2 << 30, "sda", "sdb")
+    (host.node.sysfs / "block/dm-3/mq/0").mkdir(parents=True)
+    for device, limit in {"dm-3": 512, "sda": 64, "sdb": 64}.items():
+        (queue := host.node.sysfs / "block" / device / "queue").mkdir()
+        (queue / "max_sectors_kb").write_text(f"{limit}\n")
+    with pytest.raises(Refused, match="lower max_sectors_kb"):
+        await host.executor.do(tasks.ResizeMap(WWID))
+    assert (await host.executor.do(tasks.Holders(WWID))).rejects
+
+
 async def test_openers_are_found_without_lvm(host):
     host.node.process(12, "dd", "dm-3")
     use = await host.executor.do(tasks.Openers(WWID))

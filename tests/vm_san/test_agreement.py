@@ -48,7 +48,7 @@ def command_for(san, code):
     """Return the command in the remedy, once the doctor and an audit have the problem."""
     diagnosed(san, code, 1)
     (problem,) = audited(san, code)
-    return re.search(r"run `(.*?)`", problem.remedy)[1].replace("NAME", problem.subject)
+    return re.search(r"run `(.*?)`", problem.remedy)[1]
 
 
 def assert_ended(san, code):

@@ -65,7 +65,10 @@ def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -
         rounded=found.sizes,
         ports=ports,
         settings=effective.of_maps(found.maps, config, found.settings),
+        trouble_kind="differing" if found.differs else "",
     )
+    if capture.trouble and not found.maps and any(messages.UNCONFIGURED in output.text for output in listed[-1:]):
+        capture = replace(capture, trouble=messages.UNCONFIGURED, trouble_kind="unconfigured")
     mounts = _mounts(text("mounts") if "mounts" in outputs else "unreadable")
     capture = with_kernel(capture, tree, status, mounts, at_start=tree.names("at-start"))
     there = {each.subsystem.nqn for each in capture.namespaces}

@@ -177,6 +177,8 @@ class Audited:
                 self._unknown_luns(node),
                 {code: partial(evidence, each) for code, evidence in scsi.EVIDENCE.items()},
                 scsi.on_one_host(each),
+                scsi.maybe_connected(each),
+                each.trouble_kind,
             )
             for node, each in (self._old | self._all).items()
         }

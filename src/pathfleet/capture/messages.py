@@ -11,6 +11,8 @@ from pathfleet.capture.model import Output
 _LIMIT: Final = 20
 _LINE_LIMIT: Final = 400
 _NOT_RUNNING: Final = "'multipathd' service is not running"
+#: A patch of Red Hat to libmultipath/config.c
+UNCONFIGURED: Final = "/etc/multipath.conf does not exist, blacklisting all devices"
 #: libmultipath/structs_vec.c and multipathd/main.c
 _OTHER_LUN: Final = re.compile(
     r"path ([0-9]+:[0-9]+) WWID \S+ doesn't match|\b(sd[a-z]+): path wwid (?:changed|appears)"

@@ -122,6 +122,8 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     storages: tuple[tuple[str, str, dict[str, str]], ...] = ()
     doubts: tuple[Doubt, ...] = ()
     lost: tuple[Session, ...] = ()
+    #: `differing` or `unconfigured`, if the `trouble` has a better remedy than a new capture.
+    trouble_kind: str = ""
 
     @property
     def unread(self) -> str | None:

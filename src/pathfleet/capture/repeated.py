@@ -95,13 +95,14 @@ def current(read: Sequence[tuple[Topology, Output]]) -> tuple[Topology, list[Out
             most[wwid] = max(most.get(wwid, (0, "")), (working, lun.map.name))
         luns |= new
         counted.append(listing)
+    differs = bool(troubles) or any(listing.found.differs for listing in counted)
     doubts = {each.wwid: each for each in _vanished(most, luns, counted[-1].output)}
     doubts |= {each.wwid: each for listing in counted for each in listing.found.doubts}
     if isinstance(read[0][1], Listed):
         troubles += _afterwards(luns, every[useful[-1] + 1 :])
     troubles += (each.found.trouble for each in counted if each.found.trouble and not each.found.doubts)
     found = _merged(luns, [*doubts.values()], next(iter(troubles), None))
-    found.is_revised = is_revised
+    found.is_revised, found.differs = is_revised, differs
     return found, [each.output for each in every[first:]]
 
 

@@ -141,7 +141,7 @@ sysfs() {
         case $disk in
         block/dm-*) values "$disk" size dev dm/name dm/uuid; names "$disk"/slaves/* "$disk"/holders/*; continue ;;
         block/sd*)
-            values "$disk" size
+            values "$disk" size ro
             values "$disk/device" state access_state wwid sas_address vendor model timeout
             other_names
             target "${real%/*/block/*}" ;;

@@ -42,6 +42,15 @@ def on_one_host(capture: Capture) -> dict[str, str]:
     return found
 
 
+def maybe_connected(capture: Capture) -> set[str]:
+    """Return the LUNs whose paths are all `faulty running`, if the capture has no sessions.
+
+    multipath prints `running` for a blocked disk, and in 0.9 also for one that is `transport-offline`.
+    """
+    maps, down = () if capture.sessions else capture.maps, {("sd", "faulty", "running")}
+    return {map_.uuid for map_ in maps if {(path.dev[:2], path.chk_st, path.dev_st) for path in paths(map_)} == down}
+
+
 def paths_of_siblings(capture: Capture) -> dict[str, int]:
     """Return the usual number of paths for each LUN that has only some ways of the other LUNs of its array."""
     if capture.kind in ("script", "ssh", "node"):  # their ports show what matters, as those of an agent do

@@ -56,6 +56,8 @@ class _Host(Struct):
     outputs: dict[tuple[str, str], Listed] = {}
     failures: dict[str, str] = {}
     is_ordered: bool = True
+    #: The failure that is about lists of subsystems which differ.
+    differing: str = ""
 
     @property
     def is_asked(self) -> bool:
@@ -72,6 +74,7 @@ class _Host(Struct):
             self.is_ordered = False
         if subject == "nvme" and old and (why := repeated.of_subsystems(old, self._placed(output))):
             self.failures[subject] = why
+            self.differing = "" if self._placed(output).is_later else why
         self.outputs[subject, output.command] = output
 
     def doubt_last_subsystem(self) -> None:
@@ -107,7 +110,9 @@ class _Host(Struct):
             if all(each.scope == "filtered" for each in of):
                 why = "the command filters its output; run it without the pipe"
                 capture = replace(capture, trouble=of[0].at(of[0].line, why))
-        return replace(capture, trouble=next(iter(self.failures.values()), capture.trouble))
+        if failure := next(iter(self.failures.values()), None):
+            return replace(capture, trouble=failure, trouble_kind="differing" if failure == self.differing else "")
+        return capture
 
 
 def captures(session: Sequence[Output], name: str, documents: Documents) -> list[Capture]:

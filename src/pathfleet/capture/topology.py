@@ -53,6 +53,8 @@ class Topology(Struct):
     is_revised: bool = False
     #: For a `trouble` without maps and doubts: the listing may be cut off, or the command did not run.
     trouble_kind: Literal["cut", "not-run"] | None = None
+    #: Its listings contradict each other, and may be from several hosts.
+    differs: bool = False
 
 
 class _Block(Struct, gc=False):
@@ -303,6 +305,7 @@ def _topology(blocks: list[_Block], gap: str | None, pasted: Pasted) -> Topology
             continue
         whole[head.wwid], before = (map_, block), doubts.pop(head.wwid, None)
         if (earlier and paths(earlier[0]) != paths(map_)) or (before and is_damaged[head.wwid]):
+            found.differs |= not gap
             gap = gap or pasted.at(block.end, _TWICE)
     for map_, block in whole.values():
         _add(map_, block, found)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -18,7 +18,8 @@ from pathfleet.system.stack import Mounts
 #: Stands for the WWID of a LUN that a report shows only by its number and its disks.
 UNNAMED: Final = re.compile(r"[0-9]+ \(sd[a-z, ]+\)")
 _LINE_LIMIT: Final = 4096
-_DISK: Final = re.compile(r"(sd[a-z]+)[0-9]*")
+#: A disk or one of its partitions.
+SCSI_DISK: Final = re.compile(r"(sd[a-z]+)[0-9]*")
 _ROW: Final = re.compile(r"(?P<tree>\W*)(?P<name>\w\S*) (?:.*? )??[0-9]+:[0-9]+(?P<rest> .*|$)")
 #: Older releases of lsblk cut a WWN of 32 digits to the 16 that the LUNs of an array share.
 _WWN: Final = re.compile(r"\b0x(6[0-9a-f]{31}|[235][0-9a-f]{15})\b")
@@ -39,8 +40,19 @@ class _Row(Struct):
     parents: list[_Row] = []
 
 
-def _lines(outputs: Iterable[Output]) -> Iterator[str]:
-    return (" ".join(line[:_LINE_LIMIT].split()) for output in outputs for _, line in output.lines())
+def lines_of(outputs: Mapping[str, Sequence[Output]], subject: str) -> Iterator[str]:
+    """Yield the lines about a subject, with single spaces."""
+    return (" ".join(line[:_LINE_LIMIT].split()) for output in outputs.get(subject, ()) for _, line in output.lines())
+
+
+def columns_of(line: str) -> dict[str, str]:
+    """Return the values in a line of `lsblk --pairs`."""
+    return dict(re.findall(r'\b([A-Z]+)="([^"]*)"', line))
+
+
+def directory_of(disk: re.Match[str]) -> str:
+    """Return the place in sysfs for a match of SCSI_DISK."""
+    return f"block/{disk[1]}" + (f"/{disk[0]}" if disk[0] != disk[1] else "")
 
 
 def add_disks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: Tree) -> Mounts:
@@ -48,28 +60,28 @@ def add_disks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: T
     mapped, mounts = {path.dev for path in paths(*capture.maps)}, defaultdict[str, list[str]](list)
     maps = {map_.name for map_ in capture.maps}
     for row in (row for output in outputs.get("lsblk", ()) for row in _rows(output)):
-        if _DISK.fullmatch(row.name):
+        if SCSI_DISK.fullmatch(row.name):
             mounts[row.name] += [word for word in row.words if word.startswith("/") and not word.startswith("/dev/")]
             if row.name.isalpha() and (wwn := _WWN.search(" ".join(row.words))):
                 tree.wwids[row.name] = f"3{wwn[1]}"
             continue
         for parent in row.parents:
             is_map = row.name in maps or "mpath" in row.words or "mpath_member" in parent.words
-            if (disk := _DISK.fullmatch(parent.name)) and disk[1] not in mapped and not is_map:
+            if (disk := SCSI_DISK.fullmatch(parent.name)) and disk[1] not in mapped and not is_map:
                 is_volume = "lvm" in row.words or "LVM2_member" in parent.words
                 tree.add(f"block/{disk[1]}/holders/dm-{row.name}")
                 tree.write(f"block/dm-{row.name}/dm", name=row.name, uuid="LVM-" if is_volume else "")
-    for line in _lines(outputs.get("mounted", ())):
+    for line in lines_of(outputs, "mounted"):
         if (found := _MOUNT.fullmatch(line) or _FOUND_MOUNT.fullmatch(line)) and found["device"].startswith("sd"):
             mounts[found["device"]].append(found["place"])
-    links = [*_lines(outputs.get("links", ()))]
+    links = [*lines_of(outputs, "links")]
     tree.wwids |= {found[2]: found[1] for found in map(_BY_ID.search, links) if found}
     _join_paths({found[2]: found[1] for found in map(_BY_NUMBER.search, links) if found}, outputs, capture, tree)
     for map_ in capture.maps:  # a report can have another kind of id than multipathd uses
-        tree.wwids |= {path.dev: map_.uuid for path in paths(map_) if _DISK.fullmatch(path.dev)}
+        tree.wwids |= {path.dev: map_.uuid for path in paths(map_) if SCSI_DISK.fullmatch(path.dev)}
     volumes = [device.device for device in (lvm(outputs) or Lvm()).devices]
-    for name in filter(None, map(_DISK.fullmatch, (*mounts, *tree.wwids, *volumes))):
-        tree.add(f"block/{name[1]}" + (f"/{name[0]}" if name[0] != name[1] else ""))
+    for name in filter(None, map(SCSI_DISK.fullmatch, (*mounts, *tree.wwids, *volumes))):
+        tree.add(directory_of(name))
     return {f"/dev/{device}": [*dict.fromkeys(places)] for device, places in mounts.items() if places}
 
 
@@ -77,9 +89,7 @@ def add_stacks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: 
     """Add the maps to a tree, and the devices on them and on namespaces. Return the mount points of all devices."""
     devices = {lun.name: lun.sysfs for lun in capture.maps} | {lun.sysfs: lun.sysfs for lun in capture.namespaces}
     wwids, mounts = {lun.name: lun.uuid for lun in capture.maps}, defaultdict[str | None, list[str]](list)
-    numbered = dict(
-        re.findall(r" (\S+) -> \.\./(dm-[0-9]+)$", "\n".join(_lines(outputs.get("links", ()))), re.MULTILINE)
-    )
+    numbered = dict(re.findall(r" (\S+) -> \.\./(dm-[0-9]+)$", "\n".join(lines_of(outputs, "links")), re.MULTILINE))
     for name, wwid in wwids.items():
         tree.write(f"block/{devices[name]}/dm", name=name, uuid=f"mpath-{wwid}")
     for row in (row for output in outputs.get("lsblk", ()) for row in _rows(output)):
@@ -97,7 +107,7 @@ def add_stacks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: 
         mounts[
             f"/dev/{row.name}" if re.fullmatch(r"sd[a-z]+[0-9]*|nvme\w+", row.name) else f"/dev/mapper/{row.name}"
         ] += places
-    for line in _lines(outputs.get("mounted", ())):
+    for line in lines_of(outputs, "mounted"):
         if found := _MOUNT.fullmatch(line) or _FOUND_MOUNT.fullmatch(line):
             mounts[f"/dev/{found['device']}"].append(found["place"])
     return mounts
@@ -107,7 +117,7 @@ def _rows(output: Output) -> Iterator[_Row]:
     """Yield the rows of a tree, of one with `--merge`, or of `--pairs`."""
     above, merging = list[tuple[int, _Row]](), list[_Row]()
     for line in (each[:_LINE_LIMIT].expandtabs() for each in output.text.split("\n")):
-        if pairs := dict(re.findall(r'\b([A-Z]+)="([^"]*)"', line)):
+        if pairs := columns_of(line):
             words = [pairs.get(key, "") for key in ("TYPE", "FSTYPE", "MOUNTPOINT", "WWN")]
             yield _Row(pairs.get("NAME", ""), words, [_Row(pairs.get("PKNAME", ""), [])])
         elif found := _ROW.match(line):
@@ -148,7 +158,7 @@ def _join_paths(
 
 def lvm(outputs: Mapping[str, Sequence[Output]]) -> Lvm | None:
     """Return the devices in the output of `pvs`, None without one that can be read."""
-    lines, devices = [*_lines(outputs.get("pvs", ()))], dict[str, LvmDevice]()
+    lines, devices = [*lines_of(outputs, "pvs")], dict[str, LvmDevice]()
     for line in lines:
         if found := _PV.fullmatch(line):
             name, uuid = found[1].rpartition("/")[2], _PV_UUID.search(line)

@@ -38,7 +38,7 @@ def show(current: Settings, typed: str, output: str) -> bool:
     account = Disks(asyncio.run(_facts(current))).of_disk(name)
     if account is None:
         return False
-    names = {"NODE": current.node, "DEV": account.disk, "WWID": account.wwid or ""}
+    names = {"NODE": current.node, "DEV": account.disk, "WWID": account.wwid or "", "MAP": account.map or ""}
     remedy = worded([step(REMEDIES[account.kind][1])], names) if account.kind in REMEDIES else None
     if remedy and account.users:
         remedy = f"Before the LUN gets a map, stop what uses its disks: {listed(account.users)}. {remedy}"

@@ -27,7 +27,7 @@ from pathfleet.core.matrix.column import reported_luns
 from pathfleet.core.storage import tasks
 from pathfleet.core.storage.proxmox_tasks import ChangeProxmox, Unlist
 from pathfleet.core.storage.storagecfg import Unfit
-from pathfleet.core.storage.tasks import MapUse, Paths
+from pathfleet.core.storage.tasks import REJECTS, MapUse, Paths
 from pathfleet.core.unfinished import Work
 from pathfleet.errors import Malformed, NotFound, Refused
 from pathfleet.store import Store
@@ -303,6 +303,8 @@ def _refuse_users(usage: Usage, *, force: bool) -> None:
 
 def _refuse_state(wwid: str, uses: Mapping[str, MapUse], storages: tuple[str, ...], *, force: bool) -> None:
     """Raise Refused if a map is cut off from its array. Unless `force`, raise InUse for volumes or `storages`."""
+    if rejecting := [node for node, use in uses.items() if use.is_cut_off and use.rejects]:
+        raise Refused(f"LUN {wwid} is unusable on node {', '.join(rejecting)}, nothing was changed; {REJECTS}")
     if cut_off := [node for node, use in uses.items() if use.is_cut_off]:
         disks = {node: " ".join(path.device for path in uses[node].paths) for node in cut_off}
         raise Refused(

@@ -175,6 +175,8 @@ class Disks:
             kind = "local-path" if wwid in self._maps and self._maps[wwid].is_local else "path"
             if sure:
                 return kind, f"it may lose its map, because {self._in_words(disk, sure)}"
+            if wwid in self._maps and disk.device in self._maps[wwid].read_only_paths:
+                return kind, "it is read-only, unlike other paths of the map"
             why = f"find_multipaths is {self.choice.policy or 'unknown'}"
             return kind, f"{why}, and {WWIDS} has the WWID" if wwid in (self.choice.wwids or ()) else why
         if kind := next(self._designs(wwid, disk), ""):

@@ -82,6 +82,8 @@ class MapFacts(Struct, frozen=True, gc=False, rename="kebab"):
     empty_paths: tuple[str, ...] = ()
     lower_limits: tuple[tuple[str, Count, Count], ...] = ()
     idle_paths: tuple[str, ...] = ()
+    #: Its read-only paths, if another one is ready and writable.
+    read_only_paths: tuple[str, ...] = ()
 
 
 class LvmDevice(Struct, frozen=True, rename="kebab"):
@@ -152,7 +154,8 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     `non-optimized`: the LUNs whose paths are all non-optimized by ALUA or ANA. `initiator-names`: the iSCSI initiator
     names of its sessions. `stale`: the disks without a map whose target denies their LUN.
     `dead-disks`: the NVMe disks that the kernel removed below a volume or a mount.
-    `pathless`: the logins that give no path. `unscanned`: by WWID, the SCSI hosts where other LUNs have more paths.
+    `pathless`: the logins that give no path.
+    `unscanned`: by WWID, the SCSI hosts and target ports where other LUNs have more paths.
     `boot`: what decides about the next boot, null if that was not read. `failover`: the faults that wait for one.
     `lvm-skipped`: LVM is installed, but did not run because nobody asked for it. `physical-volumes`: by WWID, the
     UUID of LVM's physical volume on a LUN, empty if udev does not know it.
@@ -186,7 +189,7 @@ class NodeFacts(Struct, frozen=True, rename="kebab"):
     #: The word on the command line of the running kernel that turns multipath off.
     nompath: str = ""
     pathless: Pathless | None = None
-    unscanned: dict[str, tuple[int, ...]] = {}
+    unscanned: dict[str, tuple[tuple[int, str], ...]] = {}
 
 
 def with_image(facts: NodeFacts, image: Initramfs, doubt: str = "") -> NodeFacts:

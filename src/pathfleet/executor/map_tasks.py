@@ -18,7 +18,7 @@ from pathfleet.core.paths.health import Facts, Verdict, judge, usable
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.storage import volumes
-from pathfleet.core.storage.tasks import Discovered, Holder, MapUse, Opened, Paths, PathSeen, SeenLun, Sizes
+from pathfleet.core.storage.tasks import REJECTS, Discovered, Holder, MapUse, Opened, Paths, PathSeen, SeenLun, Sizes
 from pathfleet.errors import Busy, CannotTell, NotFound, NotRunning, PathfleetError, Refused
 from pathfleet.system import program
 from pathfleet.system.lun import FoundMap, Lun
@@ -83,8 +83,17 @@ class MapWork:
 
     async def refuse_queueing(self, wwid: str) -> None:
         """Raise Refused unless a path of the LUN is ready now."""
-        if await self._queueing(await self._luns(), wwid):
+        if await self._queueing(luns := await self._luns(), wwid):
+            if await self._rejects(luns, wwid):
+                raise Refused(f"LUN {wwid} is unusable on this node: {REJECTS}")
             raise Refused(f"LUN {wwid} has no path that is ready on this node; restore one first")
+
+    async def _rejects(self, luns: list[Map], wwid: str) -> bool:
+        groups = (group for lun in luns if lun.uuid == wwid for group in lun.path_groups)
+        ready = [path.dev for group in groups for path in group.paths if path.chk_st == "ready"]
+        with contextlib.suppress(CannotTell):
+            return bool(await waited(f"LUN {wwid}", partial(self._lun.rejecting, ready), seconds=_ASK_SECONDS))
+        return False
 
     async def refuse_strays(self, wwid: str) -> None:
         """Raise Refused if a path of the LUN leads to another LUN, which a write to the map would destroy."""
@@ -128,7 +137,7 @@ class MapWork:
         luns = await self._luns()
         if wwid in (queueing := await self._queueing(luns)):
             stale = await self._stale(wwid, use.paths, lambda path: self._lun.is_served(path.device) is False)
-            return replace(use, usable=0, stale=stale)
+            return replace(use, usable=0, stale=stale, rejects=await self._rejects(luns, wwid))
         # the same answer of the paths: a LUN that LVM ignores would seem to have no group
         lvm, holders, activated = self._avoiding(queueing, luns), [*use.holders], []
         for group in await _groups(lvm, wwid):

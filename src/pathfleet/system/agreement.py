@@ -1,4 +1,4 @@
-"""Find the paths that disagree with their map: in size, in their limit for requests, or in their path group."""
+"""Find the paths that disagree with their map: in size, write protection, limit for requests, or path group."""
 
 from __future__ import annotations
 
@@ -29,6 +29,7 @@ def with_disagreements(facts: NodeFacts, sysfs: Sysfs, listed: Iterable[Map]) ->
         # a path splits the bios that it gets, but no request
         has_limit = flows and "queue_mode bio" not in by_wwid[map_.wwid].features
         limits = _lower_limits(sysfs, map_, paths) if has_limit else ()
+        map_ = replace(map_, read_only_paths=_read_only(sysfs, paths))
         return replace(map_, empty_paths=of_size_zero, lower_limits=limits, idle_paths=idle.get(map_.wwid, ()))
 
     return replace(facts, maps=facts.maps and tuple(map(compared, facts.maps)))
@@ -39,6 +40,13 @@ def rejects_requests(sysfs: Sysfs, path: str) -> bool:
     # only a map of requests has `mq`
     maps = (dm for dm in sysfs.names(f"block/{path}/holders") or () if sysfs.names(f"block/{dm}/mq"))
     return any(sysfs.size_bytes(path) == 0 or 0 < _limit(sysfs, path) < _limit(sysfs, dm) for dm in maps)
+
+
+def _read_only(sysfs: Sysfs, paths: Sequence[Path]) -> tuple[str, ...]:
+    """A failed path counts, because it keeps its map read-only (`needs_ro_update` of multipathd)."""
+    flags = {path.dev: sysfs.text(f"block/{path.dev}/ro") for path in paths}
+    is_writable = any(flags[path.dev] == "0" and path.chk_st == "ready" for path in paths)
+    return tuple(device for device, flag in flags.items() if flag == "1" and is_writable)
 
 
 def _lower_limits(sysfs: Sysfs, map_: MapFacts, paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:

@@ -84,6 +84,7 @@ def with_boot(
         unread,
         unused=paths.unused(sessions),
         absent=tuple(stacked.absent),
+        awaited=tuple(stacked.awaited),
         unclear=tuple(sorted(unclear)) if unread else None,
         renamed=bool(name and facts.initiator_names and name[1] not in facts.initiator_names),
     )

@@ -18,6 +18,7 @@ from pathfleet.system.stack import DEPTH, Layer, Stacks, unescaped
 _CLUSTERED: Final = ("gfs", "gfs2", "ocfs2", "lustre")
 _OF_MAP: Final = re.compile(r"(part[0-9]+-)?mpath-.*")
 _BY_ID: Final = "/dev/disk/by-id/"
+_MAPPED: Final = ("/dev/mapper/", f"{_BY_ID}dm-")
 _NAME_LIMIT: Final = 256
 _UNIT_OPTIONS: Final = tuple(f"x-systemd.{name}=" for name in ("requires", "wants", "required-by", "wanted-by"))
 
@@ -33,6 +34,8 @@ class Stacked:
         self._mounted: dict[str, Layer] = {}
         #: The lines that `mounts` has met whose device the boot needs, and which is not there.
         self.absent: list[int] = []
+        self.awaited: list[tuple[int, str]] = []
+        self._unmapped = sorted(devices.keys() - maps.keys())
         self._disks = {disk: wwid for wwid, disks in devices.items() for disk in disks}
         for wwid, disks in devices.items():
             parts = [part for name in ([maps[wwid]] if wwid in maps else disks) for part in stacks.parts(name)]
@@ -102,14 +105,15 @@ class Stacked:
                     netdev=netdev,
                     optional=optional,
                     mounted=place in self._mounted,
-                    needs_map=path.startswith(("/dev/mapper/", f"{_BY_ID}dm-"))
-                    and bool(layer and _OF_MAP.fullmatch(layer.uuid or "")),
+                    needs_map=path.startswith(_MAPPED) and bool(layer and _OF_MAP.fullmatch(layer.uuid or "")),
                     volumes=tuple(sorted(volume for volume in volumes if volume.partition("/")[0] not in early)),
                     unlocking=tuple(sorted({_unlocking(part, path, crypttab) for part in needed} - {""})),
                     has_units=any(option.startswith(_UNIT_OPTIONS) for option in options),
                 )
-            elif not (netdev or optional or path in files.links or place in places):
-                self.absent.append(number)
+            elif not (path in files.links or place in places):
+                wwid = next((wwid for wwid in self._unmapped if wwid in path and path.startswith(_MAPPED)), "")
+                self.absent += [] if netdev or optional else [number]
+                self.awaited += [(number, wwid)] if wwid or (netdev and not optional) else []
 
 
 def _volume(layer: Layer) -> str:

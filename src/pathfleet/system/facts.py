@@ -17,7 +17,7 @@ from pathfleet.core.paths.health import Facts, KernelMap, flags, judge, usable
 from pathfleet.core.paths.local import is_local
 from pathfleet.core.paths.maps import Daemon, Map, Path
 from pathfleet.core.paths.ports import Port
-from pathfleet.core.paths.siblings import unscanned
+from pathfleet.core.paths.siblings import Ends, unscanned
 from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.words import first_few
 from pathfleet.system import examine_disks, failover, nvme
@@ -128,7 +128,7 @@ def _paths(*maps: Map) -> Iterator[Path]:
 
 def _maps_and_ports(
     sysfs: Sysfs, listed: tuple[Map, ...] | None, kernel: Mapping[str, MapDevice] | None
-) -> tuple[tuple[MapFacts, ...] | None, dict[str, str], dict[str, str | None], dict[str, tuple[int, ...]]]:
+) -> tuple[tuple[MapFacts, ...] | None, dict[str, str], dict[str, str | None], Ends]:
     """Return the maps, the target port and the transport of each path, and the result of `unscanned`."""
     in_kernel = kernel or {}
     slaves = (device for map_ in in_kernel.values() for device in map_.slaves or ())

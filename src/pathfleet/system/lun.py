@@ -155,6 +155,11 @@ class Lun:
         is_ready = self._ask(name, scsi.completes_io) if self._is_scsi(name) else (self._all / name).exists()
         return bool(is_ready) and not rejects_requests(self._sysfs, name)
 
+    def rejecting(self, paths: Iterable[str]) -> tuple[str, ...]:
+        """Return the paths of a map that are ready, but have size 0 or a lower limit for requests."""
+        ready = (path for path in paths if not self._is_scsi(path) or self._ask(path, scsi.completes_io))
+        return tuple(path for path in ready if rejects_requests(self._sysfs, path))
+
     def leads_to(self, name: str, wwid: str) -> str | None:
         """Return the WWID that a path of this LUN gives now, None without an answer."""
         page = self._ask(name, lambda node: scsi.identification(str(node))) or b""

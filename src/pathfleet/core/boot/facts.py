@@ -169,6 +169,8 @@ class BootFacts(Struct, frozen=True, omit_defaults=True):
     obstacles: dict[str, tuple[str, ...]] = {}
     #: No iSCSI session has the initiator name that iscsid reads at its next start.
     renamed: bool = False
+    #: Lines of fstab without a device that have `_netdev`, or that name the map of a visible LUN, with its WWID.
+    awaited: tuple[tuple[int, str], ...] = ()
 
 
 @lru_cache(maxsize=256)  # each session is compared with each record

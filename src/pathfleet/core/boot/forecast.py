@@ -161,6 +161,8 @@ def forecast(
     doubts[f"{FSTAB} was not examined ({boot.unread.get(FSTAB, '')[:80]})"] = FSTAB in boot.unread
     for line in boot.absent[:_MOST_ABSENT]:
         doubts[f"the device in line {line} of {FSTAB} is not found, which can end the boot in emergency mode"] = True
+    for line, _ in boot.awaited[:_MOST_ABSENT]:
+        doubts[f"the device in line {line} of {FSTAB} is not found, so its mount may fail"] = line not in boot.absent
     doubts["the maps were not examined"] = facts.maps is None
     doubts[f"{INITRAMFS} has LVM but no multipath"] = image.has_only_lvm
     doubts |= {fate.doubt: True for fate in mounts.values() if fate.doubt}

@@ -24,7 +24,7 @@ from pathfleet.core.problems.examined import SUBJECT_LIMIT, Need, NodeMap, subje
 from pathfleet.core.problems.examined import Examined as Examined  # noqa: PLC0414 - rules import it from here
 from pathfleet.core.problems.outputs import Concerned, Finding, Kind, Plugin
 from pathfleet.core.problems.outputs import Severity as Severity  # noqa: PLC0414 - rules import it from here
-from pathfleet.core.problems.remedy import Names, Steps, step, verbatim, worded
+from pathfleet.core.problems.remedy import Names, Steps, asked, step, verbatim, worded
 from pathfleet.core.report import examination
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import first_few
@@ -51,7 +51,7 @@ USERS = "users"  # its detail names the users of its LUNs
 ON_DEMAND = "on-demand"  # a plug-in that detaches LUNs can be the reason
 AGENT = "agent"  # it is about the agent, so an audit leaves it out for a host whose capture has a trouble
 #: The placeholders that a published match can fill. Any other capital word may be an option or a unit.
-_FILLED_BY_NODES: Final = ("DEV", "GROUP", "POOL", "VOLUME", "SECONDS", "WATCHDOG", "MSGWAIT", "STONITH")
+FILLED_BY_NODES: Final = ("DEV", "GROUP", "POOL", "VOLUME", "SECONDS", "WATCHDOG", "MSGWAIT", "STONITH")
 
 
 class Match(Struct, frozen=True):
@@ -179,7 +179,7 @@ class Rule(Struct, frozen=True):
                 for mark in examination.split(each.luns):
                     nodes.setdefault(mark, []).append(node)
             elif (each.subject, node) not in known:
-                names = {key: name for key, name in each.names.items() if key in _FILLED_BY_NODES}
+                names = {key: name for key, name in each.names.items() if key in FILLED_BY_NODES}
                 told = each.kind, each.subject, each.seen, (node,), names
                 yield Match(*told, severity=each.severity, key=each.key, is_advice=each.advice)
         for (detail, severity, is_advice), nodes in alike.items():  # 1,000 nodes can have the same for all their LUNs
@@ -217,6 +217,9 @@ class Rule(Struct, frozen=True):
         if examined.is_audit and not (match.remedy or match.steps) and (not variant or step(variant).needs_agent):
             variant = self.without_agent
         steps = (step(variant),) if variant else match.steps
+        if match.kind == "lun" and "MAP" in asked(steps or self.steps(match)):
+            names = {examined.map_name(node, match.subject) for node in match.nodes}
+            match = replace(match, names={**match.names, "MAP": names.pop() if len(names) == 1 else ""})
         match = replace(match, steps=steps, remedy=worded(steps, match.placeholders)) if steps else match
         return self._with_rescan(match, examined) if RESCAN in self.groups and examined.unscanned else match
 

@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Match, Rule
+from pathfleet.core.doctor.findings import FILLED_BY_NODES, SEVERITIES, Examined, Match, Rule
 from pathfleet.core.doctor.problems import run
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.traits import traits_of
@@ -41,7 +41,7 @@ def examination(facts: NodeFacts, context: Examined | None = None, before: Exami
             match.kind,
             shortened(match.subject, SUBJECT_LIMIT),
             shortened(match.seen, TEXT_LIMIT),
-            {key: name for key, name in match.names.items() if len(name) <= TEXT_LIMIT},
+            {key: name for key, name in match.names.items() if key in FILLED_BY_NODES and len(name) <= TEXT_LIMIT},
             _used(rule, lacks | {"lvm"} if (rule.code, match.subject) in evident else lacks),
             advice=rule.is_advice or match.is_advice,
             key=match.key,

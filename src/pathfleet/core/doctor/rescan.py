@@ -18,8 +18,9 @@ MAPPING: Final = "If that adds no path, check that the array maps the LUN at all
 def steps(nodes: Iterable[str], examined: Examined) -> Steps:
     """Return the steps that scan for the missing paths of these nodes. SCSI hosts have other numbers on each."""
     first, *others = in_order(nodes)
-    hosts = examined.unscanned[first].hosts
-    works = verbatim(f"On {first}, other LUNs work over further connections of SCSI {listed(hosts)}.")
+    hosts, ports = examined.unscanned[first].hosts, examined.unscanned[first].ports
+    where = f"to {listed(port[:100] for port in ports)}" if ports else f"of SCSI {listed(hosts)}"
+    works = verbatim(f"On {first}, other LUNs work over further connections {where}.")
     if not examined.is_audit:
         return works, step(WITH_AGENT)
     files = " ".join(f"/sys/class/scsi_host/{host}/scan" for host in hosts)

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 
 from pathfleet.core.config.vendors import unmet
+from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import examination
@@ -39,8 +40,10 @@ def traits_of(facts: NodeFacts) -> Examination:
     short = facts.unscanned.keys() - {disk.wwid for disk in facts.disks or () if disk.device not in mapped}
     # `node.session.scan = manual` keeps out the other LUNs that a scan would add
     if short and all(login.scans for login in (facts.boot.logins if facts.boot else ())):
-        hosts = sorted({host for wwid in short for host in facts.unscanned[wwid]})
-        traits[examination.UNSCANNED] = trait({" ".join(f"host{host}" for host in hosts): short})
+        ends = sorted({end for wwid in short for end in facts.unscanned[wwid]})
+        hosts = " ".join(f"host{host}" for host in dict(ends))
+        ports = sorted({portal_of(target) for _, target in ends}) if all(target for _, target in ends) else []
+        traits[examination.UNSCANNED] = trait({";".join((hosts, *ports[:_MOST])): short})
     limits = (of.ctrl_loss_tmo or "" for each in facts.subsystems for of in each.controllers)
     return Examination(
         VERSION,

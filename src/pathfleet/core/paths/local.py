@@ -7,9 +7,9 @@ from typing import Final
 
 FABRICS: Final = ("fc", "iscsi", "srp", "nvme-tcp", "nvme-rdma", "nvme-fc")
 _BUSES: Final = ("ata", "usb", "virtio", "nvme-pcie")
-#: Vendor and product of the disks that hypervisors and RAID controllers make up.
+#: Vendor and product of the disks that hypervisors, RAID controllers and the kernel make up.
 _MODELS: Final = re.compile(
-    r"(ATA|QEMU|VBOX) |VMware,? (VMware )?Virtual|Msft Virtual Disk|Google PersistentDisk"
+    r"(ATA|QEMU|VBOX) |VMware,? (VMware )?Virtual|Msft Virtual Disk|Google PersistentDisk|Linux scsi_debug"
     r"|DELL PERC|HPE? LOGICAL VOLUME|IBM ServeRAID|Lenovo RAID|(LSI|AVAGO|BROADCOM) (MR|MegaRAID)"
 )
 

@@ -12,6 +12,8 @@ from pathfleet.core.paths.ports import Port
 
 #: A LUN is compared with this many of the most frequent sets of ways.
 _COMPARED: Final = 8
+#: By WWID: SCSI hosts, each with a target port, which is empty if unknown.
+Ends = dict[str, tuple[tuple[int, str], ...]]
 
 
 def way_of(path: Path, ports: Mapping[str, Port]) -> str:
@@ -29,16 +31,17 @@ def wider(usual: Counter[frozenset[str]]) -> dict[frozenset[str], frozenset[str]
     return {own: next((ways for ways in over[min(own)][:_COMPARED] if own < ways), own) for own in usual}
 
 
-def unscanned(maps: Collection[Map], ports: Mapping[str, Port]) -> dict[str, tuple[int, ...]]:
-    """Return by WWID the SCSI hosts at which a LUN without failed paths lacks a way that works for other LUNs."""
+def unscanned(maps: Collection[Map], ports: Mapping[str, Port]) -> Ends:
+    """Return where each LUN without failed paths lacks a way that works for other LUNs."""
     luns, working = defaultdict[frozenset[str], list[str]](list), set[str]()
     for map_ in maps:
         ways = {way_of(path, ports): usable(path) for group in map_.path_groups for path in group.paths}
         if ways and all(way.partition(":")[0].isdecimal() for way in ways):
             luns[frozenset(ways)] += [map_.uuid] * all(ways.values())
             working.update(way for way, works in ways.items() if works)
-    found: dict[str, tuple[int, ...]] = {}
+    targets = {port.hctl.rpartition(":")[0]: port.target for port in ports.values() if port.hctl and port.target}
+    found: Ends = {}
     for own, more in wider(Counter({ways: len(wwids) for ways, wwids in luns.items()})).items():
-        if hosts := {int(way.partition(":")[0]) for way in (more - own) & working}:
-            found |= dict.fromkeys(luns[own], tuple(sorted(hosts)))
+        if ends := {(int(way.partition(":")[0]), targets.get(way, "")) for way in (more - own) & working}:
+            found |= dict.fromkeys(luns[own], tuple(sorted(ends)))
     return found

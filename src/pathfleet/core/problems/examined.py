@@ -70,10 +70,11 @@ class Noticed(Struct, frozen=True):
 
 
 class Unscanned(Struct, frozen=True):
-    """LUNs of a node, and the SCSI `hosts` at which a scan may find further paths to them."""
+    """LUNs of a node, and the SCSI `hosts` and target `ports` at which a scan may find further paths to them."""
 
     luns: frozenset[str]
     hosts: tuple[str, ...]
+    ports: tuple[str, ...] = ()
 
 
 class LostPort(Struct, frozen=True):
@@ -98,6 +99,9 @@ class Captured(Struct, frozen=True):
     evidence: Mapping[str, Callable[[Collection[str]], str]] = {}
     #: By WWID, the SCSI host of all paths of a LUN whose ports are unknown.
     on_one_host: Mapping[str, str] = {}
+    #: The LUNs whose paths all fail, while the capture does not show whether their connections work.
+    maybe_connected: Collection[str] = ()
+    trouble_kind: str = ""
 
 
 class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
@@ -233,9 +237,10 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         """By node, the LUNs that lack paths over connections that work for other LUNs."""
         found, luns = {}, cache(lambda marks: frozenset(self.luns_of(examination.split(marks))))
         for node, result in self.results.items():
-            marks, _, hosts = result.traits.get(examination.UNSCANNED, "").partition("=")
+            marks, _, value = result.traits.get(examination.UNSCANNED, "").partition("=")
             if marks:
-                found[node] = Unscanned(luns(marks), tuple(re.findall(r"host[0-9]{1,9}", hosts)))
+                hosts, *ports = value.split(";")
+                found[node] = Unscanned(luns(marks), tuple(re.findall(r"host[0-9]{1,9}", hosts)), tuple(ports))
         return found
 
     @cached_property
@@ -342,6 +347,15 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         if self.noticed:
             return self.noticed.cells.get(node, {})
         return cells(self.columns[node], self.expectations) if node in self.columns else {}
+
+    def map_name(self, node: str, wwid: str) -> str:
+        """Return the name by which multipathd and dmsetup find a map on a node, empty if it is unknown."""
+        reported = _reported(self.columns[node], [wwid]) if node in self.columns else ()
+        return self._examined_names.get((node, wwid)) or "".join(map_.name or "" for map_ in reported)
+
+    @cached_property
+    def _examined_names(self) -> Mapping[tuple[str, str], str]:
+        return {(node, map_.wwid): map_.name for node, facts in self.facts.items() for map_ in facts.maps or ()}
 
     def aliases(self) -> dict[str, str]:
         """Return the names of LUNs by WWID, if all nodes use the same name."""

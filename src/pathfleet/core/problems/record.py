@@ -29,7 +29,7 @@ from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.examined import subject_of
 from pathfleet.core.problems.outputs import Concerned, Plugin, Problem, concerned
-from pathfleet.core.problems.remedy import Names, Step, Steps, asked_by_agent, is_plain, step, verbatim, worded
+from pathfleet.core.problems.remedy import Names, Step, Steps, asked, is_plain, step, verbatim, worded
 from pathfleet.core.typed import in_order
 
 _PLUGIN: Final[Mapping[Severity, Plugin]] = {"error": "CRITICAL", "warning": "WARNING", "info": "OK"}
@@ -117,7 +117,7 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
 
     def _left_by_commands(self, steps: Iterable[Step]) -> list[str]:
         """Return of what the commands name only the first."""
-        named = {word for word, name in self._first_cell.items() if is_plain(name)} & asked_by_agent(steps)
+        named = {word for word, name in self._first_cell.items() if is_plain(name)} & asked(steps, by_agent=True)
         several = ("WWID", "LUNs", {cell.wwid for cell in self.whole.broken}), ("NODE", "nodes", self.whole.nodes)
         return [noun for word, noun, values in several if word in named and len(values) > 1]
 

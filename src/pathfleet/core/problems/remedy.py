@@ -69,10 +69,12 @@ def worded(
     return " ".join(filter(None, texts))
 
 
-def asked_by_agent(steps: Iterable[Step]) -> set[str]:
-    """Return the placeholders of the commands that need an agent."""
-    commands = (part for one in steps for part in one.parts if isinstance(part, Command) and part.needs_agent)
-    return {word for command in commands for word in _PLACEHOLDER.findall(command.line)}
+def asked(steps: Iterable[Step], *, by_agent: bool = False) -> set[str]:
+    """Return the placeholders of the commands that need an agent, or of the others."""
+    commands = (part for one in steps for part in one.parts if isinstance(part, Command))
+    return {
+        word for command in commands if command.needs_agent == by_agent for word in _PLACEHOLDER.findall(command.line)
+    }
 
 
 def is_plain(name: str) -> bool:

@@ -41,6 +41,9 @@ class Holder(Struct, frozen=True, rename="kebab"):
         return f"{self.kind} {self.name} on {self.on}"
 
 
+REJECTS = "its paths are ready, but have size 0 or a lower max_sectors_kb than the map; run `pathfleet doctor`"
+
+
 class MapUse(Struct, frozen=True, rename="kebab"):
     """A LUN's map on a node, its number of `usable` paths, and what holds it.
 
@@ -57,6 +60,8 @@ class MapUse(Struct, frozen=True, rename="kebab"):
     links: tuple[str, ...] = ()
     stale: tuple[str, ...] = ()
     autoactivated: tuple[str, ...] = ()
+    #: No path is usable for the reason REJECTS.
+    rejects: bool = False
 
     @property
     def native(self) -> bool:

@@ -19,6 +19,17 @@ from pathfleet.core.typed import in_order
 
 #: A failure can begin or end between captures that are further apart.
 APART_SECONDS: Final = 600
+#: The first step and the remedy, by the kind of a trouble that a new capture does not end.
+_BY_KIND: Final = {
+    "differing": (
+        "keep one listing for each host",
+        "If the listings are from one host, delete all but the newest. Otherwise save each in a file of its own.",
+    ),
+    "unconfigured": (
+        "create /etc/multipath.conf",
+        "If NODE needs maps, run `mpathconf --enable --with_multipathd y` there. Then capture it again.",
+    ),
+}
 
 
 def _on(nodes: tuple[str, ...], seen: str, title: str, key: str, luns: tuple[str, ...] = ()) -> Match:
@@ -39,12 +50,17 @@ def capture_unread(examined: Examined) -> Iterator[Match]:
     captures = examined.captures or {}
     for node, each in captures.items():
         if each.trouble and each.doubts is not None:
-            yield _partly_read(_on((node,), each.trouble, f"{node} is known only in part", node), each.doubts)
+            match = _on((node,), each.trouble, f"{node} is known only in part", node)
+            yield _by_kind(_partly_read(match, each.doubts), each.trouble_kind)
         elif each.trouble:
-            yield _on((node,), each.trouble, f"{node} is unknown", node)
+            yield _by_kind(_on((node,), each.trouble, f"{node} is unknown", node), each.trouble_kind)
     for node, each in captures.items():
         if each.earlier_trouble:
             yield _on((node,), each.earlier_trouble, f"The earlier state of {node} is unknown", f"earlier:{node}")
+
+
+def _by_kind(match: Match, kind: str) -> Match:
+    return replace(match, action=_BY_KIND[kind][0], steps=(step(_BY_KIND[kind][1]),)) if kind in _BY_KIND else match
 
 
 class _Unknown(Concerned, frozen=True):

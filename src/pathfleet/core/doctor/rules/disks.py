@@ -53,7 +53,7 @@ REMEDIES: Final = {
         "rescan the disks of the LUN",
         (
             "On NODE, run `echo 1 > /sys/block/DEV/device/rescan`, and the same for the other disks of the LUN. If it "
-            f"has a map, run `multipathd resize map NAME`. Only when all sizes agree, run {_RECONFIGURE}."
+            f"has a map, run `multipathd resize map MAP`. Only when all sizes agree, run {_RECONFIGURE}."
         ),
     ),
     "nompath": (
@@ -168,8 +168,9 @@ def disk_outside_map(examined: Examined) -> Iterator[Match]:
 @rule(
     "disks-without-map",
     "warning",
-    "The node sees a LUN, but has no map of it. That can be on purpose, so it is only information unless the LUN has "
-    "several disks, is in /etc/multipath/wwids and on no blacklist, and multipathd runs.",
+    "The node sees a LUN, but has no map of it. That can be on purpose, so it is only information unless /etc/fstab "
+    "names the map, or the LUN has several disks, is in /etc/multipath/wwids and on no blacklist, and multipathd "
+    "runs.",
     _BY_REASON,
     title="{luns} {have} no map on {nodes}",
     action="give it a map if it needs one",
@@ -182,13 +183,16 @@ def disks_without_map(examined: Examined) -> Iterator[Match]:
     def matches() -> Iterator[Match]:
         for node, facts in examined.facts.items():
             disks, mapped = Disks(facts), {map_.wwid for map_ in facts.maps or ()}
+            lines = {wwid: line for line, wwid in facts.boot.awaited} if facts.boot else {}
             for wwid, its in disks.luns.items() if facts.maps is not None else ():
                 if wwid in mapped or examined.is_on_demand(node, wwid):
                     continue
                 is_meant = bool(its[1:]) and wwid in (disks.choice.wwids or ()) and all(disk.state for disk in its)
                 for accounts in _outside(disks, wwid):
                     is_fault = is_meant and accounts[0].kind in ("not-taken", "size")
-                    yield _match(node, wwid, accounts, is_fault=is_fault)
+                    match = _match(node, wwid, accounts, is_fault=is_fault or wwid in lines)
+                    needed = f"; line {lines[wwid]} of /etc/fstab needs the map" if wwid in lines else ""
+                    yield replace(match, seen=match.seen + needed)
 
     return _first_few(matches())
 

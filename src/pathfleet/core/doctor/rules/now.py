@@ -40,6 +40,7 @@ from pathfleet.core.doctor.rules.disks import if_outside, if_turned_off
 from pathfleet.core.fabric import untried
 from pathfleet.core.fabric.document import STORE_TITLE
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, RETURNING, UP, profiles_of
+from pathfleet.core.fabric.texts import REMOVE_DELETED
 from pathfleet.core.fabric.untried import changes, with_luns
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
@@ -320,6 +321,19 @@ part_slow = _of_causes(
     delay=300,
 )
 
+
+def _if_maybe_connected(examined: Examined, match: Match) -> Match:
+    captures = examined.captures
+    if not captures or not all(cell.wwid in captures[cell.node].maybe_connected for cell in match.broken):
+        return match
+    remedy = (
+        "On NODE, run `grep . /sys/block/sd*/device/state`, because multipath can print `running` for a lost "
+        "connection. If the failed disks are `running` there, check that the array still maps the LUN. Otherwise "
+        f"check ports, cables and switches. {REMOVE_DELETED}"
+    )
+    return replace(match, action="check the disks' state, then the mapping", steps=(step(remedy),))
+
+
 luns_failed = _luns(
     "luns-failed",
     "error",
@@ -329,6 +343,7 @@ luns_failed = _luns(
     may_retire=True,
     title="{luns} {have} no working path on {nodes}",
     action="check ports, cables and array",
+    adjust=_if_maybe_connected,
     groups=(PATHS, PROXMOX, TOGETHER),
     for_nvme="Run `pathfleet node NODE --paths` to see the controllers and ANA states. Check network and array.",
     without_agent="On NODE, check the ports, cables and switches that the failed paths share, and the array. If the "
@@ -534,7 +549,7 @@ luns_suspended = _luns(
     "luns-suspended",
     "warning",
     "The map is suspended. The kernel holds its I/O, whatever the state of its paths.",
-    "Find out what suspended the map. Unless it is a running reload, run `dmsetup resume NAME` on NODE.",
+    "Find out what suspended the map. Unless it is a running reload, run `dmsetup resume MAP` on NODE.",
     title="{luns} {are} suspended on {nodes}",
     action="find out what suspended the map",
     harm="suspended",
@@ -619,7 +634,7 @@ luns_read_only = _luns(
     "info",
     "The map is read-only, so writes fail.",
     "If that is not intended, remove the write protection on the array. Then rescan the paths, and run `multipathd "
-    "reload map NAME` on NODE.",
+    "reload map MAP` on NODE.",
     title="{luns} {are} read-only on {nodes}",
     action="check the write protection",
     for_nvme="If that is not intended, remove the write protection on the array.",

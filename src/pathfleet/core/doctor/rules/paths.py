@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.matrix.reason import shortened
 
 
@@ -34,12 +35,32 @@ def path_size_zero(examined: Examined) -> Iterator[Match]:
 
 
 @rule(
+    "path-read-only",
+    "warning",
+    "Only some paths of the LUN are write-protected. multipathd makes the whole map read-only for one such path. "
+    "Until then, a write on that path fails without a failover.",
+    "If the LUN needs writes, allow them at these ports of the array. On NODE, run `for ro in $(grep -lx 1 "
+    "/sys/block/sd*/ro); do echo 1 > ${ro%ro}device/rescan; done`, followed by `multipathd reload map MAP`.",
+    title="{luns} {have} both read-only and writable paths on {nodes}",
+    action="check the write protection at these ports",
+    is_advice=True,
+    is_local=True,
+    needs=("maps", "disks"),
+)
+def _path_read_only(examined: Examined) -> Iterator[Match]:
+    for node, facts in examined.facts.items():
+        ports = {disk.device: f" at {portal_of(disk.target)}" for disk in facts.disks or () if disk.target}
+        paths = {map_.wwid: [path + ports.get(path, "") for path in map_.read_only_paths] for map_ in facts.maps or ()}
+        yield from _matches(node, "read-only", paths)
+
+
+@rule(
     "path-limit-below-map",
     "warning",
     "A path has a lower `max_sectors_kb` than its map. A larger request fails the path, and the kernel logs "
     '"over max size limit". The path checker then reinstates it.',
     "If I/O hangs, first write the map's value to queue/max_sectors_kb of each path in /sys/block, because queued "
-    "requests keep their size. On NODE, run `multipathd reload map NAME`, so that the map takes the lowest limit. "
+    "requests keep their size. On NODE, run `multipathd reload map MAP`, so that the map takes the lowest limit. "
     "Set `max_sectors_kb` only in multipath.conf, not by a udev rule or a script.",
     title="{luns} {have} paths that reject large requests on {nodes}",
     action="give map and paths the same limit",
@@ -63,7 +84,7 @@ def path_limit_below_map(examined: Examined) -> Iterator[Match]:
     "A configured policy that separates paths, such as `failover` or `group_by_tpg`, is not reported.",
     "On NODE, set the `path_grouping_policy` that the array's vendor recommends, followed by `multipathd "
     "reconfigure`. If that is already `group_by_prio`, "
-    "run `multipathd reload map NAME`, because multipathd regroups paths only with `failback immediate`.",
+    "run `multipathd reload map MAP`, because multipathd regroups paths only with `failback immediate`.",
     title="{luns} {have} equal paths in separate path groups on {nodes}",
     action="check `path_grouping_policy`",
     is_advice=True,
