@@ -51,7 +51,8 @@ class Whereabouts:
 
     def __init__(self, columns: Mapping[str, Column], configured: Stopped | None) -> None:
         self._columns, self._now = columns, reported_users(columns.values())
-        self._guests, self._storages = (configured.guests, configured.storages) if configured else (None, {})
+        self._guests = configured.guests if configured else None
+        self._storages = configured.storages if configured else {}
         self.reported = Reported(columns.values() if configured else (), self._storages)
 
     def everywhere(self) -> Iterator[Located]:
