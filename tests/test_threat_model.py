@@ -18,7 +18,7 @@ from tests.executor import test_naming, test_proxmox, test_service, test_store_w
 from tests.lab import test_control
 from tests.packaging import test_units
 from tests.store import test_etcd, test_sqlite
-from tests.system import test_dropins, test_lun, test_multipathd, test_uevents, test_unix_socket
+from tests.system import test_delivery_proxmox, test_dropins, test_lun, test_multipathd, test_uevents, test_unix_socket
 
 ATTACKS: dict[str, tuple[Callable[..., Any], ...]] = {
     "Agent's user: its directories": (
@@ -39,6 +39,12 @@ ATTACKS: dict[str, tuple[Callable[..., Any], ...]] = {
         test_store_work.test_the_space_of_the_agent_is_limited,
         test_proxmox.test_settings_of_a_trial_name_no_file_that_root_reads,
         test_proxmox.test_a_wwid_is_no_option_of_multipath,
+    ),
+    "Agent's user on Proxmox VE: notifications": (
+        test_delivery_proxmox.test_the_agent_chooses_only_a_limited_text,
+        test_delivery_proxmox.test_text_adds_no_header_and_ends_no_mail,
+        test_delivery_proxmox.test_only_the_log_of_root_has_the_whole_error,
+        test_delivery_proxmox.test_at_most_two_programs_run,
     ),
     "Agent's user: tasks for the executor": (
         test_service.test_the_agents_user_destroys_no_volume_since_it_may_be_in_use_on_another_node,

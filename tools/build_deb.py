@@ -9,6 +9,7 @@ from pathlib import Path
 import build_tree
 from build_tree import DOCUMENTS, PACKAGING, PYTHONS, epoch, filled, run, write
 from pathfleet import __version__
+from pathfleet.system.delivery_proxmox import TEMPLATES
 
 PYTHON = "/usr/bin/python3"
 NEWER_PYTHON = "3.14"
@@ -21,6 +22,8 @@ def main() -> None:
     with build_tree.workspace() as work:
         for architecture in sys.argv[2:]:
             root = build_tree.tree(work, MACHINES[architecture], python=PYTHON, zsh="usr/share/zsh/vendor-completions")
+            for template in PACKAGING.glob("proxmox/*.hbs"):
+                write(root / TEMPLATES.relative_to("/") / template.name, template.read_bytes())
             add_documents(root)
             add_control(root, architecture)
             for path in root.rglob("*"):

@@ -55,7 +55,7 @@ from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.etcd_tls import certificate_end
 from pathfleet.store.large import LargeStore
 from pathfleet.system import memory
-from pathfleet.system.deliver import deliver
+from pathfleet.system.deliver import deliver_with
 from pathfleet.system.etcd_service import EtcdService
 from pathfleet.system.examine import examine, signs
 from pathfleet.system.executor import Executor
@@ -110,7 +110,7 @@ class Member:
         alerts = Alerts(
             store,
             live,
-            deliver,
+            partial(deliver_with, self._executor.do),
             ask=partial(elsewhere, live, peers, settings.node, senders),
             senders=senders,
             outage_file=StateFile(Path(settings.state_directory), "outage.json", Record),

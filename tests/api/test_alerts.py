@@ -14,6 +14,7 @@ from pathfleet.core import wire
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.config.configuration import FILE
+from pathfleet.core.report.node import NodeInfo, Versions
 from pathfleet.errors import StoreError
 from pathfleet.store import aside_name, change_file
 from tests.api.site import LUN1, Site, Speech, site
@@ -153,3 +154,24 @@ async def test_a_record_that_cannot_be_read_is_kept_and_silences_no_alert(conten
             here.live.file_changes += 1
         kept = await here.store.read(record.FILE if b"version" in content else aside_name(record.FILE, content))
         assert (sent.count(f"luns-failed:{LUN1}"), kept.content) == (1, content)
+
+
+async def test_the_route_of_proxmox_ve_needs_its_store_and_exists_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    new = {"name": "pve", "url": routes.PROXMOX}
+    async with site({"a": Speech()}) as here, here.connected(Role.ADMIN) as admin:
+        assert "not that of Proxmox VE" in (await admin.post(ROUTES, json=new)).text
+        assert not (await shown(here)).get("suggested")
+        monkeypatch.setattr(here.store, "is_proxmox", True)
+        assert (await shown(here))["suggested"] == routes.PROXMOX
+        assert "write exactly" in (await admin.post(ROUTES, json=new | {"url": "Proxmox://pager"})).text
+        assert (await admin.post(ROUTES, json=new)).status_code == 200
+        assert (await admin.post(ROUTES, json=new | {"name": "again"})).status_code == 409
+        assert not (await shown(here)).get("suggested")
+
+
+async def test_the_route_of_proxmox_ve_is_refused_beside_an_older_agent(monkeypatch: pytest.MonkeyPatch) -> None:
+    older = Speech(info=NodeInfo("running", 1, Versions("0.4.0")))
+    async with site({"a": Speech(), "b": older}) as here, here.connected(Role.ADMIN) as admin:
+        monkeypatch.setattr(here.store, "is_proxmox", True)
+        refused = await admin.post(ROUTES, json={"name": "pve", "url": routes.PROXMOX})
+        assert (refused.status_code, "b has 0.4.0" in refused.text) == (400, True)

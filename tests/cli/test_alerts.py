@@ -17,7 +17,7 @@ from tests.api.site import site
 from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside, spawn
 
-MANUAL = (Path(__file__).parents[2] / "docs/alerts.md").read_text()
+MANUAL = (Path(__file__).parents[2] / "docs/reference/alerts.md").read_text()
 DOWN = AlertEntry(
     "switch:A/1", "reported", "warning", "Switch 1 is down", "Half the paths.", "Check it.", 1_800_000_000
 )
@@ -117,3 +117,18 @@ async def test_a_test_that_is_accepted_tells_of_messages_that_still_wait(tmp_pat
     ran = await told(tmp_path, both, "test", "ops")
     assert (ran.code, ran.out) == (0, "ops: accepted\n")
     assert "earlier messages that still wait: 2" in ran.err
+
+
+@pytest.mark.parametrize(("targets", "says"), [(["mail", "pager"], "notified mail, pager"), ([], "named no target")])
+async def test_a_test_names_the_targets_of_proxmox_ve(tmp_path: Path, targets: list[str], says: str) -> None:
+    ran = await told(tmp_path, {"message": "<1@x>", "targets": targets}, "test", "pve")
+    assert (ran.code, f"pve: handed over to Proxmox VE, which {says}" in ran.out) == (0, True)
+
+
+async def test_two_routes_to_proxmox_ve_are_a_warning(tmp_path: Path) -> None:
+    both = (
+        RouteEntry("pve", routes.PROXMOX, only_errors=False),
+        RouteEntry("root", routes.LOCAL_ROOT, only_errors=False),
+    )
+    assert "remove the route root" in (await told(tmp_path, Overview((), both), "routes")).err
+    assert (await told(tmp_path, Overview((), both[:1]), "routes")).err == ""

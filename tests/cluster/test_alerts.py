@@ -7,6 +7,7 @@ import os
 import re
 import time
 from collections import Counter
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -17,9 +18,11 @@ from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.record import Message, Record
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import node as node_report
+from pathfleet.store import change_file
 from pathfleet.store.sqlite import SQLiteStore
-from pathfleet.system.deliver import NotDelivered
+from pathfleet.system.deliver import NotDelivered, deliver_with
 from tests.cluster.alert_cluster import Cluster, cluster
+from tests.system.test_delivery_proxmox import Node
 from tests.truth import timelapse
 
 RUNS = int(os.environ.get("PATHFLEET_ALERT_RUNS", "2"))
@@ -160,3 +163,23 @@ def test_alerts_do_not_recover_while_the_store_is_lost(tmp_path: Path, caplog: p
 
     with caplog.at_level("INFO", "pathfleet.cluster.alerts"):
         assert timelapse.run(story()) == (False, True)
+
+
+@pytest.mark.slow
+def test_the_next_node_hands_over_what_the_first_one_cannot(tmp_path: Path) -> None:
+    """The first node passes `proxmox:` to Apprise, as release 0.4 does."""
+    proxmox = Node()
+
+    async def story() -> Record:
+        async with cluster(tmp_path) as here:
+            second = here.nodes[sorted(here.nodes)[1]]
+            second.alerts.deliver = partial(deliver_with, proxmox.do)
+            chosen = routes.encode({"pve": routes.Route(routes.PROXMOX)})
+            await change_file(second.store, routes.FILE, lambda _: chosen)
+            here.is_broken = True
+            await here.pass_time(200, step=5)
+            return second.alerts.record
+
+    known = timelapse.run(story())
+    assert [got.subject for got in proxmox.got] == ["[cluster of node1] warning: Switch 1 of fabric A is down"]
+    assert (known.messages, known.routes["pve"].failing) == ((), None)

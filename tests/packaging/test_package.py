@@ -52,6 +52,11 @@ def test_the_package_has_the_web_ui_the_guide_and_a_man_page_for_each_command(un
     assert pages == {"pathfleet", *commands}
 
 
+def test_the_package_has_the_templates_for_proxmox_ve(unpacked: Path) -> None:
+    names = {file.name for file in (unpacked / "usr/share/pve-manager/templates/default").iterdir()}
+    assert names == {"pathfleet-subject.txt.hbs", "pathfleet-body.txt.hbs"}
+
+
 def test_the_example_settings_are_the_defaults(tmp_path: Path) -> None:
     example = tmp_path / "pathfleet.toml"
     text = (PACKAGING / "pathfleet.toml").read_text()

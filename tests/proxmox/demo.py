@@ -30,12 +30,13 @@ from pathfleet.lab.storage import guest_name
 from pathfleet.store import open_store, sqlite
 from pathfleet.store.guest_files import read_below
 from pathfleet.store.sqlite import SQLiteStore
+from pathfleet.system.delivery_proxmox import Notifications
 from pathfleet.system.dropins import Files
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.program import Ended
 from pathfleet.system.pvesh import Pvesh
 from pathfleet.system.wwids import Wwids
-from tests.proxmox import CYCLE_SECONDS, ha, pvesh
+from tests.proxmox import CYCLE_SECONDS, ha, notify, pvesh
 from tests.proxmox.node import Pvestatd
 
 DIRECTORY = Path(tempfile.gettempdir(), f"pathfleet-proxmox-{os.getuid()}")
@@ -154,10 +155,24 @@ class Cluster(Demo):
             run=partial(_forget, node.directory / "wwids"),
             reporter=reporter(node.name),
             handed_over=follower.wake,
+            notifications=Notifications(node.name, _notify, notify.TEMPLATES),
         )
         socket = executor.counter(node, state, state / "sys", self.groups, work.do)
         async with work.running(), socket.open(Path(f"{state}.executor")):
             await follower.serve()
+
+
+async def _notify(*command: str, **options: Any) -> Ended:
+    """Run `PVE::Notify` with the targets in the file `targets`."""
+    proxmox, file = notify.Notify(_receive), DIRECTORY / "targets"
+    if file.exists():
+        proxmox.targets = dict(word.split("=") for word in file.read_text().split())
+    return await proxmox(*command, **options)
+
+
+def _receive(got: notify.Notification) -> None:
+    with (DIRECTORY / "notifications").open("a") as file:
+        print(f"To {got.target}: {got.severity} {got.fields}\nSubject: {got.subject}\n\n{got.body}", file=file)
 
 
 async def _forget(file: Path, program: str, *arguments: str, **_: object) -> Ended:

@@ -9,8 +9,10 @@ import pytest
 
 from pathfleet.cluster import live
 from pathfleet.core.matrix.matrix import Document, State
+from pathfleet.core.storage.proxmox_tasks import Notify
 from pathfleet.lab import san_file
 from pathfleet.store import sqlite
+from pathfleet.system.executor import Executor
 from tests.patience import BUSY_SECONDS
 from tests.proxmox import demo
 
@@ -37,6 +39,10 @@ async def test_a_mixed_cluster_shows_no_false_state(tmp_path: Path, monkeypatch:
             document = (await live.look(store)).document()
             if expected(document):
                 break
+        # an older Proxmox VE has notifications too
+        notified = await Executor(tmp_path / "pve4.executor").do(Notify("test", "info", "Hello", ""))
+    assert notified.targets == ("mail-to-root",)
+    assert "Subject: Hello" in (tmp_path / "notifications").read_text()
     plugin = cluster.san.fabric.lun("plugin").wwid
     cells = next(lun.nodes for lun in document.luns if lun.wwid == plugin)
     assert {node: cell.state for node, cell in cells.items()} == dict.fromkeys(demo.INSTALLED, State.OPTIMAL)

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+import pytest
 from playwright.async_api import Page, expect
 
 from pathfleet.cluster.access import Role
 from pathfleet.core.alerts import routes
 from pathfleet.core.alerts.routes import Route
-from tests.api.site import Site
+from pathfleet.system.deliver import deliver_with
+from tests.api.site import Site, Speech, site
+from tests.system.test_delivery_proxmox import Node
 from tests.ui.conftest import accessible, picture, signed_in
 
 
@@ -71,3 +76,21 @@ async def test_a_route_that_fails_is_shown_with_the_reason(page: Page, here: Sit
     await page.set_viewport_size({"width": 390, "height": 800})
     assert await page.evaluate("(each => each.scrollWidth - each.clientWidth)(document.querySelector('main'))") <= 0
     await accessible(page)
+
+
+async def test_on_proxmox_ve_a_route_needs_only_a_name(page: Page, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with site({"a": Speech()}) as here:
+        monkeypatch.setattr(here.store, "is_proxmox", True)
+        here.service.alerts.deliver = partial(deliver_with, Node().do)
+        await here.store.swap(routes.FILE, routes.encode({"root": Route(routes.LOCAL_ROOT)}), None)
+        await signed_in(page, here, "#/problems/alerts", token=here.tokens[Role.ADMIN])
+        await expect(page.get_by_role("button", name="Test root")).to_be_visible()
+        await page.get_by_role("button", name="Add route…").click()
+        await page.get_by_label("Name").fill("pve")
+        await page.get_by_role("button", name="Add", exact=True).click()
+        await page.get_by_role("button", name="Test pve").click()
+        await expect(page.get_by_text("Handed over to Proxmox VE, which notified mail.")).to_be_visible()
+        await expect(page.get_by_text("gets each alert twice")).to_be_visible()
+        await picture(page, "alerts-proxmox")
+        await accessible(page)
+        await page.goto("about:blank")

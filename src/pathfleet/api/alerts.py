@@ -32,7 +32,7 @@ Name = Annotated[
 Url = Annotated[
     str,
     Meta(
-        description="A URL of Apprise, or `mailto:root`. It can contain secrets, and no response contains it.",
+        description="A URL of Apprise, `mailto:root` or `proxmox:`. No response contains its secrets.",
         extra_json_schema={"maxLength": routes.URL_LIMIT},
     ),
 ]

@@ -21,7 +21,7 @@ from pathfleet.cluster.alert_routes import Sent
 from pathfleet.core.alerts.by_proxmox import MATCHER
 from pathfleet.core.alerts.older import is_unread
 from pathfleet.core.alerts.overview import AlertEntry, Overview, RouteEntry
-from pathfleet.core.alerts.routes import LOCAL_ROOT, REMIND_LIMIT, Route
+from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, REMIND_LIMIT, Route
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.silent import Remarked
 from pathfleet.core.view import Status
@@ -35,6 +35,7 @@ _STATES: Final = {
     "ending": "its end is not confirmed yet",
     "muted": "muted",
 }
+_TARGETS: Final = {LOCAL_ROOT: "mail to root of the sending node", PROXMOX: "notifications of Proxmox VE"}
 _EXIT: Final = {"error": 2, "warning": 1, "info": 0}
 _EXIT_UNKNOWN: Final = 3
 
@@ -80,8 +81,8 @@ def test_(ctx: click.Context, name: str | None) -> None:
     for each in names:
         try:
             path = (*_PATH, "routes", each, "test")
-            asyncio.run(client.post(path, Sent, b"", deadline_seconds=DEADLINE_SECONDS + 5.0))
-            click.echo(f"{each}: accepted")
+            sent = asyncio.run(client.post(path, Sent, b"", deadline_seconds=DEADLINE_SECONDS + 5.0))
+            render.say(f"{each}: {_outcome(sent)}")
             _name_waiting(ctx, each)
         except PathfleetError as error:
             failed = True
@@ -89,8 +90,35 @@ def test_(ctx: click.Context, name: str | None) -> None:
     if names and local.settings(ctx).store_url.startswith("pmxcfs:"):
         _name_matcher(ctx, names)
     if not names:
-        render.say("there are no routes; add one with `pathfleet alerts routes add NAME`", err=True)
+        render.say(_no_routes(_overview(ctx)), err=True)
     ctx.exit(69 if failed else 0)
+
+
+def _outcome(sent: Sent) -> str:
+    if sent.targets is None:
+        return "accepted"
+    if sent.targets:
+        return f"handed over to Proxmox VE, which notified {', '.join(sent.targets)}"
+    return (
+        "handed over to Proxmox VE, which named no target. If the message does not arrive, add a matcher for"
+        " type=pathfleet: a test has the severity `info`"
+    )
+
+
+def _no_routes(found: Overview) -> str:
+    if found.suggested == PROXMOX:
+        return "there are no routes; use the targets of Proxmox VE with `pathfleet alerts routes add pve proxmox:`"
+    return "there are no routes; add one with `pathfleet alerts routes add NAME`"
+
+
+def _name_repetition(found: Sequence[RouteEntry]) -> None:
+    names = {route.target: route.name for route in found}
+    if PROXMOX in names and LOCAL_ROOT in names:
+        render.say(
+            "warning: Proxmox VE gets each alert twice, because it also forwards mail to root; after a test of"
+            f" {names[PROXMOX]}, remove the route {names[LOCAL_ROOT]}",
+            err=True,
+        )
 
 
 def _name_waiting(ctx: click.Context, name: str) -> None:
@@ -125,6 +153,7 @@ def routes_(ctx: click.Context, output: str) -> None:
         found = _routes(ctx)
         columns = ("NAME", "TARGET", "SENDS", "STATE")
         render.show(found, output, lambda: render.print_table(None, columns, map(_row, found)))
+        _name_repetition(found)
 
 
 @routes_.command("add")
@@ -137,7 +166,7 @@ def add_(ctx: click.Context, name: str, url: str | None, *, only_errors: bool, r
     """Add a route for all alerts.
 
     URL is one of Apprise, such as `mailtos://USER:PASSWORD@mail.example.com?to=ops@example.com`. `mailto:root` sends
-    mail to root of the sending node.
+    mail to root of the sending node. `proxmox:` hands alerts to the notifications of Proxmox VE.
 
     Without URL, read it from the standard input, so that its secrets do not appear in the list of processes. The URL
     cannot be shown again.
@@ -146,7 +175,11 @@ def add_(ctx: click.Context, name: str, url: str | None, *, only_errors: bool, r
         url = click.prompt("URL", hide_input=True) if sys.stdin.isatty() else saved.read_line()
     route = Route(url, int(time.time()), only_errors, remind or 0)
     local.in_store(ctx, lambda store: alert_routes.add(store, name, route, deliver))
-    render.say(f"alerts go to {route.target}; send a test message with `pathfleet alerts test {name}`", err=True)
+    target = f"the {_TARGETS[url]}" if url == PROXMOX else route.target
+    render.say(f"alerts go to {target}; send a test message with `pathfleet alerts test {name}`", err=True)
+    if route.is_proxmox:
+        with suppress(PathfleetError):  # the route is stored
+            _name_repetition(_overview(ctx).routes)
 
 
 @routes_.command("remove")
@@ -201,7 +234,7 @@ def _remarks(found: Overview) -> Iterator[Line]:
     if found.rollout:
         yield [(f"rollout: {found.rollout}", "")]
     if not found.routes and not is_unread(found):
-        yield [("not sent  ", "magenta"), ("there are no routes; add one with `pathfleet alerts routes add NAME`", "")]
+        yield [("not sent  ", "magenta"), (_no_routes(found), "")]
     for route in found.routes:
         if route.failing:
             yield [("failing  ", "bold red"), (f"route {route.name}, {_state(route)}", "")]
@@ -226,7 +259,7 @@ def _as_problem(alert: AlertEntry, problem: Problem | None) -> Problem:
 
 
 def _row(route: RouteEntry) -> tuple[str, ...]:
-    target = "mail to root of the sending node" if route.target == LOCAL_ROOT else route.target
+    target = _TARGETS.get(route.target, route.target)
     sends = ("errors" if route.only_errors else "all") + (
         f", every {route.remind_hours} h" if route.remind_hours else ""
     )
@@ -237,4 +270,5 @@ def _state(route: RouteEntry) -> str:
     lost = f"; {route.lost} messages lost" if route.lost else ""
     if route.failing:
         return f"failing since {render.moment(route.failing)}: {route.error}; {route.waiting} waiting{lost}"
-    return (f"accepted a message at {render.moment(route.accepted)}" if route.accepted else "no alert sent yet") + lost
+    done = "handed over" if route.target == PROXMOX else "accepted"
+    return (f"{done} a message at {render.moment(route.accepted)}" if route.accepted else "no alert sent yet") + lost

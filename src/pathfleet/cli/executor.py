@@ -13,6 +13,7 @@ import click
 
 from pathfleet.cli import local, logs
 from pathfleet.cli.apply import follower_of
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core.facts import NodeFacts
 from pathfleet.errors import PathfleetError
 from pathfleet.executor.group_tasks import GroupWork
@@ -29,6 +30,7 @@ from pathfleet.settings import Settings
 from pathfleet.store import open_store
 from pathfleet.store.pmxcfs import PmxcfsStore
 from pathfleet.system import memory, program
+from pathfleet.system.delivery_proxmox import Notifications
 from pathfleet.system.dropins import ROOT, Files
 from pathfleet.system.examine import examine
 from pathfleet.system.lvm import LVM
@@ -89,7 +91,14 @@ async def _run(current: Settings, directory: Path) -> None:
     follower = follower_of(current, directory)
     watch = Watch(multipathd, planned=PlannedLosses(follower.store))
     proxmox = ProxmoxWork(
-        multipathd, MultipathdUnit(), files, wwids, watch=watch, handed_over=follower.wake, sysfs=Sysfs(sysfs)
+        multipathd,
+        MultipathdUnit(),
+        files,
+        wwids,
+        watch=watch,
+        handed_over=follower.wake,
+        sysfs=Sysfs(sysfs),
+        notifications=Notifications(current.node) if platform_of(store).has_notifications else None,
     )
     retired = Retirements(Multipathd(current.multipathd_socket), files, wwids, Sysfs(sysfs))
     tasks = Executor(

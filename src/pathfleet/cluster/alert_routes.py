@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -11,6 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.cluster.config_record import noted
+from pathfleet.cluster.old_releases import why_unread
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core import typed
 from pathfleet.core.alerts import record, routes
 from pathfleet.core.alerts.follow import message_id
@@ -21,16 +24,21 @@ from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
 
 #: Delivers a message and returns after the server accepted it. Without a message, checks only the URL. Raises
-#: PathfleetError.
-Deliver = Callable[[Route, Message | None], Awaitable[None]]
+#: PathfleetError. Only for Proxmox VE, it has a result: the targets that accepted the message.
+Deliver = Callable[[Route, Message | None], Awaitable[tuple[str, ...] | None]]
 
+_LIKE_PROXMOX: Final = re.compile(r"\s*proxmox\b", re.IGNORECASE)
 _NAME: Final = "1 to 64 letters, digits, '.', '_' and '-', starting with a letter or digit"
 
 
 class Sent(Struct, frozen=True):
-    """The id of a test message that a server accepted."""
+    """The id of a test message that a server accepted.
+
+    `targets`: those that Proxmox VE named as notified, null for other routes.
+    """
 
     message: str
+    targets: tuple[str, ...] | None = None
 
 
 async def add(store: Store, name: str, route: Route, deliver: Deliver) -> None:
@@ -40,7 +48,7 @@ async def add(store: Store, name: str, route: Route, deliver: Deliver) -> None:
     if len(route.url) > routes.URL_LIMIT:
         raise BadRequest({"url": f"must have up to {routes.URL_LIMIT} characters"})
     try:
-        await deliver(route, None)
+        await (_check_proxmox(store, route) if _LIKE_PROXMOX.match(route.url) else deliver(route, None))
     except Refused as error:
         raise BadRequest({"url": str(error)}) from None
 
@@ -48,6 +56,8 @@ async def add(store: Store, name: str, route: Route, deliver: Deliver) -> None:
         known = routes.decode(content)
         if name in known:
             raise Busy(f"route {name!r} already exists: remove it, or use another name")
+        if twin := next((other for other in known if known[other].url == route.url == routes.PROXMOX), None):
+            raise Busy(f"route {twin!r} already hands alerts to Proxmox VE, whose matchers choose the targets")
         if len(known) >= routes.LIMIT:
             raise Busy(f"there are already {routes.LIMIT} routes; remove one")
         return routes.encode({**known, name: route})
@@ -55,6 +65,16 @@ async def add(store: Store, name: str, route: Route, deliver: Deliver) -> None:
     async with noted(store, f"added alert route {name}"):
         await change_file(store, routes.FILE, change)
     await _notify(store, name, RouteState())
+
+
+async def _check_proxmox(store: Store, route: Route) -> None:
+    """Raise Refused unless every agent can send to the route; StoreError."""
+    if not platform_of(store).has_notifications:
+        raise Refused(f"the store of this cluster is not that of Proxmox VE; use `{routes.LOCAL_ROOT}` or another URL")
+    if route.url != routes.PROXMOX:
+        raise Refused(f"write exactly `{routes.PROXMOX}`; the matchers of Proxmox VE choose the targets")
+    if why := await why_unread(store, "0.5", "cannot send to this route"):
+        raise Refused(why)
 
 
 async def remove(store: Store, name: str) -> None:
@@ -93,12 +113,12 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
     title = "Test message from pathfleet"
     message = Message(message_id("test", name, str(now)), "test", "info", now, title, text, (name,))
     try:
-        await deliver(route, message)
+        targets = await deliver(route, message)
     except PathfleetError as error:
         await _keep_result(store, partial(failing, name=name, error=str(error), since=now))
         raise
     await _keep_result(store, partial(record.tested, route=name, now=now))
-    return Sent(message.id)
+    return Sent(message.id, targets)
 
 
 async def _keep_result(store: Store, result: Callable[[Record], Record]) -> None:

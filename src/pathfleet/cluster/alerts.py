@@ -19,6 +19,7 @@ from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.cluster.alert_outage import Ask, Elsewhere, Outage
 from pathfleet.cluster.alert_routes import Deliver
 from pathfleet.cluster.live import Live
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core.alerts import mixed, record, routes
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.follow import Now, follow
@@ -146,7 +147,12 @@ class Alerts:
             conditions = (self.outage.condition(why), *conditions)
             known = self.outage.into(known) if self.outage.accepted else self.outage.with_results(known)
         rollout = (each.seen for each in self._live.view.problems(self._wall_clock()) if each.code == "rollout")
-        return replace(overview(conditions, mixed.own_part(known), chosen, trouble), rollout=next(rollout, None))
+        is_added = any(route.url == routes.PROXMOX for route in chosen.values())
+        return replace(
+            overview(conditions, mixed.own_part(known), chosen, trouble),
+            rollout=next(rollout, None),
+            suggested=routes.PROXMOX if platform_of(self._store).has_notifications and not is_added else None,
+        )
 
     async def current(self) -> Overview:
         """Return the overview with the routes that the store has now. `step` can be 5 s behind."""
@@ -235,6 +241,7 @@ class Alerts:
             frozenset(node for node, each in columns.items() if _reports_no_daemon(each, self._wall_clock())),
             lambda node: node not in columns,
             self._live.fabric.is_unmeasured,
+            notifying=frozenset(node for node, column in columns.items() if column.published.proxmox),
         )
 
     def _page(self) -> str | None:

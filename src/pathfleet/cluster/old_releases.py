@@ -47,13 +47,13 @@ async def refuse_unread(store: Store, names: Collection[str]) -> None:
         )
 
 
-async def why_unread(store: Store, since: str) -> str | None:
+async def why_unread(store: Store, since: str, effect: str = "would reject the whole configuration") -> str | None:
     """Return the members that may be older than a release with the remedy, None without any. Raises StoreError."""
     members, values = await forgotten.current(store, (await store.members()).nodes, await store.all_values())
     doubts = {name: _doubt(member, values.get(name, {}), since) for name, member in members.items()}
     if told := [f"{name} {doubt}" for name, doubt in doubts.items() if doubt is not None]:
         return (
-            f"a node with pathfleet before {since} would reject the whole configuration, and {'; '.join(told)}."
+            f"a node with pathfleet before {since} {effect}, and {'; '.join(told)}."
             " Upgrade and start pathfleet there, or remove a node that no longer exists with"
             " `pathfleet store forget NODE`"
         )

@@ -22,7 +22,15 @@ from pathfleet.core.config.effective import merged
 from pathfleet.core.config.lint import lint
 from pathfleet.core.config.render import DropIns
 from pathfleet.core.paths.health import Verdict
-from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, Ended, HandOver, TrySettings, Unlist
+from pathfleet.core.storage.proxmox_tasks import (
+    AnyProxmoxTask,
+    ChangeProxmox,
+    Ended,
+    HandOver,
+    Notify,
+    TrySettings,
+    Unlist,
+)
 from pathfleet.core.storage.tasks import Done
 from pathfleet.errors import Busy, CannotTell, NotRunning, Refused, StoreError
 from pathfleet.executor import stranded
@@ -30,6 +38,7 @@ from pathfleet.executor.naming import why_not_reconfigure
 from pathfleet.executor.verify import Failed, Unit, Watch
 from pathfleet.store import PROXMOX_REPORTER
 from pathfleet.system import program
+from pathfleet.system.delivery_proxmox import Notifications
 from pathfleet.system.disk import DiskTrouble
 from pathfleet.system.dropins import TRIAL, Attempt, Files
 from pathfleet.system.lvm import run_tool
@@ -65,7 +74,7 @@ class ProxmoxWork:
 
     `reporter` exists if Proxmox VE configures multipath here. `applied_seconds`: how long to wait until it applied a
     change. `trial_seconds`: a trial that its caller does not end is removed after this time. `handed_over` is called
-    after the drop-ins of pathfleet are gone.
+    after the drop-ins of pathfleet are gone. `notifications` is None unless the store is that of Proxmox VE.
     """
 
     def __init__(
@@ -83,7 +92,9 @@ class ProxmoxWork:
         trial_seconds: float = _TRIAL_SECONDS,
         handed_over: Callable[[], None] = lambda: None,
         sysfs: Sysfs | None = None,
+        notifications: Notifications | None = None,
     ) -> None:
+        self._notifications = notifications
         self._sysfs = sysfs or Sysfs()
         self._multipathd = multipathd
         self._unit = unit
@@ -120,6 +131,10 @@ class ProxmoxWork:
 
     async def do(self, task: AnyProxmoxTask) -> object:
         """Run a task. Raises PathfleetError."""
+        if isinstance(task, Notify):
+            if self._notifications is None:
+                raise Refused("the store of this node is not that of Proxmox VE; use another route")
+            return await self._notifications.send(task)
         if not self._reporter.exists():
             return await unavailable(task)
         if isinstance(task, ChangeProxmox):

@@ -25,7 +25,7 @@ from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage import messages, tasks, volumes
 from pathfleet.core.storage.identity import strays
 from pathfleet.core.storage.messages import Reply
-from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, EndTrial, HandOver, TrySettings, Unlist
+from pathfleet.core.storage.proxmox_tasks import AnyProxmoxTask, ChangeProxmox, EndTrial, Notify, TrySettings
 from pathfleet.core.storage.store_tasks import AnyStoreTask, StoreTask
 from pathfleet.core.storage.tasks import Done, VolumeList, Zeroed
 from pathfleet.errors import Busy, CannotTell, Malformed, PathfleetError, Refused
@@ -50,7 +50,7 @@ _CONNECTIONS: Final = 64
 _LAST_SECONDS: Final = 2.0
 #: How long the executor waits for running tasks when it stops.
 _GRACE_SECONDS: Final = 60.0
-#: The tasks that remain when storage tasks are turned off. The doctor and configuration changes need them.
+#: The tasks that remain when storage tasks are turned off. The doctor, alerts and configuration changes need them.
 _WITHOUT_STORAGE: Final = (
     tasks.Examine,
     tasks.ExamineWithoutLvm,
@@ -58,6 +58,7 @@ _WITHOUT_STORAGE: Final = (
     ChangeProxmox,
     TrySettings,
     EndTrial,
+    Notify,
 )
 #: The tasks that write to the LUNs of a volume group.
 _WRITING: Final = (tasks.CreateVolume, tasks.ResizeVolume, *tasks.DESTROYING)
@@ -110,7 +111,7 @@ class Executor:
                     return await self._run(task)
 
     async def _run(self, task: messages.Accepted) -> object:
-        if isinstance(task, ChangeProxmox | TrySettings | EndTrial | Unlist | HandOver):
+        if isinstance(task, AnyProxmoxTask):
             return await self._proxmox(task)
         if isinstance(task, tasks.KeepRetired):
             return await self._keep_retired(task)

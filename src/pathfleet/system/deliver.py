@@ -8,16 +8,19 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
 import msgspec
 from msgspec import Struct
 
+from pathfleet.core.alerts.length import cut, shortened_to
 from pathfleet.core.alerts.record import Message
-from pathfleet.core.alerts.routes import Route
+from pathfleet.core.alerts.routes import PROXMOX, Route
+from pathfleet.core.storage.proxmox_tasks import BODY_LIMIT, TITLE_LIMIT, Notified, Notify
 from pathfleet.decoding import decoded
-from pathfleet.errors import Refused
+from pathfleet.errors import PathfleetError, Refused
 from pathfleet.system.program import NotDone, ended
 
 #: The longest duration of a delivery.
@@ -69,6 +72,24 @@ async def deliver(route: Route, message: Message | None, *, deadline_seconds: fl
         raise NotDelivered("the program that sends messages failed; reinstall pathfleet") from None
     if result.error is not None:
         raise NotDelivered(result.error)
+
+
+async def deliver_with(
+    executor: Callable[[Notify], Awaitable[Notified]], route: Route, message: Message | None
+) -> tuple[str, ...] | None:
+    """Deliver a message to any route. For Proxmox VE, return the targets that it names. Raises NotDelivered."""
+    if route.url != PROXMOX or message is None:
+        await deliver(route, message)
+        return None
+    text = shortened_to(message.text, lambda text: len(text) <= BODY_LIMIT, message.outline)
+    try:
+        result = await executor(Notify(message.event, message.severity, cut(message.title, TITLE_LIMIT), text))
+    except PathfleetError as error:
+        raise NotDelivered(str(error)) from error
+    # If some targets accept an alert, it is sent: a repetition would reach them again.
+    if result.errors and (message.event == "test" or not result.targets):
+        raise NotDelivered("; ".join((*result.errors, *(f"target {name} accepted it" for name in result.targets))))
+    return result.targets
 
 
 def _environment() -> dict[str, str]:

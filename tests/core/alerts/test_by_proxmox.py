@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.conditions import heir, of_problems
 from pathfleet.core.alerts.follow import Now, follow
-from pathfleet.core.alerts.routes import LOCAL_ROOT, Route
+from pathfleet.core.alerts.routes import LOCAL_ROOT, PROXMOX, Route
 from pathfleet.core.report import report
 from pathfleet.core.view import View
 from pathfleet.lab import san_file
@@ -47,6 +47,7 @@ class Cluster:
             view.update(self._time)
             found = of_problems(view.problems(self._time), view.examined(self._time))
             now = Now(self._time, found, ROUTES, heir=lambda name, of=found: heir(name, of, view.fabric.successor))
+            now = replace(now, notifying=frozenset(self.upgraded))
             self.record = record.decode(record.encode(follow(self.record, now)))
         return {name: [each.event for each in self.record.messages[known:] if name in each.to] for name in ROUTES}
 
@@ -126,3 +127,27 @@ def test_a_warning_that_was_sent_and_an_error_that_was_left_out_do_not_hide_what
     assert cluster.run(200, EVERYWHERE) == {"root": [], "chat": ["begin"]}
     cluster.hangs = True
     assert cluster.run(400, EVERYWHERE) == {"root": ["begin"], "chat": []}
+
+
+@pytest.mark.parametrize("url", [LOCAL_ROOT, PROXMOX])
+@pytest.mark.parametrize("between", ["degraded", "optimal"])  # the second, if the kernel has removed the failed paths
+@pytest.mark.parametrize(("first", "pause"), [(200, 200), (10, 200), (200, 20)])
+def test_only_the_first_failure_since_all_paths_worked_is_left_out(
+    url: str, between: str, first: int, pause: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(ROUTES, "root", Route(url))
+    cluster = Cluster()
+    assert cluster.run(first, EVERYWHERE)["root"] == []
+    cluster.as_state = between
+    cluster.run(pause, [Fault("unavailable", "array-ct1", "lun1")])
+    cluster.as_state = None
+    assert cluster.run(200, EVERYWHERE)["root"] == ["begin"]
+    assert cluster.run(200)["root"] == ["end"]
+    assert (cluster.record.failed, cluster.record.recovering) == ({}, {})
+    assert cluster.run(200, EVERYWHERE) == {"root": [], "chat": ["begin"]}
+
+
+def test_a_failure_that_ends_on_one_node_is_no_second_one_on_the_others() -> None:
+    cluster = Cluster()
+    assert cluster.run(200, EVERYWHERE)["root"] == []
+    assert cluster.run(200, EVERYWHERE[1:])["root"] == []

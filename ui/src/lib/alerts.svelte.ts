@@ -9,6 +9,8 @@ import { texts } from "./texts";
 type Alert = Schema["AlertEntry"];
 export type Route = Schema["RouteEntry"];
 
+/** The route to the notifications of Proxmox VE. */
+export const PROXMOX = "proxmox:";
 const AGAIN_MS = 5000;
 
 class Alerts {
@@ -38,7 +40,8 @@ export function resultOf(route: Route): string {
   const t = texts.alerts;
   const lost = route.lost ? t.lost(route.lost) : "";
   if (route.failing !== null) return t.failing(moment(route.failing), route.error ?? "", route.waiting) + lost;
-  return (route.accepted === null ? t.unused : t.accepted(moment(route.accepted))) + lost;
+  const done = route.target === PROXMOX ? t.handedOver : t.accepted;
+  return (route.accepted === null ? t.unused : done(moment(route.accepted))) + lost;
 }
 
 export const alerts = new Alerts();

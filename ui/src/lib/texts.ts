@@ -737,6 +737,12 @@ export const texts = {
     testOf: (name: string) => `Test ${name}`,
     testing: "Sending…",
     testAccepted: (name: string) => `${name} accepted the test message.`,
+    handedOver: (when: string) => `handed over a message at ${when}`,
+    testHandedOver: (targets: string[]) =>
+      targets.length
+        ? `Handed over to Proxmox VE, which notified ${targets.join(", ")}.`
+        : "Handed over to Proxmox VE, which named no target. If the message does not arrive, add a matcher for type=pathfleet: a test has the severity info.",
+    twice: (name: string) => `Proxmox VE gets each alert twice, because it also forwards mail to root. After a test, remove the route ${name}.`,
     notAccepted: (name: string) => `${name} did not accept the test message:`,
     removeOf: (name: string) => `Remove… ${name}`,
     remove: {
@@ -751,6 +757,7 @@ export const texts = {
       name: "Name",
       url: "URL",
       hint: "A URL of Apprise, such as mailtos://USER:PASSWORD@mail.example.com?to=ops@example.com, or mailto:root. It cannot be shown again.",
+      proxmoxHint: "Proxmox VE sends the alerts to its notification targets. For another service, enter a URL of Apprise.",
       onlyErrors: "Send only errors",
       remind: "Reminder",
       remindHint: "Send open alerts again after this number of hours. Empty: never.",

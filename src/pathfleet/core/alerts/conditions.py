@@ -114,25 +114,25 @@ def heir(
         is_elsewhere = kind == "lun" and bool(nodes) and not any(each.nodes for each in near)
         return None if is_elsewhere else successor(former)
     as_bad = (each for each in near if each.severity == "error" or BY_CODE[kind].severity != "error")
-    heirs = (each for each in as_bad if each.kind == kind or (kind in _OF_PATHS and _is_of_paths(each)))
+    heirs = (each for each in as_bad if each.kind == kind or (kind in _OF_PATHS and is_of_paths(each)))
     return next((each.id for each in heirs if each.id != former and _includes(each, kind, wwid)), None)
 
 
 def is_harming(nodes: Collection[str], conditions: Iterable[Condition]) -> bool:
     """Return whether LUNs on one of these nodes have no path, or had none by its last report."""
     errors = (each for each in conditions if each.severity == "error" and not {*nodes}.isdisjoint(each.nodes))
-    return any(_is_of_paths(each) or each.kind == "last-report-failed" for each in errors)
+    return any(is_of_paths(each) or each.kind == "last-report-failed" for each in errors)
 
 
-def _is_of_paths(condition: Condition) -> bool:
+def is_of_paths(condition: Condition | Item) -> bool:
+    """Return whether a problem is a loss of paths."""
     return condition.kind in _OF_PATHS or (condition.cause is not None and condition.kind not in OF_UNKNOWN)
 
 
 def expected_of(item: Item, examined: Examined) -> Expected:
     """Return what is expected of the LUNs of an alert about paths. It falls if they are accepted or retired."""
     columns = [examined.columns[node] for node in item.nodes if node in examined.columns]
-    is_of_paths = item.kind in _OF_PATHS or (item.cause is not None and item.kind not in OF_UNKNOWN)
-    if not is_of_paths or any(each.doubt or each.by_proxmox for each in columns):
+    if not is_of_paths(item) or any(each.doubt or each.by_proxmox for each in columns):
         return ()
 
     def of_lun(wwid: str) -> tuple[int, int, int]:
@@ -205,7 +205,7 @@ def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> 
         last = last_known.of_node(examined.columns.get(problem.nodes[0]), None)
         guests = listed((user.name for user in last.users if user.kind == GUEST), LISTED)
         return replace(condition, guests=guests and f"Guests in its last report: {guests}.")
-    if condition.severity != "error" or not _is_of_paths(condition):
+    if condition.severity != "error" or not is_of_paths(condition):
         return condition
     luns = frozenset(condition.luns)
     cells = [each for each in problem.cells if each.reason == "no-path" or not problem.cause]

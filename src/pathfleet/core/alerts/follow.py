@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.alerts import by_proxmox, failed_io, older, wording
+from pathfleet.core.alerts import by_proxmox, failed_io, older, relapses, wording
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming
 from pathfleet.core.alerts.now import LOCAL, Now, given_up, items_of, unknown_for
 from pathfleet.core.alerts.record import Alert, Item, Message, Record
@@ -40,6 +40,7 @@ _LUNS_SHOWN: Final = 50
 
 def follow(record: Record, now: Now) -> Record:
     """Return the next record, with the messages that are due now."""
+    record, now = relapses.noted(record, now)
     now = replace(now, conditions=fitted(now.conditions, record.alerts))
     present = {each.id: each for each in now.conditions if not each.muted}
     alerts = dict(_sighted(record.alerts, now))

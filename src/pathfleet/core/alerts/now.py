@@ -35,7 +35,7 @@ class Now(Struct, frozen=True):
     `expected` returns what is expected of the LUNs of an alert. `without_daemon`: nodes whose agents report that
     multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
     returns whether a former condition is a slow part that no I/O has shown to be fast again.
-    `is_mixed`: nodes with an older release also decide.
+    `is_mixed`: nodes with an older release also decide. `notifying`: nodes on which Proxmox VE reports LUNs.
     """
 
     time: int
@@ -52,6 +52,7 @@ class Now(Struct, frozen=True):
     is_removed: Callable[[str], bool] = lambda _: False
     is_unmeasured: Callable[[str], bool] = lambda _: False
     is_mixed: bool = False
+    notifying: frozenset[str] = frozenset()
 
 
 class Ending(Enum):

@@ -62,6 +62,7 @@ class Overview(Struct, frozen=True):
 
     `rollout`: how many nodes have applied a new configuration, while others wait for their turn.
     `unread`: the routes are unknown or old; null from a release before 0.5.
+    `suggested`: the URL of a further route that needs no set-up in this cluster.
     """
 
     alerts: tuple[AlertEntry, ...]
@@ -69,6 +70,7 @@ class Overview(Struct, frozen=True):
     trouble: str | None = None
     rollout: str | None = None
     unread: bool | None = None
+    suggested: str | None = None
 
 
 def overview(

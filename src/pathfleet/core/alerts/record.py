@@ -35,9 +35,9 @@ _FAILING_TRIES: Final = 4
 #: The length of a message that a route keeps refusing, although it accepts others.
 _BRIEF: Final = 500
 #: How HTTP and SMTP say that a message is too long. The second is the enhanced status code of RFC 3463.
-_TOO_LONG: Final = re.compile(r"(^|error=)413\b|\b552\b.*\b5\.3\.4\b")
+_TOO_LONG: Final = re.compile(r"(^|error=|status: )413\b|\b552\b.*\b5\.3\.4\b")
 #: Many services say it this way. It can have other reasons, so it counts from the second try on.
-_INVALID: Final = re.compile(r"(^|error=)(400|422)\b")
+_INVALID: Final = re.compile(r"(^|error=|status: )(400|422)\b")
 
 #: Below the limit of the store.
 _SIZE_LIMIT: Final = 400 * 1024
@@ -47,6 +47,8 @@ Event = Literal["begin", "end", "reminder", "test"]
 #: For each LUN of an item: how many of its nodes expect it, how many have it, and the paths that these expect in all.
 #: Empty if that is unknown.
 Expected = tuple[tuple[Count, Count, Count], ...]
+#: Nodes by the marks of their LUNs.
+Cells = dict[str, tuple[str, ...]]
 
 
 class Item(Struct, frozen=True):
@@ -154,7 +156,8 @@ class RouteState(Struct, frozen=True, omit_defaults=True, rename="kebab"):
 class Record(Struct, frozen=True, omit_defaults=True):
     """The file. `reminded`: when each route got its last reminder.
 
-    `outages`: how often the store itself was reported, which names the next message about it.
+    `outages`: how often the store itself was reported, which names the next message about it. `failed`: LUNs in
+    their first failure. `recovering`: those that had a path since, but not all. Earlier releases drop both.
     """
 
     alerts: dict[str, Alert] = {}
@@ -162,6 +165,8 @@ class Record(Struct, frozen=True, omit_defaults=True):
     routes: dict[str, RouteState] = {}
     reminded: dict[str, Time] = {}
     outages: Count = 0
+    failed: Cells = {}
+    recovering: Cells = {}
 
 
 def due(record: Record, now: int) -> dict[str, Message]:

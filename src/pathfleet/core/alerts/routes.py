@@ -21,6 +21,8 @@ URL_LIMIT: Final = 2000
 REMIND_LIMIT: Final = 8760
 #: Mail to root on the node that sends. On Proxmox VE, its notification system delivers it.
 LOCAL_ROOT: Final = "mailto:root"
+#: The notifications of Proxmox VE on the node that sends.
+PROXMOX: Final = "proxmox:"
 
 #: In URLs of these services, the host is a server and not a secret.
 _WITH_SERVER: Final = re.compile(
@@ -31,7 +33,7 @@ _SERVER: Final = re.compile(r"localhost|[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)+|\[[0-9a-
 
 
 class Route(Struct, frozen=True, rename="kebab", omit_defaults=True):
-    """A URL of Apprise, or LOCAL_ROOT. It contains secrets, so it is never shown. `added`: epoch seconds.
+    """A URL of Apprise, LOCAL_ROOT or PROXMOX. It has secrets, so it is never shown. `added`: epoch seconds.
 
     `only_errors`: the route gets no warnings. `remind_hours`: it gets open alerts again after this time, 0 for never.
     """
@@ -44,12 +46,12 @@ class Route(Struct, frozen=True, rename="kebab", omit_defaults=True):
     @property
     def is_proxmox(self) -> bool:
         """Whether Proxmox VE, if it runs here, delivers the messages as its own notifications."""
-        return self.url == LOCAL_ROOT
+        return self.url in (LOCAL_ROOT, PROXMOX)
 
     @property
     def target(self) -> str:
         """The URL without its secrets: the service, and the server if the URL names one."""
-        if self.url == LOCAL_ROOT:
+        if self.is_proxmox:
             return self.url
         scheme, separator, rest = self.url.partition("://")
         if not separator:

@@ -1,4 +1,4 @@
-"""The tasks with which a node's executor changes Proxmox VE's configuration, and tries settings before.
+"""The tasks with which a node's executor changes Proxmox VE's configuration, tries settings, and notifies.
 
 The executor calls `pvesh`, which checks, locks and writes the files. It accepts only the changes that this module
 lists, because the agent's user can request them.
@@ -19,6 +19,9 @@ from pathfleet.core.storage.tasks import Done, Task
 from pathfleet.core.storage.volumes import Wwid
 from pathfleet.errors import BadRequest
 
+#: The characters of a notification.
+TITLE_LIMIT: Final = 200
+BODY_LIMIT: Final = 16_000
 #: The API path of each kind of object, and the parameters that pathfleet sets.
 PATHS: Final[Mapping[str, str]] = {
     "wwid": "/cluster/multipath/wwid",
@@ -110,7 +113,27 @@ class HandOver(Task[Done], frozen=True, tag="hand-over"):
     renames: dict[Wwid, str] = msgspec.field(default_factory=dict)
 
 
-AnyProxmoxTask = ChangeProxmox | TrySettings | EndTrial | Unlist | HandOver
+class Notified(Struct, frozen=True):
+    """The `targets` that accepted a message, and the `errors` without secrets. Proxmox VE may report neither."""
+
+    targets: tuple[str, ...] = ()
+    errors: tuple[str, ...] = ()
+
+
+class Notify(Task[Notified], frozen=True, tag="notify"):
+    """Hand a message to the notifications of Proxmox VE. The executor chooses the template and the fields."""
+
+    deadline_seconds = 25.0
+    event: Literal["begin", "end", "reminder", "test"]
+    severity: Literal["error", "warning", "info"]
+    title: Annotated[str, Meta(max_length=TITLE_LIMIT)]
+    text: Annotated[str, Meta(max_length=BODY_LIMIT)]
+
+    def __str__(self) -> str:
+        return f"Notify({self.event})"
+
+
+AnyProxmoxTask = ChangeProxmox | TrySettings | EndTrial | Unlist | HandOver | Notify
 
 
 def changes(

@@ -4,6 +4,7 @@
   import Dialog from "../../components/Dialog.svelte";
   import Field from "../../components/Field.svelte";
   import Notice from "../../components/Notice.svelte";
+  import { alerts, PROXMOX } from "../../lib/alerts.svelte";
   import { ApiError, post } from "../../lib/api";
   import { texts } from "../../lib/texts";
 
@@ -17,7 +18,7 @@
   let why = $state("");
   let errors = $state.raw<Record<string, string>>({});
   let name = $state("");
-  let url = $state("");
+  let url = $state(alerts.overview.found?.suggested ?? "");
   let onlyErrors = $state(false);
   let hours = $state<number | null>(null);
 
@@ -46,7 +47,7 @@
     <Field label={t.name} error={errors["name"]}>
       {#snippet children(control)}<input {...control} bind:value={name} autocomplete="off" required />{/snippet}
     </Field>
-    <Field label={t.url} hint={t.hint} error={errors["url"]}>
+    <Field label={t.url} hint={url === PROXMOX ? t.proxmoxHint : t.hint} error={errors["url"]}>
       {#snippet children(control)}<input {...control} class="mono" bind:value={url} autocomplete="off" spellcheck="false" required />{/snippet}
     </Field>
     <label><input type="checkbox" bind:checked={onlyErrors} /> {t.onlyErrors}</label>

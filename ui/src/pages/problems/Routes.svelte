@@ -3,7 +3,7 @@
   import Button from "../../components/Button.svelte";
   import Glyph from "../../components/Glyph.svelte";
   import Notice from "../../components/Notice.svelte";
-  import { resultOf, type Route } from "../../lib/alerts.svelte";
+  import { PROXMOX, resultOf, type Route } from "../../lib/alerts.svelte";
   import { del, post } from "../../lib/api";
   import { texts } from "../../lib/texts";
   import Act from "../storage/Act.svelte";
@@ -13,14 +13,15 @@
   /** Longer than a delivery can take. */
   const TEST_SECONDS = 40;
   let testing = $state("");
-  let tested = $state.raw<{ name: string; why: string } | null>(null);
+  let tested = $state.raw<{ name: string; why: string; targets?: string[] | null } | null>(null);
   let removing = $state("");
+  const repeating = $derived(routes.some(({ target }) => target === PROXMOX) && routes.find(({ target }) => target === "mailto:root"));
 
   async function test(name: string) {
     [testing, tested] = [name, null];
     try {
-      await post("/cluster/multipath/alerts/routes/{name}/test", { path: { name }, seconds: TEST_SECONDS });
-      tested = { name, why: "" };
+      const sent = await post("/cluster/multipath/alerts/routes/{name}/test", { path: { name }, seconds: TEST_SECONDS });
+      tested = { name, why: "", targets: sent.targets ?? null };
     } catch (error) {
       tested = { name, why: error instanceof Error ? error.message : String(error) };
     } finally {
@@ -34,8 +35,9 @@
 {#if tested?.why}
   <Notice kind="error" title={t.notAccepted(tested.name)}>{tested.why}</Notice>
 {:else if tested}
-  <Notice>{t.testAccepted(tested.name)}</Notice>
+  <Notice>{tested.targets ? t.testHandedOver(tested.targets) : t.testAccepted(tested.name)}</Notice>
 {/if}
+{#if repeating}<Notice kind="warning">{t.twice(repeating.name)}</Notice>{/if}
 <div class="scroll">
   <table class="plain">
     <thead><tr><th>{t.name}</th><th>{t.target}</th><th>{t.sends}</th><th>{t.state}</th>{#if may}<th>{t.actions}</th>{/if}</tr></thead>
