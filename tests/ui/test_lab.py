@@ -29,10 +29,12 @@ class Running:
 
 
 @pytest.fixture
-async def demo(tmp_path: Path) -> AsyncIterator[Running]:
-    """A demo, started by its command."""
+async def demo(tmp_path: Path, request: pytest.FixtureRequest) -> AsyncIterator[Running]:
+    """A demo, started by its command. A test can have a fixture `san_file` with another topology."""
+    topology = request.getfixturevalue("san_file") if "san_file" in request.fixturenames else "demo"
+    options = "--directory", str(tmp_path / "lab"), "--topology", topology
     process = await asyncio.create_subprocess_exec(
-        sys.executable, "-m", "pathfleet", "demo", "--directory", str(tmp_path / "lab"), stdout=asyncio.subprocess.PIPE
+        sys.executable, "-m", "pathfleet", "demo", *options, stdout=asyncio.subprocess.PIPE
     )
     assert process.stdout is not None
     try:

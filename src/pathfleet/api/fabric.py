@@ -7,12 +7,14 @@ from collections.abc import Callable
 from typing import Annotated
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
 from pathfleet.cluster import fabric_notes, in_use
 from pathfleet.cluster.access import Role
+from pathfleet.core.doctor.offers import offers
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.fabric.document import CausesDocument
@@ -81,7 +83,9 @@ class OneComponent(Struct, frozen=True, forbid_unknown_fields=True):
 async def fabric(call: Call, query: FabricQuery) -> FabricDocument:
     """Return ports, connections, switches, controllers and arrays as the nodes see them."""
     ready(call.service.live)
-    return call.service.live.fabric.document(with_answers=query.answers)
+    live = call.service.live
+    offered = tuple(offers(live.view.examined(time.time())))
+    return replace(live.fabric.document(with_answers=query.answers), offers=offered)
 
 
 @operation("GET", "/cluster/multipath/causes", needs=Role.AUDITOR, summary="What is broken now", tag="cluster")

@@ -69,7 +69,8 @@ class Replacement(Struct, frozen=True):
         contents = (self.before.content if self.before and self.damaged is None else None, self.after)
         if self.name not in _ENTRIES:
             spread = (msgspec.json.format(each) if each and self.name.endswith(".json") else each for each in contents)
-            before, after = ((each or b"").decode(errors="replace").splitlines() for each in spread)
+            lines = storagecfg.public_lines if self.name == storagecfg.FILE else str.splitlines
+            before, after = (lines((each or b"").decode(errors="replace")) for each in spread)
             yield from difflib.unified_diff(before, after, self.name, self.name, lineterm="")
             return
         old, new = map(_ENTRIES[self.name], contents)
@@ -171,7 +172,8 @@ def _left_to_proxmox(each: Replacement) -> Iterator[str]:
     now, saved = _storages(each)
     for name, storage in saved.items():
         if name not in now or _meaning(now[name]) != _meaning(storage):
-            properties = "".join(f", {key} {value}" for key, value in storage.properties.items())
+            properties = "".join(f", {key} {value}" for key, value in storage.public.items())
+            properties += ", and further properties in the backup" * (storage.public != storage.properties)
             yield (
                 f"storage {name} is not restored, because Proxmox VE owns {each.name}; set it with `pvesm`:"
                 f" type {storage.kind}{properties}"

@@ -127,14 +127,17 @@ class Sections(Struct, frozen=True):
 
 
 def parse(text: str, *, fold: bool = False) -> Sections:
-    """Return the sections of any text. `fold`: kinds are converted to lower case, as in storage.cfg."""
+    """Return the sections of any text.
+
+    `fold` is for storage.cfg: kinds become lower case, and no problem quotes a line, which can hold a password.
+    """
     return _read(text.split("\n"), fold)
 
 
 def _read(lines: list[str], fold: bool) -> Sections:
     sections: list[Section] = []
     problems: list[Problem] = []
-    number = 0
+    number, quoted = 0, (lambda _: "the line") if fold else _quoted
     while number < len(lines):
         line = lines[number]
         number += 1
@@ -142,10 +145,10 @@ def _read(lines: list[str], fold: bool) -> Sections:
             continue
         header = _header(line)
         if header is None:
-            problems.append(Problem(number, f"{_quoted(line)} is outside of any section and ignored"))
+            problems.append(Problem(number, f"{quoted(line)} is outside of any section and ignored"))
             continue
         end = next((at for at in range(number, len(lines)) if _ends_section(lines[at])), len(lines))
-        properties, ignored = _body(lines[number:end], number + 1)
+        properties, ignored = _body(lines[number:end], number + 1, quoted)
         kind, name = header
         sections.append(Section(kind.lower() if fold else kind, name, number, end + 1, properties))
         problems += ignored
@@ -153,7 +156,9 @@ def _read(lines: list[str], fold: bool) -> Sections:
     return Sections(tuple(lines), tuple(sections), tuple(problems), fold)
 
 
-def _body(lines: Iterable[str], start: int) -> tuple[tuple[Property, ...], list[Problem]]:
+def _body(
+    lines: Iterable[str], start: int, quoted: Callable[[str], str]
+) -> tuple[tuple[Property, ...], list[Problem]]:
     properties: list[Property] = []
     problems: list[Problem] = []
     for number, line in enumerate(lines, start):
@@ -166,10 +171,10 @@ def _body(lines: Iterable[str], start: int) -> tuple[tuple[Property, ...], list[
             problems.append(Problem(number, "a line of blanks does not end a section; it must be empty"))
         elif _header(line):
             problems.append(
-                Problem(number, f"{_quoted(line)} does not start a section without an empty line before it")
+                Problem(number, f"{quoted(line)} does not start a section without an empty line before it")
             )
         else:
-            problems.append(Problem(number, f"{_quoted(line)} is not indented and ignored"))
+            problems.append(Problem(number, f"{quoted(line)} is not indented and ignored"))
     return tuple(properties), problems
 
 

@@ -20,12 +20,12 @@ export const texts = {
   nav: { label: "Pages", cluster: "Cluster", fabric: "Fabric", configuration: "Configuration", nodes: "Nodes", storage: "Storage" },
   start: {
     title: "First steps",
-    offer: (open: readonly ("alerts" | "names" | "configuration")[]) =>
-      open.map((name) => ({ alerts: "set up alerts", names: "name the parts", configuration: "import the configuration" })[name]).join(", "),
+    offer: (open: readonly ("alerts" | "names" | "configuration" | "plugins")[]) =>
+      open.map((name) => ({ alerts: "set up alerts", names: "name the parts", configuration: "import the configuration", plugins: "declare LUNs on demand" })[name]).join(", "),
     dismiss: "Dismiss",
     dismissHint: "The page Configuration keeps a link to the first steps.",
     offered: "Offer open steps on the page Cluster in this browser",
-    about: "Each step is optional. This page changes nothing.",
+    about: "Each step is optional.",
     onlyAdmin: "The steps need an administrator's token, or root on a node.",
     states: { done: "done", open: "to do", unknown: "unknown" },
     unread: (why: string) => `Cannot tell whether this is done: ${why}`,
@@ -33,6 +33,13 @@ export const texts = {
       alerts: { title: "Set up alerts", about: "An alert is the message about a problem. A route takes it to a mailbox, chat or pager." },
       names: { title: "Name the parts", about: "Problems and alerts then use the names on your labels." },
       configuration: { title: "Import the configuration", about: "All nodes then apply the same multipath settings." },
+      plugins: { title: "Declare LUNs on demand", about: "Otherwise a LUN that a storage plug-in has detached can count as missing." },
+    },
+    onDemand: {
+      verb: "Declare LUNs on demand",
+      failed: "Nothing was declared",
+      declared: (ids: readonly string[]) => `LUNs on demand: ${ids.join(", ")}.`,
+      undo: "To undo that, run `pathfleet fabric on-demand ID --undo`.",
     },
     noRoute: (problems: number) => `There is no route, so no alert is sent.${problems ? ` The cluster has ${counted(problems, "problem")} now.` : ""}`,
     addRoute: "Add a route and test it",

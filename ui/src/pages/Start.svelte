@@ -1,6 +1,7 @@
-<!-- The first steps of a new cluster. The page only reads, and leads to the places that change something. -->
+<!-- The first steps of a new cluster. -->
 <script lang="ts">
   import Commands from "../components/Commands.svelte";
+  import OnDemand from "../components/problems/OnDemand.svelte";
   import { alerts, resultOf } from "../lib/alerts.svelte";
   import { link } from "../lib/route.svelte";
   import { session } from "../lib/session.svelte";
@@ -15,6 +16,8 @@
   const AGAIN_MS = 10_000;
   const t = texts.start;
   const may = $derived(session.may("admin"));
+  const offers = $derived(steps.fabric.found?.offers ?? []);
+  const declared = $derived(steps.fabric.found?.["on-demand"] ?? []);
 
   $effect(() => steps.follow(AGAIN_MS));
 </script>
@@ -51,6 +54,15 @@
       {/if}
     {/snippet}
   </Step>
+  {#if offers.length || declared.length}
+    <Step name="plugins">
+      {#each offers as offer (offer.array)}
+        <p><Commands text={offer.text} /></p>
+        <OnDemand {offer} ondone={steps.read} />
+      {/each}
+      {#if declared.length}<p>{t.onDemand.declared(declared)} <Commands text={t.onDemand.undo} /></p>{/if}
+    </Step>
+  {/if}
   <label><input type="checkbox" checked={!steps.dismissed} onchange={(event) => steps.dismiss(!event.currentTarget.checked)} /> {t.offered}</label>
 </div>
 

@@ -31,11 +31,6 @@ from pathfleet.core.boot.outlook import Fate, Fault
 from pathfleet.core.storage.storagecfg import KINDS, Storage, Storages
 
 _RETURNS: Final = Fate(True)
-#: The storage types of Proxmox VE that open no session of the kernel, or only those that they name.
-_BUILT_IN: Final = frozenset((
-    "btrfs", "cephfs", "cifs", "dir", "esxi", "glusterfs", "iscsi", "iscsidirect", "lvm", "lvmthin", "multipath",
-    "nfs", "nvmeof", "pbs", "rbd", "zfs", "zfspool",
-))  # fmt: skip
 _DISCOVERY_PORT: Final = "8009"
 #: The model of the kernel's target, whose discovery log lists only the port that was asked (nvme/target/discovery.c).
 _LINUX: Final = "Linux"
@@ -49,7 +44,7 @@ class Logins:
         every = storages.storages.values() if storages else ()
         active = [each for each in every if not each.disabled and (each.nodes is None or node in each.nodes)]
         self._stored = [each for each in active if each.kind in (ISCSI, "nvmeof")]
-        plugins = (Owner(f"the plug-in of storage {each.id}") for each in active if each.kind not in _BUILT_IN)
+        plugins = (Owner(f"the plug-in of storage {each.id}") for each in active if each.is_plugin)
         # pathfleet's own file has only its own types
         has_theirs = any(each.kind not in KINDS for each in every)
         self._owners = (*(each for each in boot.owners if each != units.PROXMOX or not has_theirs), *plugins)

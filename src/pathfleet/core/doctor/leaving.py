@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Final
 
 from pathfleet._released import names_of
 from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.offers import needed_by_storages, offers
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.notes import OnDemandOffer
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.pasting import argument
 from pathfleet.core.problems.outputs import Concerned
@@ -68,10 +70,30 @@ def if_on_demand(problem_id: str, cells: Iterable[Concerned], examined: Examined
         accept = f"pathfleet accept {argument(problem_id, 'ID')}"
         text = f"If it was detached from a running guest on purpose, which pathfleet cannot see, run `{accept}`."
         return (verbatim(text),)
-    if places and all(_have_left_unused(examined, node, luns) for node, luns in places):
+    if not _has_plugins(examined) and _may_be_detached(examined, places):
         declare = "pathfleet fabric on-demand cluster"
         return (step(f"If a plug-in attaches LUNs on demand, run `{declare}`, or name one array there."),)
     return ()
+
+
+def offers_for(cells: Iterable[Concerned], examined: Examined) -> tuple[OnDemandOffer, ...]:
+    """Return the offers that end a problem, if storage plug-ins can have detached all its LUNs."""
+    places = [(node, group.luns) for group in cells for node in group.nodes]
+    if not (_has_plugins(examined) and _may_be_detached(examined, places)):
+        return ()
+    lost = {(node, wwid) for node, luns in places for wwid in luns}
+    fitting = {offer: covered for offer, covered in offers(examined).items() if covered & lost}
+    return () if lost.difference(*fitting.values()) else tuple(fitting)
+
+
+def _has_plugins(examined: Examined) -> bool:
+    return any(storage.is_plugin for storage in examined.storages.storages.values())
+
+
+def _may_be_detached(examined: Examined, places: Collection[tuple[str, Collection[str]]]) -> bool:
+    if not (places and all(_have_left_unused(examined, node, luns) for node, luns in places)):
+        return False
+    return needed_by_storages(examined).isdisjoint(wwid for _, luns in places for wwid in luns)
 
 
 def _may_be_unplugged(examined: Examined, node: str, luns: Collection[str]) -> bool:

@@ -12,6 +12,7 @@ from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.impact import Answer
 from pathfleet.core.fabric.membership import DIRECT
 from pathfleet.core.fabric.naming import PORTS_NAMED, Names, place_of, ports_of
+from pathfleet.core.fabric.notes import OnDemandOffer
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import listed
@@ -99,7 +100,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
 
     `answers`: by id, whether a part can be taken out alone, if the query wants them. `names`: by id, those that admins
     gave to parts, to LUNs (`lun:WWID`) and to the `cluster`.
-    `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`.
+    `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`. `offers`: those that may need this.
     """
 
     fabrics: tuple[FabricEntry, ...]
@@ -113,6 +114,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
     answers: Mapping[str, Answer] = {}
     names: Mapping[str, str] = {}
     on_demand: tuple[str, ...] = ()
+    offers: tuple[OnDemandOffer, ...] = ()
 
 
 def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collection[str]) -> FabricDocument:

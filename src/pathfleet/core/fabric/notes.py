@@ -50,8 +50,11 @@ class Notes(Struct, frozen=True):
         """Return whether the LUNs behind these target ports come on demand."""
         if not self.on_demand or CLUSTER in self.on_demand:
             return bool(self.on_demand)
-        arrays = {self.whole(f"array:{name}") for port in targets if (name := self.arrays.get(portal_of(port)))}
-        return not arrays.isdisjoint(map(self.whole, self.on_demand))
+        return not self.arrays_of(targets).isdisjoint(map(self.whole, self.on_demand))
+
+    def arrays_of(self, targets: Iterable[str]) -> set[str]:
+        """Return the ids of the arrays with these target ports."""
+        return {self.whole(f"array:{name}") for port in targets if (name := self.arrays.get(portal_of(port)))}
 
     def owners(self, name: str) -> list[str]:
         """Return the ids to which an admin gave this name, which can follow the kind of the part and a colon."""
@@ -81,6 +84,18 @@ class Notes(Struct, frozen=True):
 
 
 NO_NOTES: Final = Notes()
+
+
+class OnDemandOffer(Struct, frozen=True, rename="kebab"):
+    """An array whose LUNs the plug-ins of these `storages` may attach on demand. `text` has the command.
+
+    `at-risk`: the LUNs of other storages whose loss the declaration would hide too.
+    """
+
+    array: str
+    storages: tuple[str, ...]
+    text: str
+    at_risk: tuple[str, ...] = ()
 
 
 def labeled(part: str, name: str | None) -> str:

@@ -8,6 +8,7 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.fabric.notes import OnDemandOffer
 
 Severity = Literal["error", "warning", "info"]
 Kind = Literal["cluster", "node", "lun", "storage", "cause"]
@@ -81,6 +82,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     `short-id` stands for `id` in commands. `action`: the first step of the remedy. `note`: text that a user typed.
     `as-of`: when the doctor found it in LVM's metadata (epoch seconds), null if it rests on current facts.
     `silent`: it is that one node does not report. Null from releases up to 0.4.
+    `offers`: the declarations that end it, if storage plug-ins have detached its LUNs.
     """
 
     id: str
@@ -97,6 +99,7 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     note: str = ""
     as_of: int | None = None
     silent: bool | None = None
+    offers: tuple[OnDemandOffer, ...] = ()
 
     @property
     def luns(self) -> tuple[str, ...]:

@@ -20,10 +20,11 @@ from pathfleet.core.doctor.findings import (
     Rule,
     Severity,
 )
-from pathfleet.core.doctor.leaving import if_on_demand
+from pathfleet.core.doctor.leaving import if_on_demand, offers_for
 from pathfleet.core.doctor.rules.now import node_not_reporting, report_stale, together
 from pathfleet.core.fabric.actions import action_of
 from pathfleet.core.fabric.document import CauseEntry
+from pathfleet.core.fabric.notes import OnDemandOffer
 from pathfleet.core.fabric.users import used_by
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.reason import shortened
@@ -96,6 +97,12 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
         results = (columns[node].published.examination for node in nodes & columns.keys())
         return min((result.lvm_read for result in results if result and result.lvm_read), default=None)
 
+    @cached_property
+    def offers(self) -> tuple[OnDemandOffer, ...]:
+        """The declarations that end it if storage plug-ins have detached its LUNs."""
+        applies = ON_DEMAND in self.rule.groups and not self.examined.is_audit
+        return offers_for(self.cells, self.examined) if applies else ()
+
     @property
     def steps(self) -> Steps:
         """Its remedy."""
@@ -108,6 +115,7 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
             steps.append(step("Afterward run `pathfleet doctor`, which reads LVM again."))
         if ON_DEMAND in self.rule.groups and not self.examined.is_audit:
             steps += if_on_demand(self.id, self.cells, self.examined)
+        steps += (verbatim(offer.text) for offer in self.offers)
         return tuple(steps)
 
     @property
@@ -162,7 +170,8 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
             since=None if is_audit else since,
             settled=cause.settled if cause else True,
             mute=match.mute and replace(match.mute, affected=(), evidence=()),
-            action=self._action(),
+            action=self._action() + ", or declare LUNs on demand" * bool(self.offers),
+            offers=self.offers,
             note=(cause or match).note,
             as_of=self.as_of,
             silent=cause.is_silent if cause else self.rule in (node_not_reporting, report_stale),

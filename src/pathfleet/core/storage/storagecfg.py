@@ -21,6 +21,15 @@ KINDS: Final = ("multipath", "lvm")
 #: The properties that can change after a storage is added.
 SETTABLE: Final = ("content", "disable", "nodes", "saferemove")
 
+#: The types of Proxmox VE itself.
+_BUILT_IN: Final = frozenset((
+    "btrfs", "cephfs", "cifs", "dir", "esxi", "glusterfs", "iscsi", "iscsidirect", "lvm", "lvmthin", "multipath",
+    "nfs", "nvmeof", "pbs", "rbd", "zfs", "zfspool",
+))  # fmt: skip
+#: Any other property of a plug-in has the plug-in's own schema, and can be a secret.
+_COMMON: Final = ("content", "disable", "nodes", "shared")
+#: Patches add such properties to the built-in types.
+_SECRET: Final = re.compile(r"pass|secret|token|key", re.IGNORECASE)
 #: The properties that each type requires. Storages of other types are not checked.
 _REQUIRED: Final[Mapping[str, tuple[str, ...]]] = {
     "multipath": (), "lvm": ("vgname",), "iscsi": ("portal", "target")
@@ -87,6 +96,20 @@ class Storage(Struct, frozen=True):
         """Whether all its nodes have the same data."""
         return self.properties.get("shared") == "1"
 
+    @property
+    def is_plugin(self) -> bool:
+        """Whether its type is that of a third party."""
+        return self.kind not in _BUILT_IN
+
+    @property
+    def public(self) -> dict[str, str]:
+        """The properties that outputs can show."""
+        return {
+            key: value
+            for key, value in self.properties.items()
+            if key in _COMMON or not (self.is_plugin or _SECRET.search(value if key == "options" else key))
+        }
+
 
 class Storages(Struct, frozen=True):
     """The storages of storage.cfg by name, in the order of the file, and the lines that are ignored."""
@@ -125,7 +148,8 @@ def parse(text: str) -> Storages:
     storages: dict[str, Storage] = {}
     for section in counting:
         values, wrong = sections.settle(section, _check)
-        problems += wrong
+        checked = {entry.line for entry in section.properties if section.kind in _BUILT_IN or entry.key in _COMMON}
+        problems += (problem for problem in wrong if problem.line in checked)
         missing = [key for key in _REQUIRED.get(section.kind, ()) if key not in values]
         if missing:
             problems.append(Problem(section.line, f"storage `{section.id}` lacks `{'`, `'.join(missing)}`"))
@@ -140,7 +164,7 @@ def _check(key: str, value: str | None) -> str:
         if value not in ("0", "1"):
             raise BadValue(key, value, "`0`, `1`")
     if value is None:
-        raise BadValue(key, "", "a value")
+        raise BadValue(key.partition("=")[0], "", "a value")
     if key == "nodes" and not all(proxmox_rules.accepts("nodes", node) for node in sections.listed(value)):
         raise BadValue(key, value, "node names separated by commas")
     if key == "base" and volume(value) is None:
@@ -244,6 +268,12 @@ def foreign_lines(text: str) -> list[str]:
     parsed = sections.parse(text, fold=True)
     ours = {line for section in parsed.sections if section.kind in KINDS for line in range(section.line, section.end)}
     return [line for number, line in enumerate(parsed.lines, 1) if line and number not in ours]
+
+
+def public_lines(text: str) -> list[str]:
+    """Return the lines. Of those that pathfleet never changes, only the first of each storage shows its text."""
+    hidden = {*foreign_lines(text)} - {f"{storage.kind}: {name}" for name, storage in parse(text).storages.items()}
+    return ["\t(hidden)" if line in hidden else line for line in text.removesuffix("\n").split("\n") if text]
 
 
 def found(known: Mapping[str, Storage], name: str) -> Storage:

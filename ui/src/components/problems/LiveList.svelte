@@ -10,6 +10,7 @@
   import Notice from "../Notice.svelte";
   import AlertState from "./AlertState.svelte";
   import List from "./List.svelte";
+  import OnDemand from "./OnDemand.svelte";
 
   /** `extra`: a further button for a line. */
   let { problems, label, extra }: { problems: Problem[]; label: string; extra?: Snippet<[Problem]> } = $props();
@@ -35,6 +36,7 @@
     {/snippet}
     {#snippet more(problem)}
       {@const cause = status.causeOf(problem)}
+      {#each problem.offers ?? [] as offer (offer.array)}<dd style:grid-column="2"><OnDemand {offer} /></dd>{/each}
       <dt>{t.terms.alert}</dt>
       <dd><AlertState {problem} /></dd>
       {#if cause}<FabricLink {cause} term={t.terms.part} />{/if}

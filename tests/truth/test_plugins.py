@@ -1,0 +1,150 @@
+"""Where storage.cfg has a plug-in, pathfleet offers to declare its array, and shows none of its secrets."""
+
+import asyncio
+import re
+
+import pytest
+
+from pathfleet.cli.client import Client
+from pathfleet.core.fabric.components import FabricDocument
+from pathfleet.core.storage import storagecfg
+from pathfleet.core.storage.plugins import may_attach
+from pathfleet.lab.faults import inflict
+from tests.truth.admin import FC, ISCSI, NVME, rehearse, site
+from tests.truth.test_on_demand import SECOND, missing
+from tests.truth.test_remedies import write
+
+SECRET = "s3cr3t"
+PURE = f"purestorage: pure\n\taddress https://admin:{SECRET}@pure\n\ttoken {SECRET}\n\tcheck_ssl\n\tshared 1\n\n"
+IQN = "iqn.2005-10.org.freenas.ctl:pve"
+
+
+def san(transport=ISCSI):
+    """Return a SAN whose first array is that of the plug-in."""
+    first = site(f'{transport}\nvendor = "PURE"\nproduct = "FlashArray"', hosts=2)
+    return first + SECOND.format(ISCSI) + f'wwid = "3600a0980{1:024}"'
+
+
+def on_site(work, transport=ISCSI):
+    async def once_ids_are_stored(admin):
+        await asyncio.sleep(61)
+        await work(admin)
+
+    rehearse(san(transport), once_ids_are_stored)
+
+
+async def offered(admin):
+    return (await Client(admin.directory / "pve1.api").get(("cluster", "multipath", "fabric"), FabricDocument)).offers
+
+
+@pytest.mark.parametrize(
+    ("kind", "line", "model", "target", "fits"),
+    [
+        ("purestorage", "", "PURE FlashArray", "", True),
+        ("purestorage", "", "NETAPP LUN C-Mode", "", False),
+        ("purestorage", "", "LIO-ORG disk", "iqn.2003-01.org.example:pure", False),
+        ("truenasplugin", f"tn_target_iqn {IQN}", "TrueNAS iSCSI Disk", IQN, True),
+        ("truenasplugin", f"target_iqn {IQN}", "TrueNAS iSCSI Disk", f"{IQN}2", False),
+        ("dellpowerstore", "", "DellEMC PowerStore", "", True),
+        ("dellpowerstore", "", "DellEMC ME5", "", False),
+        ("dellpowervault", "", "DellEMC ME5", "", True),
+        ("dellunity", "", "DGC VRAID", "", True),
+        ("hitachiblock", "target_ports CL1-A", "HITACHI OPEN-V", "", True),
+        ("netappontap", "", "NETAPP LUN C-Mode", "", True),
+        ("netappontap", "", "NETAPP INF-01-00", "", False),
+        ("ontapnvme", "", "", "nqn.1992-08.com.netapp:sn.1:subsystem.pve", True),
+        ("synologysan", "", "SYNOLOGY Storage", "", True),
+        ("joviandss", "", "", "iqn.2025-04.proxmox.joviandss.iscsi:vm-100-0", True),
+        ("joviandss", "target_prefix iqn.2025-04.iscsi:", "", "iqn.2025-04.iscsi:vm-100-0", True),
+        ("joviandss-nfs", "", "", "iqn.2025-04.proxmox.joviandss.iscsi:vm-100-0", False),
+        ("lightbits", "", "", "nqn.2016-01.com.lightbitslabs:uuid:1", True),
+        ("drbd", "", "ACME Box", "", False),
+        ("acme", "", "ACME Box", "", True),
+        ("acme", "", "PURE FlashArray", "", False),
+    ],
+)
+def test_a_plugin_has_only_its_own_array(kind, line, model, target, fits):
+    assert may_attach(storagecfg.parse(f"{kind}: san\n\t{line}\n").storages["san"], model, [target]) == fits
+
+
+@pytest.mark.parametrize("transport", [FC, ISCSI, NVME], ids=["fc", "iscsi", "nvme"])
+def test_the_offered_command_ends_the_problem_of_its_array_only(transport):
+    async def work(admin):
+        await write(admin, "storage.cfg", PURE)
+        await admin.breaks("spare", "detach", "pve2", wait=15)
+        lacking, remedy = await missing(admin)
+        (offer,) = await offered(admin)
+        assert (lacking, offer.text in remedy) == ({"spare"}, True)
+        await admin.types(re.search(r"`(pathfleet fabric on-demand .*?)`", remedy)[1])
+        await asyncio.sleep(12)
+        assert (await missing(admin), await offered(admin)) == ((set(), ""), ())
+
+        await admin.breaks("other", "detach", "pve2", wait=15)
+        lacking, remedy = await missing(admin)
+        assert (lacking, "on-demand" in remedy) == ({"other"}, False)
+
+    on_site(work, transport)
+
+
+def test_the_offer_ends_the_loss_of_an_array_whose_plugin_has_not_logged_in_since_a_boot():
+    async def work(admin):
+        await write(admin, "storage.cfg", "acme: box\n")
+        await admin.breaks("pve2", wait=1)
+        inflict(admin.demo.san, "logout", "array2")
+        await admin.repairs("pve2", wait=200)
+        (problem,) = await admin.problems("part-down")
+        await admin.types(f"fabric on-demand {problem['offers'][0]['array']}")
+        await asyncio.sleep(12)
+        assert await missing(admin) == (set(), "")
+
+    on_site(work)
+
+
+def test_no_offer_hides_a_lun_of_a_shared_storage():
+    async def work(admin):
+        await write(admin, "storage.cfg", f"{PURE}lvm: vm1\n\tvgname vm1\n\tshared 1\n")
+        await asyncio.sleep(15)
+        assert [offer.at_risk for offer in await offered(admin)] == [(admin.wwid("vm1"),)]
+        await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tnodes pve1,pve2\n")
+        await asyncio.sleep(15)
+        assert [offer.at_risk for offer in await offered(admin)] == [()]
+
+    on_site(work)
+
+
+def test_nothing_is_offered_for_a_lun_that_no_plugin_can_have_detached():
+    async def work(admin):
+        await admin.breaks("spare", "detach", "pve2", wait=5)
+        lvm = (
+            f"iscsi: san\n\tportal a\n\ttarget b\n\nlvm: vg\n\tvgname vg\n\tbase san:0.0.1.scsi-{admin.wwid('spare')}"
+        )
+        for text in (PURE, PURE + lvm, lvm, f"{PURE[:-1]}\tnodes pve1", f"{PURE[:-1]}\tdisable", "drbd: linstor"):
+            await write(admin, "storage.cfg", text)
+            await asyncio.sleep(12)
+            lacking, remedy = await missing(admin)
+            assert (lacking, "on-demand" in remedy) == ({"spare"}, text == PURE), text
+
+    on_site(work)
+
+
+def test_the_properties_of_a_plugin_follow_its_own_schema():
+    assert storagecfg.parse(f"{PURE[:-1]}\tportal a\n\tportal b\n\tsparse yes\n").problems == ()
+
+
+def test_no_output_has_a_secret():
+    async def work(admin):
+        damaged = (
+            f"\ttoken {SECRET}\n\nzfs: nas\n\tfreenas_password {SECRET}\n\tkey={SECRET}\n{SECRET}\nkey: {SECRET}\n"
+        )
+        await write(admin, "storage.cfg", PURE + damaged)
+        await admin.breaks("spare", "detach", "pve2", wait=15)
+        await admin.types(f"store backup {admin.directory}/saved")
+        client = Client(admin.directory / "pve1.api")
+        shown = [await client.get(path, object) for path in (("storage",), ("storage", "pure"))]
+        shown += [await admin.reads(line, code=None) for line in ("status", "doctor", "storage list", "history")]
+        await write(admin, "storage.cfg", "")
+        shown.append(await admin.types(f"store restore {admin.directory}/saved --yes"))
+        assert "purestorage" in str(shown[-1])
+        assert [output for output in shown if SECRET in str(output)] == []
+
+    on_site(work)
