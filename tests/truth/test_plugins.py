@@ -6,10 +6,12 @@ import re
 import pytest
 
 from pathfleet.cli.client import Client
+from pathfleet.cluster.access import Role
 from pathfleet.core.fabric.components import FabricDocument
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.plugins import may_attach
 from pathfleet.lab.faults import inflict
+from tests.api.site import site as api_site
 from tests.truth.admin import FC, ISCSI, NVME, rehearse, site
 from tests.truth.test_on_demand import SECOND, missing
 from tests.truth.test_remedies import write
@@ -139,12 +141,19 @@ def test_no_output_has_a_secret():
         await write(admin, "storage.cfg", PURE + damaged)
         await admin.breaks("spare", "detach", "pve2", wait=15)
         await admin.types(f"store backup {admin.directory}/saved")
-        client = Client(admin.directory / "pve1.api")
-        shown = [await client.get(path, object) for path in (("storage",), ("storage", "pure"))]
-        shown += [await admin.reads(line, code=None) for line in ("status", "doctor", "storage list", "history")]
+        shown = [await admin.reads(line, code=None) for line in ("status", "doctor", "storage list", "history")]
         await write(admin, "storage.cfg", "")
         shown.append(await admin.types(f"store restore {admin.directory}/saved --yes"))
         assert "purestorage" in str(shown[-1])
         assert [output for output in shown if SECRET in str(output)] == []
 
     on_site(work)
+
+
+async def test_only_admins_get_the_values_of_a_plugin():
+    async with api_site() as here:
+        await here.store.swap("storage.cfg", PURE.encode(), None)
+        async with here.connected(Role.ADMIN) as client:
+            whole = (await client.get("/storage/pure")).json()["data"]
+        for shown in (await here.data("/storage/pure"), *await here.data("/storage")):
+            assert (shown.keys(), SECRET in str(shown), SECRET in str(whole)) == (whole.keys(), False, True)

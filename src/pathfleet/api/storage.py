@@ -126,20 +126,22 @@ class FreeQuery(Struct, frozen=True, rename="kebab"):
 
 @operation("GET", "/storage", needs=Role.AUDITOR, summary="List the storages of the cluster", tag="storage")
 async def storages(call: Call) -> list[dict[str, str]]:
-    """Return each storage with its properties in storage.cfg except possible secrets, and the file's `digest`."""
+    """Return each storage with its properties in storage.cfg, and the file's `digest`. Only admins get secrets."""
     current = await storages_.read(call.service.store)
-    return [_entry(storage, current.digest) for storage in current.storages.storages.values()]
+    return [_entry(storage, current.digest, call) for storage in current.storages.storages.values()]
 
 
 @operation("GET", "/storage/{storage}", needs=Role.AUDITOR, summary="Show a storage of the cluster", tag="storage")
 async def one_storage(call: Call, storage: str) -> dict[str, str]:
-    """Return the storage with its properties in storage.cfg except possible secrets, and the file's `digest`."""
+    """Return the storage with its properties in storage.cfg, and the file's `digest`. Only admins get secrets."""
     current = await storages_.read(call.service.store)
-    return _entry(storagecfg.found(current.storages.storages, storage), current.digest)
+    return _entry(storagecfg.found(current.storages.storages, storage), current.digest, call)
 
 
-def _entry(storage: Storage, file_digest: str) -> dict[str, str]:
-    return {**storage.public, "storage": storage.id, "type": storage.kind, "digest": file_digest}
+def _entry(storage: Storage, file_digest: str, call: Call) -> dict[str, str]:
+    shown = storage.properties if call.principal.role.includes(Role.ADMIN) else storage.public
+    properties = {key: shown.get(key, "(hidden)") for key in storage.properties}
+    return {**properties, "storage": storage.id, "type": storage.kind, "digest": file_digest}
 
 
 @operation("POST", "/storage", needs=Role.ADMIN, summary="Add a storage, or create one on a LUN", tag="storage")

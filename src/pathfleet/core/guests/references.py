@@ -35,11 +35,6 @@ _PARTITION: Final = re.compile(r"(.+)-part[0-9]+|(/dev/sd[a-z]+)[0-9]+|(.+[0-9])
 _ISCSI: Final = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\.([^/\s]+)")
 #: The types of storages whose volumes are whole LUNs. Their default content is `images`.
 _OF_LUNS: Final = ("iscsi", "iscsidirect", "nvmeof")
-#: The types of Proxmox VE and pathfleet. Only the plug-in of another type can tell which LUN a volume is.
-_BUILT_IN: Final = (
-    *_OF_LUNS, "btrfs", "cephfs", "cifs", "dir", "esxi", "glusterfs", "lvm", "lvmthin", "multipath", "nfs", "pbs",
-    "rbd", "zfs", "zfspool",
-)  # fmt: skip
 #: The names of devices that only their node can resolve.
 _OF_KERNEL: Final = re.compile(r"/dev/(?:sd[a-z]+[0-9]*|dm-[0-9]+|nvme[0-9]+n[0-9p]+)")
 
@@ -118,7 +113,7 @@ def unplaced(guests: Guests, storages: Mapping[str, Storage], responding: Collec
         if volume is None:
             return node not in responding and bool(_OF_KERNEL.fullmatch(disk.source))
         if storage := storages.get(volume.storage):
-            return storage.kind not in _BUILT_IN and not storage.vgname
+            return storage.is_plugin and not storage.vgname
         # `local` exists without an entry, and the name of an iSCSI volume has its WWID
         return volume.storage != "local" and not (volume.name.startswith("iso/") or _ISCSI.fullmatch(volume.name))
 
