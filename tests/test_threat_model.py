@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.agent import test_baseline
-from tests.api import test_alerts, test_auth, test_forward, test_server, test_tasks, test_tls
+from tests.api import test_alerts, test_auth, test_forward, test_server, test_tasks, test_tickets, test_tls
 from tests.cli import test_agent, test_apply, test_main, test_node, test_render
 from tests.core.config import test_renames
 from tests.core.config import test_render as test_drop_ins
@@ -104,6 +104,10 @@ ATTACKS: dict[str, tuple[Callable[..., Any], ...]] = {
         test_tls.test_tls_is_required_beyond_loopback,
         test_forward.test_a_server_with_another_certificate_gets_no_secret,
         test_server.test_incomplete_requests_do_not_block_complete_ones,
+    ),
+    "Another web page, or a program on port 8006": (
+        test_tickets.test_another_origin_cannot_use_the_cookie,
+        test_tickets.test_another_program_on_the_port_gets_no_ticket,
     ),
 }
 

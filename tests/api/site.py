@@ -200,6 +200,7 @@ async def site(
     disks: tuple[Disk, ...] = (),
     had: Had | None = None,
     reads_maps: bool = False,
+    engine: type[MemoryStore] = MemoryStore,
     **settings: Any,
 ) -> AsyncIterator[Site]:
     """Serve the API of node `name` on loopback and on a socket in `directory`, with additional `settings`.
@@ -215,7 +216,7 @@ async def site(
         where = str(directory or stack.enter_context(tempfile.TemporaryDirectory()))
         chosen = {"api_listen": "127.0.0.1:0", "api_socket": f"{where}/api.sock"} | settings
         current = Settings(node=name, state_directory=where, **chosen)
-        store = await stack.enter_async_context(MemoryStore(name, memory))
+        store = await stack.enter_async_context(engine(name, memory))
         await store.alive()
         live, access = Live(store), Access(store)
         peers = Peers(live, name, secret, deadline_seconds=deadline_seconds)

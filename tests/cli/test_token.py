@@ -109,3 +109,14 @@ def test_an_invalid_comment_adds_no_token(place, comment):
     assert add(place, "first", "--role", "auditor", "--comment", "x" * 500).code == 0
     assert add(place, "second", "--role", "auditor", "--comment", comment).code == 64
     assert len(rows(place)) == 1
+
+
+def test_the_sign_in_with_proxmox_is_an_entry_among_the_tokens(
+    place: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert "needs the cluster file system" in run("token", "proxmox", "on", **place).err
+    monkeypatch.setattr(SQLiteStore, "is_proxmox", True)
+    for state in ("off", "on", "on", "off"):
+        assert run("token", "proxmox", state, **place).code == 0
+        assert f"is {state}" in run("token", "proxmox", **place).out
+        assert [row["name"] for row in rows(place)] == (["@proxmox"] if state == "on" else [])

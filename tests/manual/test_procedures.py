@@ -242,6 +242,7 @@ async def proxmox(page, lab):
     for name in lab.demo.san.nodes:
         proxmox_demo.reporter(name).touch()
     await asyncio.sleep(30)
+    await page.runs("token proxmox")
     page.steps.insert(0, page.steps.pop(1))  # the upgrade comes first
     await page.runs("config migrate", answers="y")
     await asyncio.sleep(60)

@@ -29,6 +29,7 @@ from pathfleet.lab.node import Node
 from pathfleet.lab.storage import guest_name
 from pathfleet.store import open_store, sqlite
 from pathfleet.store.guest_files import read_below
+from pathfleet.store.pveproxy import Pveproxy
 from pathfleet.store.sqlite import SQLiteStore
 from pathfleet.system.delivery_proxmox import Notifications
 from pathfleet.system.dropins import Files
@@ -38,11 +39,13 @@ from pathfleet.system.pvesh import Pvesh
 from pathfleet.system.wwids import Wwids
 from tests.proxmox import CYCLE_SECONDS, ha, notify, pvesh
 from tests.proxmox.node import Pvestatd
+from tests.proxmox.pveproxy import Proxy
 
 DIRECTORY = Path(tempfile.gettempdir(), f"pathfleet-proxmox-{os.getuid()}")
 #: The nodes with Proxmox VE 9.3 at the start, and those with pathfleet. The last node has neither, and never reports.
 UPGRADED = os.environ.get("UPGRADED", "pve1 pve2 pve3").split()
 INSTALLED = ("pve1", "pve2", "pve4")
+PROXY = Proxy()
 
 
 def reporter(node: str | None) -> Path:
@@ -58,6 +61,9 @@ class Shared(SQLiteStore):
     @property
     def has_proxmox_multipath(self) -> bool:  # type: ignore[override]
         return reporter(self.node).exists()
+
+    async def pveproxy(self) -> Pveproxy:
+        return PROXY.found
 
     async def guests_revision(self) -> str | None:
         return None
@@ -186,7 +192,7 @@ async def run(cluster: Cluster) -> None:
     stopped = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM):
         asyncio.get_running_loop().add_signal_handler(number, stopped.set)
-    async with cluster.running():
+    async with PROXY.running(DIRECTORY), cluster.running():
         print(
             f"""\
 Open this link in a browser. It signs you in once:
@@ -196,7 +202,11 @@ In another terminal:
   alias pathfleet='{sys.executable} -m tests.proxmox.demo'
   pathfleet status
   pathfleet lab break switch-a
-  pathfleet config set no-path-retry=24""",
+  pathfleet config set no-path-retry=24
+
+To sign in with Proxmox VE, run `pathfleet token proxmox on`, and open these. Users: {", ".join(PROXY.users)}
+  https://127.0.0.1:{PROXY.found.port}/login/admin@pve
+  {cluster.address("pve1")}/""",
             flush=True,
         )
         await stopped.wait()

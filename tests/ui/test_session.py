@@ -1,9 +1,13 @@
 from __future__ import annotations
 
+from pathlib import Path
+
 from playwright.async_api import Page, Route, expect
 
 from pathfleet.cluster.access import Role
 from tests.api.site import Site
+from tests.api.test_tickets import beside
+from tests.proxmox.pveproxy import Proxy
 from tests.ui import scene
 from tests.ui.conftest import accessible, picture, signed_in
 
@@ -85,3 +89,28 @@ async def test_an_open_page_does_not_collect_listeners(here: Site, page: Page) -
         async with page.expect_response("**/api2/json/nodes"):
             await page.clock.fast_forward(10_000)
     assert await page.evaluate("listeners") <= before
+
+
+async def test_a_browser_follows_its_login_at_proxmox(page: Page, tmp_path: Path) -> None:
+    async def log_in(user: str) -> None:
+        await page.context.add_cookies([{"name": "PVEAuthCookie", "value": proxy.cookie(user), "url": here.url}])
+
+    again = page.get_by_role("button", name="Continue with Proxmox VE")
+    async with Proxy().running(tmp_path) as proxy, beside(proxy) as here:
+        await log_in("admin@pve")
+        await page.goto(here.url)
+        await expect(page.get_by_text("admin@pve, admin")).to_be_visible()
+        await page.get_by_role("button", name="Sign out").click()
+        await page.reload()
+        await expect(page.get_by_text("until you also log out of Proxmox VE")).to_be_visible()
+        await accessible(page)
+        await log_in("none@pve")
+        await again.click()
+        await expect(page.get_by_text("none@pve lacks Sys.Audit")).to_be_visible()
+        await log_in("auditor@pve")
+        await again.click()
+        await expect(page.get_by_text("auditor@pve, auditor")).to_be_visible()
+        await page.context.clear_cookies()
+        await expect(page.get_by_text("not signed in to Proxmox VE")).to_be_visible()
+        await signed_in(page, here, "#/nodes")
+        await expect(page.get_by_text("auditor-a, auditor")).to_be_visible()

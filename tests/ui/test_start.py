@@ -105,7 +105,7 @@ async def test_a_reader_dismisses_the_offer_on_a_phone_and_brings_it_back(here: 
     await page.get_by_role("link", name="Configuration", exact=True).click()
     await page.get_by_role("link", name="First steps").click()
     await states(page, "to do", "to do", "to do")
-    await expect(page.get_by_text("The steps need an administrator's token")).to_be_visible()
+    await expect(page.get_by_text("The steps need the role admin")).to_be_visible()
     await expect(page.get_by_role("link", name="Add a route")).to_have_count(0)
     assert await page.get_by_role("main").evaluate("main => main.scrollWidth <= main.clientWidth")
     await expect(page.get_by_label("Offer open steps")).not_to_be_checked()

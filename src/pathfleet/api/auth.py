@@ -1,4 +1,4 @@
-"""Authentication of clients: by a token, a session of the web UI, a node's secret, or the user of the unix socket."""
+"""Authentication of clients: by a token, a session, a ticket of Proxmox VE, a node's secret, or the unix socket."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from pathfleet._version import __version__
 from pathfleet.api.forward import CLIENT_HEADER, ROLE_HEADER
 from pathfleet.api.node_proof import Proofs
 from pathfleet.api.session import CSRF_HEADER, Sessions, proven
+from pathfleet.api.tickets import TICKET_HEADER, Tickets
 from pathfleet.cluster.access import NODE, USER, Access, Principal, Role, digest
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.node import is_first_release
@@ -59,7 +60,9 @@ class Authenticator:
         clock: Callable[[], float] = time.monotonic,
         *,
         proofs: Proofs | None = None,
+        tickets: Tickets | None = None,
     ) -> None:
+        self._tickets = tickets
         self._proofs = proofs
         self._this_node = node
         self._access = access
@@ -70,7 +73,7 @@ class Authenticator:
         self._failures: dict[str, tuple[float, int]] = {}
 
     async def principal(self, request: Request) -> Principal:
-        """Return the client. Raises Unauthorized, Forbidden, TooMany, StoreUnavailable."""
+        """Return the client. Raises Unauthorized, Forbidden, TooMany, StoreUnavailable, Unreachable."""
         peer = request.scope.get("state", {}).get("peer-uid")
         if peer in (0, os.geteuid()):
             return Principal(f"{USER}{peer}", Role.ADMIN)
@@ -88,6 +91,10 @@ class Authenticator:
         return Principal(found.name, Role(asked))
 
     async def _signed_in(self, request: Request) -> Principal:
+        if TICKET_HEADER in request.headers:
+            if self._tickets is None or not await self._access.admits_proxmox():
+                raise Unauthorized(f"signing in with Proxmox VE is off: {_REMEDY}")
+            return await self._tickets.principal(request)
         session = self._sessions.of(request)
         found = await self._access.holder(session.token) if session is not None else None
         if session is None or found is None:

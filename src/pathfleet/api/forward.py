@@ -47,31 +47,33 @@ class Refusal(Unreachable, code="peer-cannot-tell"):
 
 
 class _Handshake(ssl.SSLObject):
-    """A handshake that accepts only one certificate."""
+    """A handshake that accepts only the pinned certificates."""
 
     def do_handshake(self) -> None:
         super().do_handshake()
         context = self.context
         assert isinstance(context, _Pinned)  # noqa: S101 - which creates these objects
         found = hashlib.sha256(self.getpeercert(binary_form=True) or b"").hexdigest()
-        if found != context.fingerprint:
-            raise ssl.SSLCertVerificationError(1, f"its certificate ({found[:16]}…) differs from the published one")
+        if found not in context.fingerprints:
+            raise ssl.SSLCertVerificationError(1, f"its certificate ({found[:16]}…) differs from {context.source}")
 
 
 class _Pinned(ssl.SSLContext):
-    """Trusts only the certificate with this SHA-256 fingerprint."""
+    """Trusts only the certificates with these SHA-256 fingerprints."""
 
     sslobject_class = _Handshake
-    fingerprint: str
+    fingerprints: set[str]
+    source: str
 
-    @classmethod
-    def to(cls, fingerprint: str) -> _Pinned:
-        """Return the context that trusts `fingerprint` (hexadecimal)."""
-        context = cls(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE  # the handshake compares the fingerprint instead
-        context.fingerprint = fingerprint.lower()
-        return context
+
+def pinned(fingerprints: Iterable[str], source: str) -> ssl.SSLContext:
+    """Return a context for asyncio that trusts only these fingerprints (hexadecimal). Errors name their `source`."""
+    context = _Pinned(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE  # the handshake compares the fingerprint instead
+    context.fingerprints = {fingerprint.lower() for fingerprint in fingerprints}
+    context.source = source
+    return context
 
 
 class Peers:
@@ -191,7 +193,7 @@ def trusted(node: str, info: PublishedNodeInfo, api: str) -> tuple[str, ssl.SSLC
         raise Unreachable(
             f"node {node} has published no fingerprint of its certificate; restart pathfleet-agent there"
         )
-    return api, _Pinned.to(info.api_certificate)
+    return api, pinned([info.api_certificate], "the published one")
 
 
 def _error(node: str, status: int, failure: Failure) -> PathfleetError:

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Protocol
 
 from pathfleet.api.auth import Authenticator
 from pathfleet.api.forward import Peers
 from pathfleet.api.relay import Relay
 from pathfleet.api.session import Sessions
+from pathfleet.api.tickets import Tickets
 from pathfleet.cluster.access import Access
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.live import Live
@@ -26,6 +28,7 @@ from pathfleet.core.traffic.link_errors import Errors
 from pathfleet.core.traffic.rates import Stat
 from pathfleet.settings import Settings
 from pathfleet.store import Store
+from pathfleet.store.pveproxy import ProxyStore
 from pathfleet.system.executor import Executor
 
 
@@ -99,7 +102,13 @@ class Service:
     def authenticator(self) -> Authenticator:
         """Return a new authenticator for the clients of this node."""
         proofs = self.relay.proofs if self.relay else None
-        return Authenticator(self.node, self.access, lambda: self.live.columns, self.sessions, proofs=proofs)
+        return Authenticator(
+            self.node, self.access, lambda: self.live.columns, self.sessions, proofs=proofs, tickets=self._tickets
+        )
+
+    @cached_property
+    def _tickets(self) -> Tickets | None:
+        return Tickets(self.store) if isinstance(self.store, ProxyStore) else None
 
     def info_of(self, node: str) -> PublishedNodeInfo | None:
         """Return what the node that sent a request published about itself."""

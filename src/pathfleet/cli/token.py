@@ -9,10 +9,11 @@ from msgspec import Struct
 
 from pathfleet.cli import confirm, local, render
 from pathfleet.cli.arguments import Comment
-from pathfleet.cluster.access import Access, Role
+from pathfleet.cluster.access import PROXMOX, Access, Role
 from pathfleet.cluster.config_record import noted
+from pathfleet.cluster.platform import platform_of
 from pathfleet.core import typed
-from pathfleet.errors import NotFound, PathfleetError
+from pathfleet.errors import NotFound, PathfleetError, Refused
 from pathfleet.settings import Settings
 from pathfleet.store import Store
 
@@ -100,6 +101,33 @@ def remove_(ctx: click.Context, name: str, *, dry_run: bool = False, yes: bool =
     if not dry_run:
         confirm.ask(f"Remove token {name}?", yes=yes)
         local.in_store(ctx, remove)
+
+
+@token.command("proxmox")
+@click.argument("state", type=click.Choice(["on", "off"]), required=False)
+@click.pass_context
+def _proxmox(ctx: click.Context, state: str | None) -> None:
+    """Turn the sign-in with Proxmox VE on or off for the cluster.
+
+    A browser that is signed in to Proxmox VE then needs no token. The role PVEAuditor on / makes an auditor, and
+    Administrator an admin. Without an argument, show whether it is on.
+    """
+
+    async def switch(store: Store) -> bool:
+        if state == "on" and not platform_of(store).has_accounts:
+            raise Refused("this needs the cluster file system of Proxmox VE as the store; use `pathfleet token add`")
+        access = Access(store)
+        was_on = PROXMOX in await access.tokens()
+        if state is None or was_on == (state == "on"):
+            return was_on
+        async with noted(store, f"turned the sign-in with Proxmox VE {state}"):
+            await (access.remove(PROXMOX) if was_on else access.admit_proxmox())
+        return not was_on
+
+    if local.in_store(ctx, switch, writing=state is not None):
+        render.say("the sign-in with Proxmox VE is on: sign in there, then open pathfleet under the same host name")
+    else:
+        render.say("the sign-in with Proxmox VE is off")
 
 
 def _usage(current: Settings, name: str) -> str:

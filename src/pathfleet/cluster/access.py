@@ -36,6 +36,10 @@ NODE: Final = "node-"
 USER: Final = "uid-"
 _NOT_TOKENS: Final = (NODE, USER)
 
+#: This entry among the tokens admits the users of Proxmox VE. It has no hash, and no token can have its name. Older
+#: releases keep it when they change the file, whereas they would drop a new field.
+PROXMOX: Final = "@proxmox"
+
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 _READ_SECONDS: Final = 2.0
 
@@ -54,21 +58,25 @@ class Role(StrEnum):
 
 
 class Principal(Struct, frozen=True):
-    """The sender of a request, with a name for the log and a role. `via`: the node that relayed it."""
+    """The sender of a request, with a name for the log and a role. `via`: the node that relayed it.
+
+    `of_proxmox`: it is a user of Proxmox VE, whose name can begin with any prefix.
+    """
 
     name: str
     role: Role
     via: str | None = None
+    of_proxmox: bool = False
 
     @property
     def is_node(self) -> bool:
         """Whether it is another node of the cluster."""
-        return self.name.startswith(NODE)
+        return self.name.startswith(NODE) and not self.of_proxmox
 
     @property
     def is_local(self) -> bool:
         """Whether it is root or the user of the agent on this node."""
-        return self.name.startswith(USER)
+        return self.name.startswith(USER) and not self.of_proxmox
 
 
 class Token(Struct, frozen=True, rename="kebab"):
@@ -143,6 +151,15 @@ class Access:
             if same and token.role in list(Role) and (token.expires is None or now < token.expires):
                 found = Principal(name, Role(token.role))
         return found
+
+    async def admits_proxmox(self) -> bool:
+        """Return whether users of Proxmox VE can sign in. Raises StoreUnavailable."""
+        return PROXMOX in await self._current()
+
+    async def admit_proxmox(self) -> None:
+        """Admit the users of Proxmox VE, until the entry PROXMOX is removed. Raises StoreError."""
+        entry = Token("", "proxmox", int(self._wall_clock()), comment="sign-in with Proxmox VE")
+        await self._change(lambda tokens: tokens.update({PROXMOX: entry}))
 
     async def tokens(self) -> dict[str, Token]:
         """Return all tokens by name. Raises StoreError."""

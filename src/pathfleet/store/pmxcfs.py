@@ -36,6 +36,7 @@ from pathfleet.store import (
 from pathfleet.store.guest_files import read_below
 from pathfleet.store.pmxcfs_files import ClusterFiles, digest
 from pathfleet.store.pmxcfs_status import ClusterStatus, Traces
+from pathfleet.store.pveproxy import CERTIFICATES, Pveproxy
 from pathfleet.store.worker import Worker
 
 T = TypeVar("T")
@@ -174,6 +175,10 @@ class PmxcfsStore:
             return found
 
         return await self._in_files(read)
+
+    async def pveproxy(self) -> Pveproxy:
+        """Return the pveproxy of this node."""
+        return Pveproxy(await self._in_files(lambda: tuple(filter(None, map(self._files.read, CERTIFICATES)))))
 
     async def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         self._writer()

@@ -9,6 +9,12 @@
   let token = $state("");
   let busy = $state(false);
   let why = $state("");
+  let checking = $state(false);
+
+  async function withProxmox() {
+    checking = true;
+    await session.withProxmox().finally(() => (checking = false));
+  }
 
   async function submit(event: SubmitEvent) {
     event.preventDefault();
@@ -33,6 +39,12 @@
       <Notice kind="error" title={texts.session.away}>{session.why}</Notice>
       <Button onclick={() => session.resume()}>{texts.again}</Button>
     {:else}
+      {#if session.proxmox}
+        <p role="status">{session.proxmox}</p>
+        <a href="https://{location.hostname}:8006/" target="_blank" rel="noreferrer">{texts.session.openProxmox}</a>
+        <Button onclick={withProxmox} disabled={checking}>{checking ? texts.session.busy : texts.session.withProxmox}</Button>
+        <hr />
+      {/if}
       <Field label={texts.session.token} error={why || undefined}>
         {#snippet children(control)}
           <!-- svelte-ignore a11y_autofocus (the one thing to do here) -->
@@ -64,5 +76,10 @@
   }
   form > :global(button) {
     justify-content: center;
+  }
+  hr {
+    width: 100%;
+    border: 0;
+    border-top: 1px solid var(--line);
   }
 </style>

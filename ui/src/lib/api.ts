@@ -42,10 +42,14 @@ const DEADLINE_SECONDS = 15;
 /** A change can wait until one node has tried it and the others were watched. */
 const CHANGE_SECONDS = 150;
 let csrf: string | null = null;
-let refused: () => void = () => {};
+/** With this header, the agent uses the cookie of Proxmox VE. */
+export const WITH_TICKET = { "x-pathfleet-proxmox": "1" };
+let proxmox = false;
+let refused: (error: ApiError) => void = () => {};
 
-/** Set the header of all changes, and the function that handles an expired session. */
-export function configure(next: { csrf?: string | null; refused?: () => void }): void {
+/** Set the header of all changes, whether Proxmox VE identifies the user, and the function that handles an expired session. */
+export function configure(next: { csrf?: string | null; proxmox?: boolean; refused?: (error: ApiError) => void }): void {
+  if (next.proxmox !== undefined) proxmox = next.proxmox;
   if (next.csrf !== undefined) csrf = next.csrf;
   if (next.refused) refused = next.refused;
 }
@@ -88,7 +92,7 @@ export function address(path: string, asked: Pick<Asked, "path" | "query"> = {})
 
 /** Send a request and return a successful response. Throws ApiError. */
 export async function request(method: string, path: string, asked: Asked<unknown> = {}): Promise<Response> {
-  const headers = new Headers(asked.headers);
+  const headers = new Headers({ ...(proxmox ? WITH_TICKET : {}), ...asked.headers });
   if (asked.body !== undefined) headers.set("content-type", "application/json");
   if (csrf !== null && method !== "GET") headers.set("x-pathfleet-csrf", csrf);
   const signals = [...(asked.signal ? [asked.signal] : [])];
@@ -108,8 +112,10 @@ export async function request(method: string, path: string, asked: Asked<unknown
     throw new ApiError(0, texts.unreachable(error instanceof Error ? error.message : String(error)));
   }
   if (response.ok) return response;
-  if (response.status === 401) refused();
-  throw await failure(response);
+  const error = await failure(response);
+  // A late rejection of the ticket must not end a session that a token has begun since.
+  if (response.status === 401 && headers.has("x-pathfleet-proxmox") === proxmox) refused(error);
+  throw error;
 }
 
 async function ask(method: string, path: string, asked: Asked<unknown>): Promise<unknown> {

@@ -107,6 +107,7 @@ class Feed {
       if (document.hidden || this.state !== "live" || session.state !== "in") continue;
       try {
         status.ages(await get("/nodes", { signal: stopped }));
+        await session.refresh(stopped);
       } catch {
         // the stream reports a missing response
       }

@@ -26,7 +26,7 @@ export const texts = {
     dismissHint: "The page Configuration keeps a link to the first steps.",
     offered: "Offer open steps on the page Cluster in this browser",
     about: "Each step is optional.",
-    onlyAdmin: "The steps need an administrator's token, or root on a node.",
+    onlyAdmin: "The steps need the role admin, or root on a node.",
     states: { done: "done", open: "to do", unknown: "unknown" },
     unread: (why: string) => `Cannot tell whether this is done: ${why}`,
     steps: {
@@ -231,6 +231,9 @@ export const texts = {
     command: "pathfleet token add NAME --role auditor",
     notToken: "Invalid token: tokens have no spaces.",
     out: "Sign out",
+    withProxmox: "Continue with Proxmox VE",
+    openProxmox: "Open Proxmox VE",
+    stillThere: "This browser keeps its access until you also log out of Proxmox VE.",
     as: (name: string, role: string) => `${name}, ${role}`,
     away: "The agent does not respond",
   },
