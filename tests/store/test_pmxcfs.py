@@ -544,6 +544,11 @@ class TestMembers:
         await a.put("multipath", b"x")
         assert await a.all_values() == {"a": {"multipath": b"x"}}
 
+    async def test_a_member_that_started_without_corosync_has_no_quorum(self, pve, a):
+        pve.servers["a"].tell("view", members={"nodename": "a", "version": 0}, peers=[])
+        (pve.mount / "corosync.conf").write_text("totem {\n}\n")
+        assert not (await a.members()).quorate
+
     async def test_nodes_are_removed_only_by_proxmox_ve(self, opened: Opener, a: PmxcfsStore) -> None:
         await opened("b")
         for node in ("a", "b", "nobody"):

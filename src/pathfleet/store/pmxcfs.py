@@ -136,7 +136,10 @@ class PmxcfsStore:
     async def members(self) -> Members:
         membership = await self._ask(self._status.membership)
         cluster = membership.cluster
-        quorate = cluster is None or bool(cluster.quorate)
+        if cluster:
+            quorate = bool(cluster.quorate)
+        else:  # a node without a cluster, or one whose pmxcfs has not reached corosync since its start
+            quorate = not await self._files_worker.run(lambda: self._files.exists("corosync.conf"), writes=False)
         nodes = {
             name: Member(
                 True if name == membership.nodename else bool(node.online) if quorate else None,

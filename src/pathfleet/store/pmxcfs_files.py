@@ -63,6 +63,11 @@ class ClusterFiles:
                 self.check()
                 return None
 
+    def exists(self, name: str) -> bool:
+        """Return whether a file exists, which needs no right to read it."""
+        with self._explained(name):
+            return (self._mount / name).exists()
+
     def swap(self, name: str, content: bytes | None, revision: str | None) -> str | None:
         """Write or remove a file that still has `revision`, while its lock is held. Raises Conflict, LockBusy."""
         with self._explained(name), self._locked(name):
