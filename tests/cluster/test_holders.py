@@ -126,7 +126,7 @@ async def cluster(tmp_path, monkeypatch):
             monkeypatch.setattr(module, name, value)
     async with AsyncExitStack() as stack:
         made = Cluster(stack, tmp_path)
-        monkeypatch.setattr(member, "deliver", made.deliver)
+        monkeypatch.setattr("pathfleet.system.deliver.deliver", made.deliver)
         for context in (made.store, made.san.running(), made.peers.running()):
             await stack.enter_async_context(context)
         yield made

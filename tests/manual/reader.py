@@ -17,7 +17,6 @@ from pathlib import Path
 import pytest
 from aiosmtpd.smtp import SMTP
 
-from pathfleet import member
 from pathfleet.cli import alerts
 from pathfleet.system.deliver import Letter, NotDelivered
 from pathfleet.system.delivery_process import delivered
@@ -159,7 +158,7 @@ async def mailbox(patch):
 
     with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
         import_module("apprise.plugins.email.base")
-    patch.setattr(member, "deliver", deliver)
+    patch.setattr("pathfleet.system.deliver.deliver", deliver)
     patch.setattr(alerts, "deliver", deliver)
     box = Mailbox()
     serving = asyncio.get_running_loop().create_server(lambda: SMTP(box, hostname="localhost"), "127.0.0.1", 0)
