@@ -18,6 +18,7 @@ from pathfleet.lab.faults import inflict
 from pathfleet.store import change_file, open_store
 from pathfleet.store.sqlite import SQLiteStore
 from tests.cli.commands import run
+from tests.truth import admin as admins
 from tests.truth import timelapse
 from tests.truth.test_maintenance import in_lab, topology
 
@@ -176,3 +177,14 @@ async def _offered(directory, transport):
         files["nodes/x/qemu-server/100.conf"] = b"scsi0: direct:lun7\n"
         with pytest.raises(InUse, match="belongs to VM 100"):
             await guests.refuse_lun(store, wwid, {"y": MapUse("dm-0", paths=(PathSeen("sda", "3:0:0:7", 1),))})
+
+
+def test_a_lun_that_is_mounted_without_a_map_is_not_retired():
+    wwid = f"36{1:031}"
+
+    async def work(admin):
+        ran = await admin.types(f"storage retire {wwid} --force --yes", code=69)
+        assert "/mnt" in ran.err
+
+    raw = f'\n[[luns]]\nname = "raw"\nsize = "1G"\nmount = "/mnt"\nwwid = "{wwid}"\n'
+    admins.rehearse(admins.site(admins.ISCSI) + raw, work)

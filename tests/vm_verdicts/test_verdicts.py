@@ -42,6 +42,8 @@ def test_a_disk_that_is_mounted_without_a_map_counts(node: Node) -> None:
     assert disk in found["reason"]
     assert node.impact("fabric:B")["answer"] == "without-spare"
     assert f"blacklist wwid '{LUNS[0]}'" in node.text("doctor")[1]
+    refused = node.machine.run(f"pathfleet storage retire {LUNS[0]} --force --yes", check=False)
+    assert (refused.code, b"/mnt" in refused.stderr) == (69, True), refused
     node.run(f"san portal {A} down")
     for step in ("true", "systemctl restart pathfleet-agent"):
         node.run(step)

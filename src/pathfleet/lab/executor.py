@@ -149,7 +149,8 @@ class LabLun(Lun):
         return (*(Holder("volume", name, device) for name, _ in active), *guests)
 
     def holding(self, device: str) -> tuple[Holder, ...]:
-        return ()  # only maps have users
+        path = self._kernel.paths.get(device)
+        return (Holder("mount", self._kernel.mounts[path], device),) if path in self._kernel.mounts else ()
 
     def rescan(self, name: str) -> None:
         is_native = name not in self._kernel.paths and self._sysfs.names(f"block/{name}")
