@@ -150,3 +150,8 @@ def test_a_route_that_takes_no_message_as_it_is_gets_it_shortened(error: str, le
         assert len(record.due(known, MESSAGE.time + 100)["ops"].text) == 1600
         known = record.refused(known, "ops", error, MESSAGE.time)
     assert length - 20 < len(record.due(known, MESSAGE.time + 100)["ops"].text) <= length
+
+
+@pytest.mark.parametrize("reason", ["http status: 413", "status code 413"], ids=["9", "8"])
+def test_a_target_of_proxmox_that_finds_a_message_too_long_gets_it_shortened_at_once(reason: str) -> None:
+    assert is_shortened_at_once(f"target chat failed: {reason}")

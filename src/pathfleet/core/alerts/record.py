@@ -35,9 +35,9 @@ _FAILING_TRIES: Final = 4
 #: The length of a message that a route keeps refusing, although it accepts others.
 _BRIEF: Final = 500
 #: How HTTP and SMTP say that a message is too long. The second is the enhanced status code of RFC 3463.
-_TOO_LONG: Final = re.compile(r"(^|error=|status: )413\b|\b552\b.*\b5\.3\.4\b")
+_TOO_LONG: Final = re.compile(r"(^|error=|status: |status code )413\b|\b552\b.*\b5\.3\.4\b")
 #: Many services say it this way. It can have other reasons, so it counts from the second try on.
-_INVALID: Final = re.compile(r"(^|error=|status: )(400|422)\b")
+_INVALID: Final = re.compile(r"(^|error=|status: |status code )(400|422)\b")
 
 #: Below the limit of the store.
 _SIZE_LIMIT: Final = 400 * 1024
