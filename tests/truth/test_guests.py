@@ -172,3 +172,55 @@ async def test_a_lun_on_demand_needs_only_its_array():
         (after,) = (await live.look(store)).fabric.destinations(["pve1"])
     assert (before.able, before.reasons) == (("pve2",), {"pve3": "no-map", "pve4": "no-map"})
     assert (after.able, after.reasons) == (("pve2", "pve4"), {"pve3": "no-array"})
+
+
+STORAGES = (
+    "lvm: san\n\tvgname san\n\tshared 1\n\npurestorage: pure\n\tvgname pure_vg\n\ndrbd: linstor\n\n"
+    "dir: ocfs\n\tpath /mnt/ocfs\n\tshared 1\n"
+)
+
+
+async def _with_disks(site, number, *disks, node="pve1"):
+    """Return the status of a VM with these disks."""
+    text = "".join(f"scsi{place}: {disk}\n" for place, disk in enumerate(disks))
+    guests = configs.parse({f"nodes/{node}/qemu-server/{number}.conf": text.encode()})
+    site.live.fabric.stopped = Stopped(guests, storagecfg.parse(STORAGES).storages)
+    return (await site.live.find_guests(str(number))).guests[0]
+
+
+@in_lab()
+async def test_a_disk_that_came_after_the_start_counts(site):
+    first, added = await _runs(site, "VM 100", (users.GROUP, "san")), max(site.live.columns["pve1"].maps)
+    path = f"/dev/disk/by-id/dm-uuid-mpath-{added}"
+    assert [lun.wwid for lun in (await _with_disks(site, 100, "san:a", path)).luns] == [first, added]
+    assert (await _with_disks(site, 101, "local:101/a.raw", path)).state == "unknown"
+
+
+@in_lab()
+async def test_one_traced_disk_does_not_stand_for_the_others(site):
+    await _runs(site, "VM 100", (users.GROUP, "san"))
+    cases = (100, "pure:b"), (101, "pure:b"), (101, "/dev/dm-7")
+    found = [await _with_disks(site, number, "san:a", disk) for number, disk in cases]
+    assert [(guest.health, guest.destinations.able) for guest in found] == [("unknown", ())] * 3
+
+
+@in_lab()
+async def test_one_lun_of_a_plugin_tells_its_array_but_not_the_health_of_the_others(site):
+    await _runs(site, "VM 100")
+    assert (await _with_disks(site, 100, "pure:a")).health == "optimal"
+    guest = await _with_disks(site, 100, "pure:a", "pure:b")
+    assert (guest.health, guest.destinations.able) == ("unknown", ("pve2", "pve3"))
+
+
+@in_lab()
+async def test_a_plugin_without_luns_needs_no_paths(site):
+    guest = await _with_disks(site, 100, "linstor:pm-1a2b3c4d_100")
+    assert (guest.health, guest.destinations) == (None, None)
+
+
+@in_lab()
+async def test_a_shared_directory_may_be_on_a_lun_unless_the_node_tells(site):
+    await _runs(site)
+    assert (await _with_disks(site, 100, "ocfs:100/a.qcow2")).destinations is None
+    guest = await _with_disks(site, 100, "ocfs:100/a.qcow2", node="pve9")
+    assert guest.destinations.unknown == ("pve1", "pve2", "pve3")

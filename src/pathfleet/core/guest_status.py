@@ -61,7 +61,7 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     luns = tuple(lun_status(view, wwid, now, only=guest.node) for wwid in known)
     column = view.matrix.columns.get(guest.node)
     is_heard = bool(column and not column.doubt)
-    is_partial = guest.is_partial or len(known) < len(guest.luns)
+    is_partial = guest.is_partial or guest.has_more or len(known) < len(guest.luns)
     absent = State.MISSING if is_heard else State.UNKNOWN
     states = {lun.nodes[0].state if lun.nodes else absent for lun in luns}
     if is_partial or (not luns and (column is None or column.doubt or column.by_proxmox)):
@@ -91,4 +91,4 @@ def _unknown(guest: Located, *, is_heard: bool, is_partial: bool) -> Iterator[st
     if not is_heard:
         yield f"There is no current report of the LUNs on {guest.node}. The guest may still run there."
     if is_partial:
-        yield "Not all of its disks can be traced to a LUN. Some storages show theirs only while a guest runs."
+        yield "Not all of its disks can be traced to a LUN. A plug-in shows only those with which a VM started."

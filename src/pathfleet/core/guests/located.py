@@ -16,7 +16,8 @@ from pathfleet.core.guests.configs import Guest, Guests
 from pathfleet.core.guests.references import NAME, Mark, Reported, marks, unplaced
 from pathfleet.core.guests.stopped import Stopped, is_hidden, running_on, without_luns
 from pathfleet.core.matrix.column import Column, reported_users
-from pathfleet.core.report.users import GROUP, GUEST, User
+from pathfleet.core.report.users import GROUP, GUEST, MOUNT, POOL, User
+from pathfleet.core.storage.plugins import WITHOUT_LUNS
 from pathfleet.core.typed import natural
 
 #: Reports have the kind, the ID and the name of a guest in one text, as `users.guest` writes it.
@@ -27,7 +28,7 @@ class Located(Struct, frozen=True):
     """A guest on its node, with the `luns` that it uses or would use.
 
     `needs` also has the other LUNs of its volume groups. `map_names`: by WWID, the name under which its configuration
-    opens a map. `is_partial`: it may have further LUNs.
+    opens a map. `is_partial`: it may have further LUNs. `has_more`: only some of its LUNs of a plug-in are known.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Located(Struct, frozen=True):
     needs: frozenset[str]
     is_partial: bool = False
     map_names: Mapping[str, str] = {}
+    has_more: bool = False
 
     def is_called(self, typed: str) -> bool:
         """Return whether a text such as `103`, `wiki`, `VM 103` or `vm:103` names this guest."""
@@ -81,19 +83,41 @@ class Whereabouts:
         names = {wwid: name for kind, name in wanted if kind == NAME for wwid in luns.get((kind, name), ())}
         names = {wwid: name for wwid, name in names.items() if name != wwid}
         is_unread = any(path.endswith(f"/{guest.number}.conf") for path in (self._guests or Guests()).unread)
+        untraced = self._untraced(guest)
         if seen:
             state: GuestState = "running" if guest.node in self._now else "unknown"
-            return Located(guest.title, guest.node, state, seen.luns, needs | seen.luns, is_unread, names)
+            used, further = seen.luns | self._added(guest, seen, luns), len(seen.luns - needs)
+            of_plugins = [name for name in untraced if name in self._storages]
+            is_partial, has_more = is_unread or further < len({*of_plugins}), further < len(of_plugins)
+            return Located(guest.title, guest.node, state, used, needs | used, is_partial, names, has_more)
         tells_all = running_on(self._columns.get(guest.node), self._now.get(guest.node)) is not None
-        anywhere = unplaced(Guests((guest,)), self._storages, [guest.node])
+        places = {(MOUNT, one.properties.get("path", "").rstrip("/")) for one in self._storages.values() if one.shared}
         is_partial = (
             is_unread
-            or any(disk.is_needed for reference in anywhere for disk in reference.disks)
+            or bool(untraced)
             or any((GROUP, storage.vgname) in wanted for storage in without_luns(self._storages, self.reported))
+            or (not tells_all and any(mark not in luns for mark in wanted & places))
         )
-        # reports have only the guests that run on a LUN
-        state = "stopped" if needs and tells_all and not is_hidden(guest) else "unknown"
+        # reports have only the guests that run on a LUN, and find a VM's later disks only in LVM and ZFS
+        volumes = (disk for disk in guest.disks if disk.is_needed and not disk.source.startswith("/"))
+        would_show = any(
+            not luns.keys().isdisjoint(own) and (guest.kind == "CT" or any(kind in (GROUP, POOL) for kind, _ in own))
+            for own in ({*marks(disk, self._storages)} for disk in volumes)
+        )
+        state = "stopped" if would_show and tells_all and not is_hidden(guest) else "unknown"
         return Located(guest.title, guest.node, state, needs, needs, is_partial, names)
+
+    def _added(self, guest: Guest, seen: User, luns: Mapping[Mark, set[str]]) -> set[str]:
+        """Return the LUNs of the disks that a report lacks, because they are not in the guest's command line."""
+        disks = (disk for disk in guest.disks if disk.is_needed)
+        of_disks = ({wwid for mark in marks(disk, self._storages) for wwid in luns.get(mark, ())} for disk in disks)
+        return set[str]().union(*filter(seen.luns.isdisjoint, of_disks))
+
+    def _untraced(self, guest: Guest) -> list[str]:
+        """Return the storage or the path of each needed disk that may be on any LUN."""
+        without = {name for name, storage in self._storages.items() if WITHOUT_LUNS.search(storage.kind)}
+        disks = (disk for reference in unplaced(Guests((guest,)), self._storages, ()) for disk in reference.disks)
+        return [name for disk in disks if disk.is_needed and (name := disk.source.partition(":")[0]) not in without]
 
     def _luns_by_mark(self, node: str) -> dict[Mark, set[str]]:
         found = defaultdict[Mark, set[str]](set)

@@ -113,7 +113,8 @@ def unplaced(guests: Guests, storages: Mapping[str, Storage], responding: Collec
         if volume is None:
             return node not in responding and bool(_OF_KERNEL.fullmatch(disk.source))
         if storage := storages.get(volume.storage):
-            return storage.is_plugin and not storage.vgname
+            # Pure's plug-in uses `vgname` for a group on the array
+            return storage.is_plugin and not (storage.vgname and "lvm" in storage.kind)
         # `local` exists without an entry, and the name of an iSCSI volume has its WWID
         return volume.storage != "local" and not (volume.name.startswith("iso/") or _ISCSI.fullmatch(volume.name))
 

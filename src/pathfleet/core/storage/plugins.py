@@ -9,7 +9,7 @@ from typing import Final
 from pathfleet.core.storage.storagecfg import Storage
 
 #: The types of plug-ins that attach no LUN. `drbd` is LINSTOR.
-_WITHOUT_LUNS: Final = re.compile(r"drbd|storpool|vitastor|moosefs|sshfs|nfs")
+WITHOUT_LUNS: Final = re.compile(r"drbd|storpool|vitastor|moosefs|sshfs|nfs")
 #: By a piece of the type, because a vendor can have several plug-ins: its array's model, IQN or NQN, in lower case.
 _ARRAYS: Final = {
     "pure": r"^pure\b|com\.purestorage",
@@ -30,7 +30,7 @@ _TARGET: Final = re.compile(r"(target_iqn|subsys(tem)?_nqn|target_prefix)$")
 
 def may_attach(storage: Storage, model: str, targets: Collection[str]) -> bool:
     """Return whether a plug-in can attach the LUNs of this model behind these IQNs or NQNs."""
-    if _WITHOUT_LUNS.search(storage.kind):
+    if WITHOUT_LUNS.search(storage.kind):
         return False
     names = [name.lower() for name in (model, *targets)]
     if own := tuple(value.lower() for key, value in storage.properties.items() if _TARGET.search(key)):
