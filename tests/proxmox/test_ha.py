@@ -189,7 +189,7 @@ async def test_a_request_in_the_hands_of_the_master_keeps_a_second_node_out(site
     site.has_master = False
     await site.runs(f"{START} --timeout 0", 3, "has not confirmed", "`pathfleet maintenance end 1`")
     await site.writes(ha.QUEUE, "")
-    await site.runs(START.replace("pve3", "pve1"), 2, "window 1 for pve3 was started with `--ha`")
+    await site.runs(START.replace("pve3", "pve2"), 2, "window 1 for pve3 was started with `--ha`")
 
 
 @with_ha
@@ -264,3 +264,11 @@ async def test_what_ha_does_not_finish_is_no_success(site):
     await site.runs("end", 3, "may still be on", "`pathfleet maintenance end 1`")
     site.has_master = True
     await site.runs("end 1", 0, "is off")
+
+
+@with_ha
+async def test_a_start_tells_that_it_waits_for_another_command(site):
+    async with site.store.lock(CLAIM):
+        started = asyncio.create_task(site.runs(START, 0, "waiting: another command"))
+        assert await site.settled() == HOME
+    await started

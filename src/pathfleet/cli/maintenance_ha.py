@@ -61,9 +61,9 @@ class Emptying(Struct, frozen=True, kw_only=True):
         found = windows.preview(san, self._parts, self.seconds)
         # HA's files show a request neither as queued nor as done while the master works on it
         other = claim.window_in(san) if claim and claim.node != self.node else None
-        if other and other.ended is None and not obstacles:
-            text = f"window {other.id} for {other.subject} was started with `--ha`: end it first"
-            obstacles.append(Obstacle("no", text))
+        if other and other.ended is None:
+            text = f"window {other.id} for {other.subject} was started with `--ha`: wait for its end"
+            obstacles = [Obstacle("no", text)]
         if refusal := found.refusal(force=self.force, no_guests=False):
             refusal += "; `--force` overrides this check"
             obstacles.append(Obstacle("cannot-tell" if found.impact.answer == "cannot-tell" else "no", refusal))
@@ -81,7 +81,7 @@ class Emptying(Struct, frozen=True, kw_only=True):
     async def run(self, store: Store, nodes: Nodes) -> Emptied:
         """Open the window, request the mode, and wait for HA's guests to leave. Raises Refused, StoreError."""
         seen = Live(store, node=store.node)
-        async with ha.locked(store):
+        async with ha.locked(store, _waits):
             if (found := await self.check(store)).obstacles:
                 return found
             if (window := found.window) is None:
@@ -127,12 +127,17 @@ class Emptying(Struct, frozen=True, kw_only=True):
                 is_missing = plan.manager.is_readable and not plan.manager.is_requested(self.node)
                 without_request = without_request | {plan.manager.timestamp} if is_missing else set()
                 if len(without_request) > 1:  # the first status can be older than the queue
-                    await ha.release(store, claim)
+                    async with ha.locked(store, _waits):
+                        await ha.release(store, claim)
                     return (Obstacle("no", "HA dropped the request, or an admin turned the mode off"),)
             if awaited and awaited != told:
-                render.say(f"waiting: {awaited.text}", err=True)
+                _waits(awaited.text)
             told = awaited
         return (told,) if told else ()
+
+
+def _waits(reason: str) -> None:
+    render.say(f"waiting: {reason}", err=True)
 
 
 def _failed(plan: Plan, moved: Sequence[str]) -> tuple[Obstacle, ...]:
@@ -173,12 +178,14 @@ async def hand_back(store: Store, ended: MaintenanceWindow) -> list[str]:
     if claim is None or claim.window != ended.id:
         return await ha.after_work(store, ended.components)
     render.say(f"waiting for HA; if this is interrupted, run `pathfleet maintenance end {ended.id}`", err=True)
-    with progress.step("requested the end of HA's maintenance mode", (Refused,), claim.node):
-        if not await ha.turn_off(store, claim):
-            return await ha.after_work(store, ended.components)
+    async with ha.locked(store, _waits):
+        with progress.step("requested the end of HA's maintenance mode", (Refused,), claim.node):
+            if not await ha.turn_off(store, claim):
+                return await ha.after_work(store, ended.components)
     async for _ in _tries(_OFF_SECONDS):
         if (await ha.manager(store)).is_confirmed(claim.node, on=False):
-            await ha.release(store, claim)
+            async with ha.locked(store, _waits):
+                await ha.release(store, claim)
             return [f"HA's maintenance mode of {claim.node} is off, so HA can move guests back."]
     raise Unreachable("HA has not confirmed the request")
 

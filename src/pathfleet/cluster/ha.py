@@ -10,8 +10,8 @@ The claim is not a part of the window, which the agent can change and older rele
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Final
 
 import msgspec
@@ -24,7 +24,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.ha import FILES, Manager, command
 from pathfleet.core.ha_plan import Plan
 from pathfleet.decoding import decoded
-from pathfleet.errors import Refused
+from pathfleet.errors import LockBusy, Refused
 from pathfleet.store import Store, change_file
 from pathfleet.stored import Form
 from pathfleet.system import ha
@@ -69,9 +69,16 @@ async def claim(store: Store) -> Claim | None:
     return _FORM.salvage(file.content if file else None)
 
 
-def locked(store: Store) -> AbstractAsyncContextManager[None]:
-    """Hold the lock for a check and its request. It outwaits that of a killed command, which lasts two minutes."""
-    return store.lock(_FILE, wait_seconds=150)
+@asynccontextmanager
+async def locked(store: Store, waits: Callable[[str], None]) -> AsyncIterator[None]:
+    """Hold the lock for a check and its request. `waits` receives the reason of a long wait. Raises StoreError."""
+    async with AsyncExitStack() as held:
+        try:
+            await held.enter_async_context(store.lock(_FILE, wait_seconds=3))
+        except LockBusy:
+            waits("another command switches HA's maintenance mode; if it was killed, its lock lasts two minutes")
+            await held.enter_async_context(store.lock(_FILE, wait_seconds=150))
+        yield
 
 
 async def turn_on(store: Store, new: Claim) -> None:
@@ -82,28 +89,22 @@ async def turn_on(store: Store, new: Claim) -> None:
     try:
         await ha.request(new.node, on=True)
     except Refused:
-        await _remove(store, new)
+        await release(store, new)
         raise
 
 
 async def turn_off(store: Store, own: Claim) -> bool:
-    """Request the end of the mode if a claim still holds, and return that. Raises Refused, NotDone, StoreError.
+    """While `locked`, request the end of the mode if a claim still holds, and return that. Raises as `turn_on`.
 
     It does so even if the mode seems off, because the master takes a request before it writes its status.
     """
-    async with locked(store):
-        if holds := await claim(store) == own and own.window_in((await look(store)).fabric) is not None:
-            await ha.request(own.node, on=False)
-        return holds
+    if holds := await claim(store) == own and own.window_in((await look(store)).fabric) is not None:
+        await ha.request(own.node, on=False)
+    return holds
 
 
 async def release(store: Store, own: Claim) -> None:
-    """Remove a claim, unless another one has replaced it. Raises StoreError."""
-    async with locked(store):
-        await _remove(store, own)
-
-
-async def _remove(store: Store, own: Claim) -> None:
+    """While `locked`, remove a claim unless another one has replaced it. Raises StoreError."""
     await change_file(store, _FILE, lambda content: None if _FORM.salvage(content) == own else content, form=_FORM)
 
 
