@@ -62,3 +62,7 @@ def test_the_last_queued_request_counts_but_is_no_confirmation():
 def test_ha_that_does_not_work_is_trouble(status):
     assert manager().trouble(1010) is None
     assert manager(**status).trouble(1010)
+
+
+def test_a_missing_status_confirms_nothing():
+    assert not Manager({}).is_confirmed("a", on=False)

@@ -272,3 +272,13 @@ async def test_a_start_tells_that_it_waits_for_another_command(site):
         started = asyncio.create_task(site.runs(START, 0, "waiting: another command"))
         assert await site.settled() == HOME
     await started
+
+
+@with_ha
+async def test_a_status_that_is_being_replaced_is_read_again(site):
+    site.has_master, status = False, await site.store.read(ha.STATUS)
+    await site.store.swap(ha.STATUS, None, status.revision)
+    checked = asyncio.create_task(site.runs(f"{START} --dry-run"))
+    await asyncio.sleep(0.05)
+    await site.store.swap(ha.STATUS, status.content, None)
+    assert "HA will move" in await checked

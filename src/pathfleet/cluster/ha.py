@@ -9,6 +9,7 @@ The claim is not a part of the window, which the agent can change and older rele
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -25,11 +26,13 @@ from pathfleet.core.ha import FILES, Manager, command
 from pathfleet.core.ha_plan import Plan
 from pathfleet.decoding import decoded
 from pathfleet.errors import LockBusy, Refused
-from pathfleet.store import Store, change_file
+from pathfleet.store import File, Store, change_file
 from pathfleet.stored import Form
 from pathfleet.system import ha
 
 _FILE: Final = "priv/pathfleet-ha.json"
+#: While pmxcfs replaces a file that a process has open, the file is absent for some milliseconds.
+_REPLACING_SECONDS: Final = 0.1
 
 
 class Claim(Struct, frozen=True):
@@ -53,7 +56,14 @@ _FORM: Final = Form(_FILE, lambda content: decoded(content, Claim), "the owner o
 async def manager(store: Store) -> Manager:
     """Return the state of HA. Raises StoreError."""
     names = FILES if platform_of(store).has_ha else ()
-    return Manager({name: file.content for name in names if (file := await store.read(name))})
+    return Manager({name: file.content for name in names if (file := await _read(store, name))})
+
+
+async def _read(store: Store, name: str) -> File | None:
+    if file := await store.read(name):
+        return file
+    await asyncio.sleep(_REPLACING_SECONDS)
+    return await store.read(name)
 
 
 async def plan(store: Store, live: Live, node: str) -> Plan:
@@ -83,7 +93,10 @@ async def locked(store: Store, waits: Callable[[str], None]) -> AsyncIterator[No
 
 async def turn_on(store: Store, new: Claim) -> None:
     """While `locked`, claim and request the mode unless it is requested. Raises Refused, NotDone, StoreError."""
-    if (await manager(store)).is_requested(new.node):
+    found = await manager(store)
+    if trouble := found.trouble(time.time()):
+        raise Refused(trouble)
+    if found.is_requested(new.node):
         return
     await change_file(store, _FILE, lambda _: msgspec.json.encode(new), form=_FORM)
     try:

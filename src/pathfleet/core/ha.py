@@ -64,7 +64,7 @@ class Manager:
 
     def __init__(self, files: Mapping[str, bytes]) -> None:
         try:
-            status, self.is_readable = decoded(files.get(_STATUS) or b"{}", _Status, strict=False), True
+            status, self.is_readable = decoded(files.get(_STATUS, b""), _Status, strict=False), True
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             status, self.is_readable = _Status(), False
         self._status, self.timestamp, self.nodes = status, status.timestamp, status.node_status
@@ -84,7 +84,7 @@ class Manager:
     def trouble(self, now: float) -> str | None:
         """Return why HA would not move guests now."""
         if not self.is_readable:
-            return f"/etc/pve/{_STATUS} is invalid"
+            return f"/etc/pve/{_STATUS} is missing or invalid"
         if self._status.disarm:
             return "HA is disarmed"
         return "HA has no active master" if abs(now - self.timestamp) > _STALE_SECONDS else None
