@@ -108,7 +108,9 @@ class Pmxcfs:
         if message not in answers:
             return replied(message, errno.ECHRNG)
         answer = answers[message](connection, payload)
-        return replied(message, answer) if isinstance(answer, int) else replied(message, 0, answer)
+        if isinstance(answer, int):
+            return replied(message, answer)
+        return replied(message, -len(answer) if message == 6 else 0, answer)  # a file has its size as the result
 
     def _version(self, _connection: int, payload: bytes) -> bytes | int:
         if payload:

@@ -562,6 +562,16 @@ class TestMembers:
 
 
 class TestFiles:
+    async def test_are_not_opened_because_that_hides_them_during_a_rename(self, pve, a, monkeypatch):
+        guest = pve.mount / "nodes/a/qemu-server/100.conf"
+        guest.parent.mkdir(parents=True, exist_ok=True)
+        for file in (guest, pve.mount / "storage.cfg"):
+            file.write_bytes(b"text")
+        monkeypatch.delattr(Path, "read_bytes")
+        assert (await a.read("storage.cfg")).content == b"text"
+        assert [*(await a.guest_files()).values()] == [b"text"]
+        assert (await a._look()).files["storage.cfg"]
+
     async def test_have_proxmox_ves_digest_as_revision(self, pve: Pmxcfs, a: PmxcfsStore) -> None:
         (pve.mount / "storage.cfg").write_bytes(b"dir: local\n")
         file = await a.read("storage.cfg")
@@ -591,8 +601,9 @@ class TestFiles:
         pve.servers["a"].freeze()  # and does not end it
         with pytest.raises(LockBusy, match=r"multipath\.cfg"):
             await a.swap("multipath.cfg", b"x", None)
-        assert await a.read("multipath.cfg") is None
         lock.rmdir()
+        pve.servers["a"].thaw()
+        assert await a.read("multipath.cfg") is None
         async with a.lock("multipath.cfg"):
             assert lock.is_dir()
             await a.swap("multipath.cfg", b"x", None)
@@ -623,7 +634,7 @@ class TestFiles:
         b = await opened("b")
         revision = await a.swap("multipath.cfg", b"x", None)
         pve.stop("a")
-        with pytest.raises(StoreUnavailable, match="not mounted"):
+        with pytest.raises(StoreUnavailable, match="systemctl start pve-cluster"):
             await a.read("multipath.cfg")
         assert await b.read("multipath.cfg") is not None
         pve.start("a")
@@ -653,16 +664,16 @@ class TestFiles:
         assert await a.read("multipath.cfg") is None
 
     async def test_that_hang_do_not_block_values(self, pve: Pmxcfs, a: PmxcfsStore) -> None:
-        os.mkfifo(pve.mount / "multipath.cfg")
+        os.mkfifo(pve.mount / ".vmlist")  # only the mount has this file
         try:
             started = time.monotonic()
             for _ in range(2):
                 with pytest.raises(StoreUnavailable, match="no response"):
-                    await a.read("multipath.cfg")
+                    await a.guests_revision()
             assert time.monotonic() - started < 2 * DEADLINE + BUSY_SECONDS
             await a.put("multipath", b"x")
         finally:
-            os.close(os.open(pve.mount / "multipath.cfg", os.O_WRONLY))
+            os.close(os.open(pve.mount / ".vmlist", os.O_WRONLY))
         assert await a.values("a") == {"multipath": b"x"}
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final, Protocol, runtime_checkable
 
@@ -24,14 +24,14 @@ class GuestStore(Protocol):
         """Return the configurations as `read_below` does."""
 
 
-def read_below(mount: Path) -> dict[str, bytes | None]:
+def read_below(mount: Path, read: Callable[[str], bytes] | None = None) -> dict[str, bytes | None]:
     """Return the configurations by path, with None for a file or directory that cannot be read. Blocks.
 
-    Raises StoreUnavailable.
+    `read` returns a file without opening it. Raises StoreUnavailable.
     """
     for _ in range(_TRIES):
         names = {*_names(mount)}
-        files = {name: _content(mount / name) for name in names}
+        files = {name: _content(mount, name, read) for name in names}
         if names == {*_names(mount)}:  # a migration moves a file, which one pass could miss in both places
             return files
     raise StoreUnavailable("guests are created or moved too often to read their configurations; try again")
@@ -53,8 +53,8 @@ def _names(mount: Path, directory: str = "nodes") -> Iterator[str]:
             yield f"{directory}/{name}"
 
 
-def _content(path: Path) -> bytes | None:
+def _content(mount: Path, name: str, read: Callable[[str], bytes] | None) -> bytes | None:
     try:
-        return path.read_bytes()
+        return read(name) if read else (mount / name).read_bytes()
     except OSError:
         return None

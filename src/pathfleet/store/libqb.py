@@ -137,7 +137,7 @@ class Connection:
         if len(reply) >= _REPLY.size:
             answered, size, error = _REPLY.unpack_from(reply)
             if answered == message and size == len(reply):
-                if error:
+                if error < 0:  # for a file, it is the size
                     raise OSError(-error, os.strerror(-error))
                 return reply[_REPLY.size :]
         self.close()

@@ -88,7 +88,7 @@ class PmxcfsStore:
         self._deadline_seconds = deadline_seconds
         self._reporter = reporter
         self._status = ClusterStatus(service, prefixes=prefixes)
-        self._files = ClusterFiles(mount, lease_seconds=lease_seconds)
+        self._files = ClusterFiles(mount, lease_seconds=lease_seconds, service=service)
         self._status_worker, self._files_worker = (
             Worker("pmxcfs", deadline_seconds=deadline_seconds, remedy=_REMEDY) for _ in range(2)
         )
@@ -173,7 +173,7 @@ class PmxcfsStore:
 
         def read() -> dict[str, bytes | None]:
             self._files.check()  # the directory below the mount is empty
-            found = read_below(self._mount)
+            found = read_below(self._mount, self._files.content)
             self._files.check()
             return found
 
@@ -305,7 +305,7 @@ class PmxcfsStore:
         self._wrote = asyncio.Event()
 
     async def _close(self) -> None:
-        await self._files_worker.close()
+        await self._files_worker.close(self._files.close)
         await self._status_worker.close(self._status.close)
         self._wake()
 

@@ -20,10 +20,15 @@ from typing import Final
 
 from pathfleet.errors import LockBusy, StoreError, StoreUnavailable, ValueTooBig
 from pathfleet.store import conflict
+from pathfleet.store.libqb import Connection
 
 _TEMPORARY: Final = re.compile(r"\.tmp\.\d+$")
 #: After this multiple of the lease, pmxcfs may have given the lock to another process.
 _CERTAIN: Final = 1.5
+_GET_CONFIG: Final = 6
+_READ_SECONDS: Final = 5.0
+#: Generated files and links, which are not in the database of pmxcfs.
+_ONLY_IN_MOUNT: Final = (".", "local/")
 
 _TROUBLES: Final[Mapping[int, str]] = {
     errno.ENOTCONN: "pmxcfs stopped without unmounting; run `systemctl restart pve-cluster`",
@@ -38,12 +43,28 @@ class ClusterFiles:
     Methods raise StoreError, and PermissionError, which can also mean that the cluster has no quorum.
     """
 
-    def __init__(self, mount: Path, *, lease_seconds: float) -> None:
+    def __init__(self, mount: Path, *, lease_seconds: float, service: str | None = None) -> None:
+        self._connection = Connection(service) if service else None
         self._mount = mount
         self._lease_seconds = lease_seconds
         self._locks = mount / "priv" / "lock"
         #: The locks that this store holds, with their token and time.
         self._held: dict[Path, tuple[str, float]] = {}
+
+    def close(self) -> None:
+        """Close the connection."""
+        if self._connection:
+            self._connection.close()
+
+    def content(self, name: str) -> bytes:
+        """Return a file over the IPC `service`, as Proxmox VE reads it. Raises OSError.
+
+        If a file is open while it is replaced, FUSE first renames it, and for a moment no node has that file.
+        """
+        if self._connection and not name.startswith(_ONLY_IN_MOUNT):
+            with suppress(PermissionError):  # the mount has the last word, and its error has the path
+                return self._connection.call(_GET_CONFIG, os.fsencode(name) + b"\0", time.monotonic() + _READ_SECONDS)
+        return (self._mount / name).read_bytes()
 
     def check(self) -> None:
         """Raise StoreUnavailable unless pmxcfs is mounted."""
@@ -58,7 +79,7 @@ class ClusterFiles:
         """Return a file's content, or None if it does not exist."""
         with self._explained(name):
             try:
-                return (self._mount / name).read_bytes()
+                return self.content(name)
             except FileNotFoundError:
                 self.check()
                 return None
@@ -121,7 +142,7 @@ class ClusterFiles:
 
     def _digest(self, name: str) -> str | None:
         try:
-            return digest((self._mount / name).read_bytes())
+            return digest(self.content(name))
         except FileNotFoundError:
             return None
         except (PermissionError, IsADirectoryError):
