@@ -278,8 +278,20 @@ def test_the_array_may_refuse_a_changed_initiator_name(name, returns):
 
 
 def test_a_login_is_the_first_step_if_only_the_other_controller_has_sessions():
-    actions = {one.code: one.action for one in told(host(record(A2)).replace("prio=50", "prio=10"))}
-    assert actions["no-optimized-path"] == "log in to the missing portals"
+    found = told(host(record(A2) | record(A1, target=f"{IQN}2")).replace("prio=50", "prio=10"))
+    (problem,) = (one for one in found if one.code == "no-optimized-path")
+    assert problem.action == "log in to the missing portals"
+    assert f"On n1, run `iscsiadm -m node -T {IQN} -p {A2}:3260 -I default --login`" in problem.remedy
+    assert len({one.title for one in found if one.code == "login-without-session"}) == 2
+
+
+@pytest.mark.parametrize("state", ["ready", "ghost"])
+def test_a_path_of_size_zero_is_no_spare(state):
+    text = host(sysfs=SESSIONS + files("block/sdbb", size=0))
+    audit = Audited(captured(n1=f"active {state} running".join(text.rsplit(UP, 1))))
+    good, empty = (audit.document([f"fabric:{letter}"]).impact for letter in "AB")
+    assert (good.answer, empty.unsteady, empty.lost, bool(empty.single)) == ("no", (), (), True)
+    assert "size 0" in good.reason
 
 
 def test_a_lun_that_needs_a_scan_names_its_node_and_the_portal():

@@ -155,7 +155,7 @@ async def test_a_lun_that_the_node_lost_is_shown_beside_its_maps(cluster: Path) 
 
 async def test_json_has_the_source(cluster: Path) -> None:
     found = json.loads((await ask(cluster, "there", "-o", "json")).out)
-    assert list(found) == ["node", "source", "remark", "answer", "reported", "failed-connections", "causes"]
+    assert list(found) == ["node", "source", "remark", "answer", "reported", "failed-connections", "causes", "advice"]
     assert (found["source"], found["answer"], found["node"]["online"]) == ("store", None, True)
     assert [each["wwid"] for each in found["reported"]] == ["x", "y"]
     async with answering(cluster / "api", ROWS):

@@ -1,11 +1,12 @@
 from __future__ import annotations
 
+import asyncio
 import re
 from collections.abc import AsyncIterator
 from dataclasses import replace
 
 import pytest
-from playwright.async_api import Page, expect
+from playwright.async_api import Page, Route, expect
 
 from pathfleet.cluster import config
 from pathfleet.cluster.access import Role
@@ -241,6 +242,16 @@ async def test_unused_luns_without_a_map_are_listed_first(here: Site, page: Page
     await save(page)
     assert NEW in (await stored(here)).wwids
     await expect(new).to_have_count(0)
+
+
+async def test_no_row_can_be_allowed_until_the_list_has_its_order(here: Site, page: Page) -> None:
+    held = asyncio.Queue[Route]()
+    await page.route("**/cluster/multipath/luns", lambda route: held.put_nowait(route))  # noqa: PLW0108 - one argument
+    await as_admin(page, here, "luns")
+    request, allow = await held.get(), page.get_by_role("button", name="Allow vm-prod-03")
+    await expect(allow).to_have_count(0)
+    await request.continue_()
+    await expect(allow).to_be_enabled()
 
 
 async def test_a_lun_that_no_node_sees_needs_a_confirmation(here: Site, page: Page) -> None:

@@ -13,7 +13,7 @@ from playwright.async_api import Locator, Page, expect
 from pathfleet.cluster import doctor
 from pathfleet.cluster.access import Role
 from pathfleet.core.doctor.mutes import FOREVER, Mute
-from pathfleet.core.facts import NodeFacts, Unexamined
+from pathfleet.core.facts import Disk, NodeFacts, Unexamined
 from pathfleet.core.paths.maps import Daemon
 from tests.api.site import Site, site
 from tests.core.examined import map_
@@ -312,3 +312,28 @@ async def test_an_error_stands_above_the_harm_of_a_stopped_multipathd(page: Page
             re.compile(r"multipathd\s+not running")
         )
         await picture(page, "stopped-multipathd")
+
+
+async def test_advice_is_on_the_pages_of_cluster_and_node_and_leads_to_a_lun_without_a_map(
+    page: Page, here: Site
+) -> None:
+    wwid = scene.wwid(40)
+
+    async def facts() -> NodeFacts:
+        return NodeFacts(
+            "pve1", int(time.time()), Daemon.RUNNING, maps=(), disks=(Disk("sda", wwid), Disk("sdb", wwid))
+        )
+
+    object.__setattr__(here.service, "examine", facts)
+    await signed_in(page, here, "#/problems")
+    await examine(page)
+    count = await lines(page, "Advice").count()
+    await page.get_by_role("link", name="Cluster", exact=True).click()
+    await page.get_by_role("link", name=f"Advice: {count} suggestion").click()
+    await expect(page).to_have_url(f"{here.url}/#/problems")
+    await page.goto(f"{here.url}/#/nodes/pve1")
+    await expect(page.get_by_role("heading", name="pve1", level=1)).to_be_visible()
+    await lines(page, "Advice").get_by_role("button", name=f"{wwid} has no map").click()
+    await page.get_by_role("link", name=wwid).click()
+    await expect(page.get_by_role("searchbox", name="Name or WWID")).to_have_value(wwid)
+    await expect(page.get_by_role("button", name="Allow a LUN")).to_be_visible()

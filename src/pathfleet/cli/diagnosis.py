@@ -110,20 +110,30 @@ def _of_code(rows: list[_Row]) -> Iterator[Line]:
             yield [("  note     ", "dim"), (problem.note, "")]
     if len(findings) > _SUBJECTS:
         yield [(f"  and {len(findings) - _SUBJECTS} more; `pathfleet doctor -o json` lists all", "")]
-    remedies = {finding.remedy for finding in findings}
-    yield from _advice(first.meaning, first.remedy if len(remedies) == 1 else BY_CODE[first.code].remedy)
+    yield from _advice(first.meaning, *_remedies(rows))
     rule = BY_CODE.get(first.code)
     if rule and rule.milder and not first.advice and (shown := rule.shown(first.severity)) != first.severity:
         yield [("  note     ", "dim"), (f"In `status`, this is only a {_NOUNS[shown]}, because {rule.milder}.", "")]
+
+
+def _remedies(rows: list[_Row]) -> list[str]:
+    """Return the remedy that findings share, or that of each problem if it depends on more than their rule."""
+    first = rows[0][0]
+    if all(finding.remedy == first.remedy for finding, _ in rows):
+        return [first.remedy]
+    rule, own = BY_CODE[first.code], {problem.short_id: problem.remedy for _, problem in rows[:_SUBJECTS] if problem}
+    if not own or not (rule.adjust or rule.without_allowlist):
+        return [rule.remedy]
+    return [f"{name}: {remedy}" if len(own) > 1 else remedy for name, remedy in own.items()]
 
 
 def _title(severity: str, code: str) -> Line:
     return [(severity, STYLES.get(severity, "cyan")), (f"  {code}", "bold")]
 
 
-def _advice(meaning: str, remedy: str) -> Iterator[Line]:
+def _advice(meaning: str, *remedies: str) -> Iterator[Line]:
     yield [("  meaning  ", "dim"), (meaning, "")]
-    yield [("  remedy   ", "dim"), (remedy, "")]
+    yield from ([("  remedy   ", "dim"), (remedy, "")] for remedy in remedies)
 
 
 def _not_examined(unexamined: Iterable[Unexamined]) -> Iterator[tuple[tuple[str, str], list[str]]]:

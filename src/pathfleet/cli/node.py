@@ -16,6 +16,7 @@ from pathfleet.cli import connections, local, render
 from pathfleet.cli.causes import lines as cause_lines
 from pathfleet.cli.client import Client
 from pathfleet.cli.maps import print_map, print_maps, warn_unchecked
+from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.remarks import daemon_of, number, short
 from pathfleet.cluster.node_known import NodeKnown, ReportedMap, known_of
 from pathfleet.core import typed
@@ -27,6 +28,7 @@ from pathfleet.core.path_names import named_map
 from pathfleet.core.paths.health import Health
 from pathfleet.core.paths.listing import Answer, MapRow
 from pathfleet.core.problems import older
+from pathfleet.core.problems.outputs import Problem
 from pathfleet.errors import PathfleetError, StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
@@ -42,7 +44,7 @@ class NodeAnswer(Struct, frozen=True, rename="kebab"):
 
     `source` is `multipathd` or `agent` with the current maps in `answer`, or `store` with only the last report;
     `remark` says why. `reported` has the LUNs that are not in `answer`. `failed_connections` has those of the last
-    report, if the source is `store`. `causes` explain failures on the node.
+    report, if the source is `store`. `causes` explain failures on the node. `advice` omits what is muted.
     """
 
     node: NodeRow | None
@@ -52,6 +54,7 @@ class NodeAnswer(Struct, frozen=True, rename="kebab"):
     reported: list[ReportedMap] | None = None
     failed_connections: list[ReportedConnection] | None = None
     causes: list[CauseEntry] = []
+    advice: list[Problem] = []
 
 
 def complete_node(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -95,7 +98,7 @@ def node(ctx: click.Context, name: str, output: str, *, paths: bool, fabric: boo
         known = asker.ask("node", NodeKnown, of_store, {"name": name})
     except StoreError as error:
         trouble = str(error)
-    found = asyncio.run(_found(current, name, known, trouble))
+    found = replace(asyncio.run(_found(current, name, known, trouble)), advice=known.advice)
     render.show(
         found, output, lambda: _print(found.node.node if found.node else name, found, known.notes, paths=paths)
     )
@@ -133,6 +136,9 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
     if found.causes:
         render.put("")
         render.print_lines(cause_lines(found.causes, render.terminal_width(), details=False))
+    if found.advice:
+        render.put("")
+        render.print_lines(problem_lines(found.advice, (), render.terminal_width(), rest="pathfleet doctor"))
     if found.remark is not None:
         render.say(f"pathfleet: {found.remark}", err=True)
     render.put("")

@@ -13,6 +13,7 @@ from pathfleet.core.matrix.cells import own_reason
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell, NodeRow
 from pathfleet.core.paths.listing import Answer, with_other_luns
+from pathfleet.core.problems.outputs import Problem
 from pathfleet.core.report.examination import mark
 
 
@@ -39,6 +40,7 @@ class NodeKnown(Struct, frozen=True, rename="kebab"):
     misled: frozenset[str] = frozenset()
     names: dict[str, str] = {}
     ports: dict[str, str] = {}
+    advice: list[Problem] = []
 
     @property
     def notes(self) -> Notes:
@@ -80,4 +82,5 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
     causes = [cause for cause in document.causes if name in cause.nodes]
     expected, notes = paths_expected(found.expectations), found.fabric.stored_notes
     misled, names, ports = found.columns[name].misled, dict(notes.names), dict(notes.ports)
-    return NodeKnown(rows[name], reported, failed, [*rows], causes, expected, misled, names, ports)
+    advice = [problem for problem in document.advice if name in problem.nodes and not problem.mute]
+    return NodeKnown(rows[name], reported, failed, [*rows], causes, expected, misled, names, ports, advice)

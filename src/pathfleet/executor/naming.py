@@ -16,7 +16,8 @@ from pathfleet.core.config.hiding import Paths
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.names import Seen
 from pathfleet.core.config.render import DropIns, Wanted
-from pathfleet.core.facts import without_keys
+from pathfleet.core.disks import Disks
+from pathfleet.core.facts import NodeFacts, without_keys
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
 from pathfleet.executor import stranded
@@ -159,6 +160,7 @@ async def read_setup(multipathd: Multipathd, files: Files, wwids: Wwids, sysfs: 
         protocols = await multipathd.protocols()
     except (NotRunning, CannotTell):
         pass  # the files show what it will use
+    bare = Disks(NodeFacts("", 0, disks=tuple(disk for disk in disks or () if disk.wwid not in current.maps)))
     return Setup(
         _without_keys(current),
         tuple(sorted(listed)),
@@ -170,6 +172,7 @@ async def read_setup(multipathd: Multipathd, files: Files, wwids: Wwids, sysfs: 
         {map_.uuid: map_.revision for map_ in maps if map_.revision},
         await asyncio.to_thread(_paths, sysfs, protocols),
         await asyncio.to_thread(stranded.among, maps, sysfs),
+        {wwid: bare.candidates(wwid) for wwid in bare.luns},
     )
 
 

@@ -101,7 +101,8 @@ class Assembly:
         """Return the path groups, the best one first."""
         policy = self._configuration.of(wwid, "path_grouping_policy")
         by_key: dict[object, list[Path]] = {}
-        for path in paths:
+        paths = [*paths]
+        for path in [path for path in paths if not self._configuration.hides(path.name)] or paths:
             alike = 0 if policy == "multibus" else path if policy == "failover" else path.pri
             by_key.setdefault((alike, path.marginal and self._apart()), []).append(path)
         return sorted(by_key.values(), key=self._rank)

@@ -123,10 +123,12 @@ class Configuration(Struct):
         return not strict or self.wwids is None or wwid in self.wwids
 
     def is_blacklisted(self, wwid: str, devices: Iterable[str]) -> bool:
-        """Whether the blacklist matches a LUN or one of its devices."""
-        return any(re.search(pattern, wwid) for pattern in self.blacklist) or any(
-            re.search(pattern, device) for pattern in self.blacklisted_devices for device in devices
-        )
+        """Whether the blacklist matches a LUN or all these devices."""
+        return any(re.search(pattern, wwid) for pattern in self.blacklist) or {*map(self.hides, devices)} == {True}
+
+    def hides(self, device: str) -> bool:
+        """Whether the blacklist matches the name of a device."""
+        return bool(self.blacklisted_devices) and any(re.search(line, device) for line in self.blacklisted_devices)
 
 
 @lru_cache(maxsize=256)

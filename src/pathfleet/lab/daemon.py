@@ -183,7 +183,7 @@ class Daemon:
     def check(self, path: Path) -> None:
         """Run the path checker and act on its result."""
         map_ = self.kernel.maps.get(path.lun.wwid)
-        if map_ is None or not map_.watched or path.pinned:
+        if map_ is None or not map_.watched or path.pinned or self.configuration.hides(path.name):
             return
         found = self.checker.found(path)
         path.marginal = self.checker.is_marginal(path)

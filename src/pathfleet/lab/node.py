@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from ipaddress import ip_network
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -29,9 +31,11 @@ from pathfleet.lab.sysfs_tree import device_files
 from pathfleet.lab.topology import Host
 from pathfleet.lab.uevents import Channel, LabUevents
 from pathfleet.system import facts
+from pathfleet.system.addresses import Interface
 from pathfleet.system.boot_files import BootFiles
 from pathfleet.system.examine import with_files
 from pathfleet.system.inquiry import with_answers
+from pathfleet.system.logins import with_pathless
 from pathfleet.system.sysfs import MapDevice, Sysfs
 
 
@@ -73,7 +77,7 @@ class LabSysfs(Sysfs):
                 return {f"session{each.session}": "" for each in kernel.listed() if each.transport == "iscsi"}
             case ["class", "iscsi_session", name] if nexus := self._session(name.removeprefix("session")):
                 names = {"initiatorname": identity.iqn(kernel.host), "targetname": nexus.node}
-                return names | {"ifacename": iface_of(nexus)}
+                return names | {"ifacename": iface_of(nexus), "state": "LOGGED_IN" if nexus.connected else "FAILED"}
             case ["class", "iscsi_connection", name] if nexus := self._session(name[len("connection") : -len(":0")]):
                 return dict(zip(("persistent_address", "persistent_port"), portal_of(nexus), strict=True))
         return found
@@ -265,12 +269,23 @@ def facts_of(node: Node, time: int = 0, of_daemon: facts.Outputs | None = None) 
     outputs = replace(outputs, boot=_boot_files(node))
     mounts: dict[str | None, list[str]] = {path.dev_t: [place] for path, place in node.kernel.mounts.items()}
     found = facts.facts_of(node.name, time, node.sysfs, replace(outputs, mounts=(mounts, None)))
+    found = with_pathless(found, node.sysfs, dict(_interfaces(node)))
     bare = (path for path in node.kernel.paths.values() if path.lun.wwid not in node.kernel.maps)
     found = replace(found, stale=tuple(path.name for path in bare if node.kernel.is_served(path) is False))
     paths = (path for map_ in node.kernel.maps.values() for path in map_.paths if path.name.startswith("sd"))
     # like the executor, it remembers a wrong answer while the path is down
     asked = (path for path in paths if path.lun.successor or node.kernel.carries(path))
     return with_answers(found, {path.name: path.lun.successor or path.lun.wwid for path in asked})
+
+
+def _interfaces(node: Node) -> Iterator[tuple[str, Interface]]:
+    """Yield the addresses for iSCSI, each with the network of its fabric."""
+    for nexus in node.kernel.fabric.nexuses[node.name]:
+        if nexus.transport == "iscsi":
+            address = nexus.initiator.address
+            with suppress(ValueError):  # a topology can have any text
+                network = ip_network((address, 64 if ":" in address else 16), strict=False)
+                yield address, Interface(iface_of(nexus), str(network))
 
 
 def _boot_files(node: Node) -> BootFiles:

@@ -25,9 +25,9 @@ def with_pathless(facts: NodeFacts, sysfs: Sysfs, interfaces: Mapping[str, Inter
 
 def _sessions(sysfs: Sysfs) -> Iterator[Session]:
     """Yield the iSCSI sessions without a disk, if the place of each disk is known."""
-    disks = sysfs.names("block") or ()
-    names = {*(sysfs.names("class/iscsi_session") or ())} if disks else set()
-    for parent in (sysfs.parent_of(disk) for disk in disks if names and disk.startswith("sd")):
+    disks = sysfs.names("block")
+    names = {*(sysfs.names("class/iscsi_session") or ())} if disks is not None else set()
+    for parent in (sysfs.parent_of(disk) for disk in disks or () if names and disk.startswith("sd")):
         if parent is None:
             return
         names.discard(parent[1])

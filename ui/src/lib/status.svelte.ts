@@ -148,6 +148,7 @@ class Status {
   });
   /** The problems that every count in the web UI means. */
   counted = $derived(this.all.filter(({ advice, mute, severity }) => !advice && !mute && severity !== "info"));
+  openAdvice = $derived(this.all.filter(({ advice, mute }) => advice && !mute));
   /** "3 problems", or nothing. */
   summary = $derived(this.counted.length ? texts.problems.count(this.counted.length) : "");
   /** What neither the agents nor the last examination have examined. */

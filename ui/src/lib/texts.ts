@@ -274,6 +274,7 @@ export const texts = {
     harm: "Harm",
     infos: "Information",
     advice: "Advice",
+    suggestions: (all: number, urgent: number) => `Advice: ${counted(all, "suggestion")}${urgent ? `, ${urgent} important` : ""}`,
     muted: "Accepted and muted",
     unexamined: "Not examined",
     others: (more: number, muted: number) => [more && `${more} more`, muted && `${muted} accepted or muted`].filter(Boolean).join(", "),

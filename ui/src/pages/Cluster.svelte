@@ -10,6 +10,7 @@
   import { status, type Row } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import { filters, matching, ordered, titled } from "../lib/view";
+  import Advice from "./cluster/Advice.svelte";
   import { lines, nodeGroups } from "./cluster/alike";
   import Detail from "./cluster/Detail.svelte";
   import Filters from "./cluster/Filters.svelte";
@@ -76,7 +77,7 @@
     <h1 class="hidden">{texts.cluster.title}</h1>
     <Summary chosen={cause?.id ?? null} />
     <Filters {chosen} {cause} luns={found.rows.length} nodes={found.columns.length} />
-    <div class="line"><Today /><Offer /></div>
+    <div class="line"><Today /><Advice /><Offer /></div>
     <Guests text={chosen.text} onfound={(matches) => (guests = matches)} />
     {#if !status.known}
       <p class="empty dim" role="status">{feed.state === "lost" ? "" : texts.cluster.loading}</p>
@@ -114,6 +115,9 @@
     .main {
       display: block;
       overflow: auto;
+    }
+    .line {
+      flex-wrap: wrap;
     }
   }
   .line {

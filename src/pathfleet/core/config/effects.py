@@ -9,6 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.config import fatal, hiding, names, outranking, proxmox, reservations
+from pathfleet.core.config.choice import Candidate
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.hiding import Hiding, Paths
 from pathfleet.core.config.map_changes import some, why_wait
@@ -34,6 +35,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     has vendor and product of each map by WWID, and `revisions` those that are known. `effective` is the reply to `show
     config local` without reservation keys, None if multipathd does not respond. `version` is that of multipath-tools.
     `paths` are those of the maps. `stranded` names the maps that queue I/O and have no disk left.
+    `bare` has the disks of each LUN without a map.
     """
 
     names: Seen
@@ -46,6 +48,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     revisions: dict[str, str] = {}
     paths: tuple[Paths, ...] = ()
     stranded: tuple[str, ...] = ()
+    bare: dict[str, list[Candidate]] = {}
 
     def model(self, wwid: str) -> Model:
         """Return the model of a LUN that has a map."""
@@ -246,7 +249,10 @@ def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effec
     maps = setup.names.maps
     now, then = _settings(setup, before, after)
     added, removed = after.wwids - before.wwids, before.wwids - after.wwids
-    if fresh := sorted(added - {*maps}):
+    blocked = _blocked(setup, after, sorted(added - {*maps}))
+    for why in dict.fromkeys(blocked.values()):
+        yield Effect("luns", f"gets no map of {some([wwid for wwid in blocked if blocked[wwid] == why])}: {why}")
+    if fresh := sorted(added - {*maps, *blocked}):
         seen = [wwid for wwid in fresh if wwid in setup.luns]
         if seen:
             yield Effect("luns", f"gets a map of {some(seen)}")
@@ -263,6 +269,16 @@ def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effec
     if _POLICY in then:
         yield from _policy(setup, now.get(_POLICY, STRICT), then[_POLICY], after)
     yield from _keys(setup, before, after)
+
+
+def _blocked(setup: Setup, after: Configured, wwids: list[str]) -> dict[str, str]:
+    """Return by WWID why new LUNs of the allowlist get no map."""
+    if not wwids:
+        return {}
+    texts = after.drop_ins.baseline, after.drop_ins.overrides
+    settings = hiding.choice_after(setup.effective, setup.names.files, texts)
+    disks = {wwid: setup.bare.get(wwid) or [Candidate(wwid=wwid)] for wwid in wwids}
+    return {wwid: why for wwid in wwids if (why := hiding.why_no_map(settings, disks[wwid]))}
 
 
 def _keys(setup: Setup, before: Configured, after: Configured) -> Iterator[Effect]:

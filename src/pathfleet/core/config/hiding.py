@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
+from itertools import chain
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.config import choice
+from pathfleet.core.config import choice, retired
 from pathfleet.core.config.choice import BUILT_IN, NO_PROPERTY, Candidate, Choice, Entry, Obstacle
 from pathfleet.core.config.effective import Model
+from pathfleet.core.words import listed
 
 
 class Paths(Struct, frozen=True):
@@ -97,6 +99,29 @@ def by_blacklist(
             is_local = entry in own and entry not in running
             found[wwid] = Hiding(entry.keyword, what, is_local, bool(sure), len(sure) in (0, len(obstacles)))
     return found
+
+
+def choice_after(effective: str | None, local: Sequence[tuple[str, str]], after: Iterable[str | None]) -> Choice:
+    """Return the blacklist that a LUN meets when it joins the allowlist, which ends its retirement."""
+    places = {entry: BUILT_IN for entry in choice.of_output(effective or "") if entry.is_built_in}
+    places |= {entry: "overrides" for text in after if text for entry in choice.of_file(text)}
+    return Choice(places | choice.places_in(file for file in local if not file[0].endswith(retired.FILE)))
+
+
+def why_no_map(settings: Choice, disks: Sequence[Candidate]) -> str:
+    """Return the lines and users that are sure to keep a LUN from getting a map, empty if there are none."""
+    reasons = [
+        [
+            f"{settings.described(obstacle.entry)} hides it"
+            if obstacle.entry
+            else f"a mount or another device uses {listed(obstacle.devices)}"
+            for obstacle in obstacles
+            if obstacle.is_sure and (obstacle.entry or obstacle.devices)
+        ]
+        # without the blacklist, a user still keeps the map away
+        for obstacles in (*settings.obstacles(disks), Choice({}).obstacles(disks)[0])
+    ]
+    return ", and ".join(dict.fromkeys(chain(*reasons))) if all(reasons[:-1]) else ""
 
 
 def _disks(wwid: str, model: Model, paths: Sequence[Paths], *, by_name: bool) -> tuple[Candidate, ...]:

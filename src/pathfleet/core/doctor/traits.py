@@ -30,6 +30,7 @@ def traits_of(facts: NodeFacts) -> Examination:
         examination.IDENTITY: trait(_identities(facts)),
         examination.SETTINGS: trait(settings),
         examination.KEY_CHECKSUM: trait(keys),
+        examination.REJECTING: trait(_rejecting(facts)),
         examination.NON_OPTIMIZED: trait({"": facts.non_optimized}) if facts.non_optimized else "",
     }
     traits = {name: text for name, text in texts.items() if text}
@@ -61,6 +62,15 @@ def traits_of(facts: NodeFacts) -> Examination:
 def has_serial_by_controller(facts: NodeFacts) -> bool:
     """Return whether an array of the node may report another serial number through each controller."""
     return "group_by_serial" in (facts.effective or "")
+
+
+def _rejecting(facts: NodeFacts) -> dict[str, set[str]]:
+    """Return the LUNs by the target ports of their paths that reject requests."""
+    found, ports = defaultdict[str, set[str]](set), {disk.device: disk.target for disk in facts.disks or ()}
+    for map_ in facts.maps or ():
+        for device in (*map_.empty_paths, *map_.read_only_paths, *(path for path, _, _ in map_.lower_limits)):
+            found[ports.get(device) or ""].add(map_.wwid)
+    return found
 
 
 def _identities(facts: NodeFacts) -> dict[str, list[str]]:

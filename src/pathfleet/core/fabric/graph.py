@@ -39,6 +39,7 @@ from pathfleet.core.fabric.report import (
     profiles_of,
 )
 from pathfleet.core.fabric.untried import untried
+from pathfleet.core.report.examination import mark, values_in
 
 __all__ = [
     "KINDS",
@@ -63,7 +64,7 @@ class Testimony(Struct, frozen=True):
 
     `wwids` is None if they do not belong to `report`. A node that is not `current` only shapes the graph.
     `lacks`: why `report` does not have all LUNs of the node. `left_out`: the logins that its boot left out.
-    `stalled`: the WWIDs whose I/O stands still.
+    `stalled`: the WWIDs whose I/O stands still. `rejecting`: that trait of its examination.
     """
 
     node: str
@@ -73,6 +74,7 @@ class Testimony(Struct, frozen=True):
     lacks: str | None = None
     left_out: NotLoggedIn | None = None
     stalled: frozenset[str] = frozenset()
+    rejecting: str = ""
 
 
 class LunGroup(Struct, frozen=True):
@@ -93,6 +95,8 @@ class LunGroup(Struct, frozen=True):
     untried: int = 0
     #: The paths that the kernel no longer lists.
     gone: int = 0
+    #: The paths to target ports at which one rejects requests, although it passes its check.
+    rejecting: int = 0
 
 
 class UsedDisk(Struct, frozen=True):
@@ -351,14 +355,19 @@ def _connections(node: str, report: FabricReport) -> Iterator[Connection]:
 def _luns(testimony: Testimony, start: int) -> Iterator[LunGroup]:
     report, wwids = testimony.report, testimony.wwids or ()
     left_out = untried(report, wwids, testimony.left_out) if testimony.left_out else {}
+    rejecting = defaultdict[str, int](int)
+    for port, marks in values_in(testimony.rejecting):
+        at_port = _set(place for place, nexus in enumerate(report.nexuses) if report.targets[nexus[1]].name == port)
+        for lun in marks:
+            rejecting[lun] |= at_port or -1  # an unknown port can be any
     for profile, luns in profiles_of(report, wwids):
         if luns:
             group = group_of(testimony.node, profile, luns, start)
-            alike = defaultdict[int, list[str]](list)
-            for wwid in luns if left_out else ():
-                alike[left_out.get(wwid, 0) << start].append(wwid)
-            for over, own in alike.items() or [(0, luns)]:
-                yield replace(group, luns=tuple(own), untried=over)
+            alike = defaultdict[tuple[int, int], list[str]](list)
+            for wwid in luns if left_out or rejecting else ():
+                alike[left_out.get(wwid, 0) << start, rejecting.get(mark(wwid), 0) << start].append(wwid)
+            for (over, unfit), own in alike.items() or [((0, 0), luns)]:
+                yield replace(group, luns=tuple(own), untried=over, rejecting=unfit & group.paths)
 
 
 def group_of(node: str, profile: str, luns: tuple[str, ...], start: int) -> LunGroup:

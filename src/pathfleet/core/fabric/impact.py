@@ -243,7 +243,7 @@ class _Paths:
 
     def sound(self, group: LunGroup) -> int:
         """Return the paths of LUNs that can be relied on."""
-        return group.usable & ~(self.graph.down | self.shaky | group.standby | group.marginal)
+        return group.usable & ~(self.graph.down | self.shaky | group.standby | group.marginal | group.rejecting)
 
     def shared(self, paths: int) -> str:
         """Return the id of the narrowest part that all these paths run through, "" without one."""
@@ -307,6 +307,8 @@ class _Removal:
         elif not works:
             if group.paths & self.removed:
                 self.of["pathless"].append((group, ""))
+        elif works & self.removed and left and not left & ~group.rejecting:
+            self.of["unsteady"].append((group, ""))
         elif not works & ~group.standby and group.paths & self.removed & ~self._paths.graph.down and left:
             self.of["standby"].append((group, ""))
         elif works & self.removed and not left & sound:
@@ -342,9 +344,11 @@ class _Removal:
         )
         is_slow = any(group.usable & ~self.removed & self._paths.slow for group, _ in of["unsteady"])
         hangs = any(group.usable & ~self.removed & self._hanging for group, _ in of["unsteady"])
+        rejects = any(group.usable & ~self.removed & group.rejecting for group, _ in of["unsteady"])
         rules: tuple[tuple[object, Answer, str], ...] = (
             (of["lost"], "no", "LUNs would lose their last path"),
             (self.disks, "no", listed(map(disk_use, self.disks))),
+            (rejects, "no", "LUNs would depend on paths that have size 0, are read-only or reject large requests"),
             (of["standby"], "no", "LUNs would keep only standby paths, so the array must fail over first"),
             (hangs, "no", "LUNs would keep only paths that do not answer, or that wait for such paths"),
             (is_slow, "no", "LUNs would keep only paths that are slow, lossy or otherwise unreliable"),

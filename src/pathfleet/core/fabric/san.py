@@ -39,7 +39,7 @@ from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import users
-from pathfleet.core.report.examination import mark, split
+from pathfleet.core.report.examination import REJECTING, mark, split
 from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import STALE
@@ -305,7 +305,8 @@ class Fabric:
             made = Testimony(column.node, before.report, before.wwids, current, UNPLACED, left_out)
         else:
             made = Testimony(column.node, found, None, current, UNPLACED)
-        made = replace(made, stalled=column.stalled)
+        traits = column.published.examination.traits if column.published.examination else {}
+        made = replace(made, stalled=column.stalled, rejecting=traits.get(REJECTING, ""))
         return before if before == made else made
 
     def causes(self, now: float) -> CausesDocument:

@@ -127,7 +127,7 @@ class _Reach:
             return reason
         group = self._group(wwid, column.node)
         if group and group.paths & self._evidence.graph.current:
-            return self._of_paths(group.usable, "no-path", group.standby, group.marginal)
+            return self._of_paths(group.usable, "no-path", group.standby, group.marginal | group.rejecting)
         if self._gone or Flag.STANDBY_ONLY in flags:
             return "no-ports" if self._gone else "standby"
         return "last-path" if report.paths_active == 1 else ""

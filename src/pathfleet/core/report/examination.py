@@ -29,6 +29,8 @@ VERSION: Final = 1
 #: The facts that nodes compare. Each is a text as `trait` returns it.
 IDENTITY, SETTINGS, KEY_CHECKSUM, NON_OPTIMIZED, UNLISTED = "identity", "settings", "key", "non-optimized", "unlisted"
 UNSCANNED: Final = "unscanned"
+#: The target ports at which a path of a LUN counts as usable, but rejects requests.
+REJECTING: Final = "rejecting"
 TEXT_LIMIT: Final = 600
 _MARK: Final = 6
 

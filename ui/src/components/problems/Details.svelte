@@ -12,7 +12,8 @@
   const t = texts.problems.terms;
   const nameOf = (wwid: string) => status.rows.get(wwid)?.name ?? wwid;
   const nodeLink = (node: string) => link(["nodes", node]);
-  const lunLink = (wwid: string) => link(["cluster"], { text: wwid, lun: wwid });
+  /** The matrix lacks a LUN that has no map on any node. */
+  const lunLink = (wwid: string) => (status.rows.has(wwid) ? link(["cluster"], { text: wwid, lun: wwid }) : link(["configuration", "luns"], { text: wwid }));
 
   const users = $derived([...sharing((status.causeOf(problem)?.users ?? []).map(({ node, name }) => [node, name]))]);
   /** LUNs with the same nodes, so that each is named once. Those with a name come first. */

@@ -41,7 +41,8 @@
     }),
   );
   const finds = $derived(finder(text));
-  const unlisted = $derived([...merged(disks, mapped).values()]);
+  /** The list waits for the disks, because their rows would move the others under the pointer. */
+  const unlisted = $derived(isQuick && !found && !why ? [] : [...merged(disks, mapped).values()]);
   /** LUNs without a map and without contents come first. */
   const rows = $derived(
     unlisted
@@ -108,7 +109,7 @@
         {#if row.array}<span class="dim">{row.array}</span>{/if}
         <span class="dim">{t.on(where(row.nodes))}</span>
         {#each row.holds as held (held)}<span>{held}</span>{/each}
-        <Button disabled={!may} aria-label={t.allowLong(row.name)} onclick={() => onallow(row)}>{t.allowShort}</Button>
+        <Button disabled={!may || asking} aria-label={t.allowLong(row.name)} onclick={() => onallow(row)}>{t.allowShort}</Button>
       </li>
     {/each}
   </ul>

@@ -25,6 +25,7 @@
   const latest = $derived([...status.rows.values()].map((row) => row.cells[node]));
   const missing = $derived([...status.rows.values()].filter((row) => row.cells[node]?.state === "missing"));
   const problems = $derived(status.all.filter(({ advice, severity, nodes }) => !advice && severity !== "info" && (!nodes.length || nodes.includes(node))));
+  const advice = $derived(status.openAdvice.filter(({ nodes }) => nodes.includes(node)));
   const wanted = $derived(route.query.get("map"));
   /** Without pathfleet on the node, Proxmox VE reports its LUNs. */
   const byProxmox = $derived(column?.head["by-proxmox"] ?? false);
@@ -69,6 +70,10 @@
   <Notice kind="error" title={texts.maps.missing(missing.length)}>
     {#each missing as row (row.wwid)}<a class="missing" href={link(["cluster"], { lun: row.wwid, node })}>{row.name}</a>{" "}{/each}
   </Notice>
+{/if}
+{#if advice.length}
+  <h2>{texts.problems.advice}</h2>
+  <LiveList problems={advice} label={texts.problems.advice} />
 {/if}
 <NodeIo {node} {traffic} />
 <History of={{ node }} />

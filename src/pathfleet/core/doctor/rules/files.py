@@ -17,8 +17,10 @@ from pathfleet.core.config.render import OUR_FILES, OVERRIDES_FILE, render
 from pathfleet.core.disks import Disks
 from pathfleet.core.doctor import traits
 from pathfleet.core.doctor.findings import Examined, Match, listed, on_node, rule
+from pathfleet.core.doctor.rules.disks import REMEDIES
 from pathfleet.core.facts import ConfFile, MapFacts, NodeFacts
 from pathfleet.core.matrix.reason import shortened
+from pathfleet.core.problems.remedy import step
 from pathfleet.core.report import examination
 from pathfleet.core.storage.storagecfg import FILE as STORAGES_FILE
 from pathfleet.core.storage.storagecfg import volume
@@ -107,18 +109,30 @@ def _as_read(text: str, effective: str) -> str:
     return _LONE_STAR.sub(lambda found: fixed if (fixed := f'{found[1]} ".*"') in effective else found[0], text)
 
 
+def _if_only_paths(_: Examined, match: Match) -> Match:
+    if match.key != "paths":
+        return match
+    (action, remedy), title = REMEDIES["blacklist"], f"A blacklist hides paths of maps on {listed(match.nodes)}"
+    meaning = (
+        "A blacklist in a local file hides some paths of a map. multipathd stops using them when it reads the file."
+    )
+    return replace(match, title=title, meaning=meaning, action=action, steps=(step(remedy),))
+
+
 @rule(
     "lun-blacklisted",
     "error",
     "A blacklist in a local file hides a LUN of the allowlist, or one that has a map. The node loses the map, or "
     "multipathd stops managing it. This is only advice if the cluster does not expect the LUN there, unless it has "
-    "several paths and is known to be in use. A line with another keyword than `wwid` is always advice.",
+    "several paths and is known to be in use. A line with another keyword than `wwid` is always advice, "
+    "and counts even if it hides only some paths.",
     "Remove the line, or add the LUN to `blacklist_exceptions`. Then run `multipathd reconfigure` on NODE.",
     title="A blacklist hides {luns} on {nodes}",
     action="remove the line",
     plugin="WARNING",
     is_local=True,
     needs=("files",),
+    adjust=_if_only_paths,
 )
 def lun_blacklisted(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
@@ -131,9 +145,12 @@ def lun_blacklisted(examined: Examined) -> Iterator[Match]:
         by_files = Choice({entry: "" for entry in others if entry.is_exception} | places)
         as_read = Choice(dict.fromkeys(running, ""))
         for wwid in dict.fromkeys((*examined.configuration.wwids, *maps)):
-            if not (entry := disks.hidden_by(wwid, by_files)):
-                continue
             expected, map_ = examined.expectations.get(wwid), maps.get(wwid)
+            if not (map_ or facts.disks is None or wwid in disks.luns or (expected and expected.on(node))):
+                continue
+            if not (entry := disks.hidden_by(wwid, by_files)):
+                yield from _hidden_paths(node, wwid, disks, by_files)
+                continue
             # multipathd removes a map when it reads the blacklist, unless the map is open
             is_used = map_ and map_.slaves[1:] and (disks.hidden_by(wwid, as_read) or _has_group(facts, map_))
             found = Match("lun", wwid, f"hidden on {shortened(node, 100)} by {by_files.described(entry)}", (node,))
@@ -145,6 +162,19 @@ def lun_blacklisted(examined: Examined) -> Iterator[Match]:
                 yield replace(
                     found, seen=seen, severity="warning" if map_ and map_.slaves[1:] else "info", is_advice=True
                 )
+
+
+def _hidden_paths(node: str, wwid: str, disks: Disks, settings: Choice) -> Iterator[Match]:
+    """Yield a match if the next reconfigure takes some paths from a map. To leave out a protocol can be a design."""
+    paths = [disk for disk in disks.candidates(wwid) if disk.is_path]
+    found = zip(paths, settings.obstacles(paths), strict=True)
+    if hidden := {path.device or "": hit.entry for path, hits in found for hit in hits if hit.is_sure and hit.entry}:
+        lines = " and ".join(dict.fromkeys(map(settings.described, hidden.values())))
+        seen = f"the map on {shortened(node, 100)} loses {listed(hidden)} at the next reconfigure, because of {lines}"
+        is_design = all(entry.keyword == "protocol" for entry in hidden.values())
+        yield Match(
+            "lun", wwid, seen, (node,), severity="info" if is_design else "warning", is_advice=True, key="paths"
+        )
 
 
 def _has_group(facts: NodeFacts, map_: MapFacts) -> bool:

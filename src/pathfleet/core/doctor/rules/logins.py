@@ -75,21 +75,28 @@ def login_without_session(examined: Examined) -> Iterator[Match]:
         return [record for record in found.lacking if f"{record.target}@{record.portal}" not in up]
 
     def with_steps(records: _Sessions, match: Match) -> Match:
-        commands = " and ".join(dict.fromkeys(f"`{_login(record)}`" for record in records))
-        return replace(match, steps=(step("On NODE,"), verbatim(f"run {commands}."), step(_IF_IT_FAILS)))
+        return replace(match, steps=(step("On NODE,"), verbatim(f"run {_logins(records)}."), step(_IF_IT_FAILS)))
 
     yield from starmap(with_steps, _alike(examined, unopened))
     for match in starmap(with_steps, _alike(examined, lambda _, found: found.stale)):
-        yield replace(match, severity="info", key=f"{match.key or match.subject}:info")
+        title = f"iSCSI portals that may be unused have no session from {listed(match.nodes)}"
+        yield replace(match, severity="info", title=title, key=f"{match.key or match.subject}:info")
 
 
 def if_not_logged_in(examined: Examined, match: Match) -> Match:
     """Return a lack of paths with a login as its first step, if each of its nodes lacks a session for its LUNs."""
     found = (examined.results[node].pathless if node in examined.results else None for node in match.nodes)
-    if not match.nodes or not all(pathless and pathless.lacking for pathless in found):
+    lacking = [pathless.lacking[:MOST] if pathless else () for pathless in found]
+    if not lacking or not all(lacking):
         return match
-    remedy = "First log in as `login-without-session` says. If that does not help, check the array and the network."
-    return replace(match, action="log in to the missing portals", steps=(step(remedy),))
+    others = " Log in to the missing portals of the other nodes too." if lacking[1:] else ""
+    login = verbatim(f"On {listed(match.nodes[:1])}, run {_logins(lacking[0])}.{others}")
+    rest = step("If that does not help, check the array and the network.")
+    return replace(match, action="log in to the missing portals", steps=(login, rest))
+
+
+def _logins(records: _Sessions) -> str:
+    return " and ".join(dict.fromkeys(f"`{_login(record)}`" for record in records))
 
 
 def _login(record: Session) -> str:

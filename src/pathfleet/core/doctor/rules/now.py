@@ -36,6 +36,7 @@ from pathfleet.core.doctor.findings import (
 )
 from pathfleet.core.doctor.leaving import RETIRE, if_gone, may_be_deleted
 from pathfleet.core.doctor.mutes import Mute
+from pathfleet.core.doctor.rules import disks, files, lvm
 from pathfleet.core.doctor.rules.disks import if_outside, if_turned_off
 from pathfleet.core.fabric import untried
 from pathfleet.core.fabric.document import STORE_TITLE
@@ -352,7 +353,28 @@ luns_failed = _luns(
     may_leave=True,
 )
 
-luns_missing = _luns(
+
+def _if_prevented(examined: Examined, match: Match) -> Match:
+    """Return missing LUNs with the step on their node, if something there keeps a map away."""
+    cells = {(cell.node, cell.wwid) for cell in match.broken} or {(node, match.subject) for node in match.nodes}
+    rules = lvm.component_device_in_use, lvm.lvm_on_component_device, files.lun_blacklisted, disks.disks_without_map
+    reasons = [
+        (other, found)
+        for other in rules
+        for found in other.matches(examined)
+        if any((node, found.subject) in cells for node in found.nodes)
+    ]
+    if not reasons:
+        return match
+    other, first = reasons[0]
+    own = verbatim(f"LUN {first.subject}: {first.seen}. {other.finding(first, {}).remedy}")
+    if cells - {(node, found.subject) for _, found in reasons for node in found.nodes}:
+        usual = match.steps or (step(luns_missing.without_agent),) if examined.is_audit else luns_missing.steps(match)
+        return replace(match, steps=(own, step("Where the disks are missing too:"), *usual))
+    return replace(match, action=first.action or other.action, steps=(own,))
+
+
+luns_missing: Rule = _luns(
     "luns-missing",
     "error",
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
@@ -361,6 +383,7 @@ luns_missing = _luns(
     may_retire=True,
     title="{luns} {are} missing on {nodes}",
     action="check the mapping on the array",
+    adjust=_if_prevented,
     groups=(PATHS, TOGETHER, ON_DEMAND),
     for_nvme="Check that the array maps the namespace to the host NQN of NODE, and that `nvme list-subsys` there has "
     "its subsystem. If you removed the namespace on purpose, run `pathfleet accept luns-missing`.",
