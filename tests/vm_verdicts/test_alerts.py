@@ -129,7 +129,7 @@ def test_lvm_on_one_path(node: Node, route: Route) -> None:
 
 
 def test_a_lun_number_that_is_reused_while_the_paths_are_down(node: Node, route: Route) -> None:
-    overridden(node.machine, "no_path_retry fail")
+    overridden(node.machine, "no_path_retry 100")  # with `fail`, a longer outage is also `io-failed`
     node.run(f"systemd-run --collect --unit=holder -p StandardInput=file:{MAP} sleep infinity")
     try:
         node.run("san unmap 1")
@@ -177,3 +177,27 @@ def test_a_path_that_does_not_answer_delays_no_report(node: Node) -> None:
     finally:
         node.run(f"ip -n array route flush type blackhole; san logout {A}; san login")
         node.run("echo 30 | tee /sys/block/sd*/device/timeout")
+
+
+def test_proxmox_is_notified_from_outside_the_sandbox_of_the_executor(node):
+    notify = 'open my $f, ">", "/var/spool/notified" or die; print $f @_; warn "INFO: notified via target `ops`\\n"'
+    unit = node.run("systemctl cat pathfleet-executor") + (
+        f"\n[Service]\nType=oneshot\nRestart=no\nWatchdogSec=0\nRuntimeDirectoryPreserve=yes\nEnvironment=PYTHONPATH={HOME}"
+        "\nStandardOutput=truncate:/run/notified\nExecStart=\nExecStart=python3 /etc/perl/send.py\n"
+    )
+    files = {
+        "/etc/perl/JSON.pm": "sub main::decode_json { [@_] } 1;",
+        "/etc/perl/PVE/Cluster.pm": "sub PVE::Cluster::cfs_update {} 1;",
+        "/etc/perl/PVE/Notify.pm": f"sub PVE::Notify::notify {{ {notify} }} 1;",
+        "/etc/perl/send.py": "from pathfleet.system.delivery_proxmox import *\n"
+        "print(asyncio.run(Notifications('guest').send(Notify('test', 'info', '$HOME %h', 'text'))))",
+        "/run/systemd/system/sandbox.service": unit,
+    }
+    node.run("mkdir -p /etc/perl/PVE")
+    for path, text in files.items():
+        node.machine.put(text.encode(), path)
+    try:
+        assert node.run("systemctl start sandbox; cat /run/notified") == "Notified(targets=('ops',), errors=())"
+        assert "$HOME %h" in node.run("cat /var/spool/notified")
+    finally:
+        node.run(f"rm {' '.join(files)}")

@@ -79,7 +79,8 @@ def restore(node):
 def harm_to_the_map(node):
     """Remove the unused map, and return what is wrong."""
     found = [f"in state D: {thread}" for thread in harm(node, "stuck")]
-    reply = node.run(f"multipathd del map {LUN}; true")
+    holders = f"for fd in $(find /proc/[0-9]*/fd -lname $(readlink -f {MAP})); do cat ${{fd%/fd/*}}/cgroup; done"
+    reply = node.run(f"multipathd del map {LUN} || {holders}; true")
     return found + ([] if reply == "ok" else [f"the map stays: {reply!r}"])
 
 
