@@ -109,6 +109,7 @@ async def troubleshooting(page, lab):
     await page.runs("status")
     await page.runs("doctor explain")
     await page.runs("status vm-prod")
+    await page.runs("status wiki")
     await lab.repairs("switch-a")
     await lab.breaks("array1", wait=90)
     await page.runs("status")

@@ -276,7 +276,7 @@ def _lun_by_lun(
             title=title(problem.code, [examined.labels.get(wwid, wwid)], nodes),
             effect=_evidence(problem, reason + in_use(problem, examined, wwid)),
             evidence=_evidence(problem, reason),
-            action=filled(rule.action, alone),
+            action=filled(alone.action or rule.action, alone),
             remedy=rule.finding(alone, {}).remedy if whole.luns[1:] else problem.remedy,
             nodes=nodes,
             luns=(wwid,),
