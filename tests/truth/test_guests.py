@@ -72,6 +72,7 @@ async def _commands(directory):
             ["103", " WIKI ", "vm:103", "VM  103", "vm103", "VM 103 (wiki)"],
             ["10", "ct:103", "vm", ""],
         ),
+        ("CT 201 (dns.example.org)", ["dns", "dns.example.org"], ["example"]),
         ("CT 200", ["200", "ct:200"], ["vm:200"]),
         ("VM Büro (old)", ["büro (old)", "vm:Büro (old)"], ["old", "Büro"]),
     ],
@@ -169,7 +170,12 @@ async def test_a_lun_on_demand_needs_only_its_array():
     ) as store:
         (before,) = (await live.look(store)).fabric.destinations(["pve1"])
         await store.swap(notes.FILE, notes.encode(notes.Notes(on_demand=(notes.CLUSTER,))), None)
-        (after,) = (await live.look(store)).fabric.destinations(["pve1"])
+        view = await live.look(store)
+        (after,) = view.fabric.destinations(["pve1"])
+        (lun,) = (await view.find_guests("103")).guests[0].luns
+    files = {"nodes/pve1/qemu-server/103.conf": f"scsi0: /dev/disk/by-id/dm-uuid-mpath-{lun.wwid}".encode()}
+    view.fabric.stopped = Stopped(configs.parse(files), {})
+    assert view.fabric.destinations(["pve1"])[0].reasons == before.reasons, "no plug-in attaches a plain path"
     assert (before.able, before.reasons) == (("pve2",), {"pve3": "no-map", "pve4": "no-map"})
     assert (after.able, after.reasons) == (("pve2", "pve4"), {"pve3": "no-array"})
 
@@ -224,3 +230,13 @@ async def test_a_shared_directory_may_be_on_a_lun_unless_the_node_tells(site):
     assert (await _with_disks(site, 100, "ocfs:100/a.qcow2")).destinations is None
     guest = await _with_disks(site, 100, "ocfs:100/a.qcow2", node="pve9")
     assert guest.destinations.unknown == ("pve1", "pve2", "pve3")
+
+
+@in_lab()
+async def test_a_path_to_a_map_that_no_node_has_is_named(site):
+    await _runs(site, "VM 100", (users.GROUP, "san"))
+    for number in (100, 101):
+        for path in ("/dev/mapper/oldname", "/dev/disk/by-id/dm-uuid-mpath-3600a"):
+            guest = await _with_disks(site, number, "san:a", path)
+            assert (guest.health, guest.destinations.able) == ("unknown", ())
+            assert f"scsi1 ({path})" in guest.unknown[0]

@@ -14,9 +14,10 @@ from pathfleet.core.guests.located import Located, Whereabouts
 from pathfleet.core.lun_status import LunStatus, lun_status
 from pathfleet.core.matrix.matrix import WORST_FIRST, State
 from pathfleet.core.view import View
+from pathfleet.core.words import listed
 
 _LISTED: Final = 10
-_NO_LUN: Final = "none of its disks is known to be on a LUN"
+_NO_LUN: Final = "needs no known LUN to run"
 _WHERE: Final = {"running": " runs on", "stopped": " is stopped on", "unknown": " on"}
 
 
@@ -61,7 +62,7 @@ def _status(guest: Located, view: View, now: float) -> GuestStatus:
     luns = tuple(lun_status(view, wwid, now, only=guest.node) for wwid in known)
     column = view.matrix.columns.get(guest.node)
     is_heard = bool(column and not column.doubt)
-    is_partial = guest.is_partial or guest.has_more or len(known) < len(guest.luns)
+    is_partial = guest.is_partial or bool(guest.untraced) or len(known) < len(guest.luns)
     absent = State.MISSING if is_heard else State.UNKNOWN
     states = {lun.nodes[0].state if lun.nodes else absent for lun in luns}
     if is_partial or (not luns and (column is None or column.doubt or column.by_proxmox)):
@@ -91,4 +92,4 @@ def _unknown(guest: Located, *, is_heard: bool, is_partial: bool) -> Iterator[st
     if not is_heard:
         yield f"There is no current report of the LUNs on {guest.node}. The guest may still run there."
     if is_partial:
-        yield "Not all of its disks can be traced to a LUN. A plug-in shows only those with which a VM started."
+        yield f"Cannot trace {listed(guest.untraced) or 'all its disks'} to a LUN that a node reports."

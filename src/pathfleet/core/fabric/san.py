@@ -354,7 +354,6 @@ class Fabric:
             self.expectations,
             {*self.forgotten, *(self._columns if self._distrust else ())},
             union(cause.through for cause in (self._seen or Seen()).causes if cause.state == "unsteady"),
-            set[str]().union(*guests.reported.groups.values()),
         )
         wanted = (guest for node in nodes for guest in guests.on(node) if not only or guest.name in only)
         return destinations.destinations(wanted, evidence, without)

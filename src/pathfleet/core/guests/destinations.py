@@ -49,7 +49,7 @@ class Evidence(Struct, frozen=True):
     """The state of the nodes.
 
     `unheard`: those whose reports do not count, with or without a column. `unsteady`: the connections that are slow,
-    or come and go. `shared`: the LUNs of shared volume groups, which never come on demand.
+    or come and go.
     """
 
     columns: Mapping[str, Column]
@@ -57,7 +57,6 @@ class Evidence(Struct, frozen=True):
     expectations: Expectations = {}
     unheard: Collection[str] = ()
     unsteady: int = 0
-    shared: Collection[str] = ()
 
 
 def destinations(
@@ -67,7 +66,7 @@ def destinations(
     reach, found = _Reach(evidence, without), []
     leaving = {part.name for part in without if part.kind == "node"}
     nodes = in_order({*evidence.columns, *evidence.unheard} - leaving)
-    for guest in (guest for guest in guests if guest.needs or guest.is_partial):
+    for guest in (guest for guest in guests if guest.luns or guest.is_partial):
         reasons = {node: reach.of_guest(guest, node) for node in nodes if node != guest.node}
         able, unable, unknown = (
             tuple(node for node, reason in reasons.items() if _REASONS[reason][0] is answer)
@@ -90,7 +89,7 @@ class _Reach:
         self._groups = defaultdict[str, list[LunGroup]](list)
         for group in (*graph.luns, *graph.last_luns):
             self._groups[group.node].append(group)
-        self._known: dict[tuple[str, str, str], str] = {}
+        self._known: dict[tuple[str, str, str, bool], str] = {}
 
     def of_guest(self, guest: Located, node: str) -> str:
         column = self._evidence.columns.get(node)
@@ -99,22 +98,22 @@ class _Reach:
         if column is None or node in self._evidence.unheard:
             return "no-report"
         found = ["luns-unknown" if guest.is_partial else ""]
-        for wwid in guest.needs:
-            if (key := (wwid, guest.node, node)) not in self._known:
-                self._known[key] = self._of_lun(wwid, guest.node, column)
+        for wwid in guest.luns | guest.fixed:
+            if (key := (wwid, guest.node, node, wwid in guest.fixed)) not in self._known:
+                self._known[key] = self._of_lun(wwid, guest, column)
             found.append(self._known[key])
             if wwid in guest.map_names and wwid in column.maps and column.name_of(wwid) != guest.map_names[wwid]:
                 found.append("no-report" if column.doubt else "other-name")
         return min(found, key=_RANKS.__getitem__)
 
-    def _of_lun(self, wwid: str, home: str, column: Column) -> str:
+    def _of_lun(self, wwid: str, guest: Located, column: Column) -> str:
         if wwid not in column.maps:
             is_unsure = column.absence_doubt(native=False) or (
                 is_namespace(wwid) and column.absence_doubt(native=True)
             )
-            return "no-report" if is_unsure else self._without_map(wwid, home, column)
+            return "no-report" if is_unsure else self._without_map(wwid, guest, column)
         flags, report = _flags(column, wwid), column.maps[wwid]
-        was_writable = Flag.READ_ONLY not in _flags(self._evidence.columns.get(home), wwid)
+        was_writable = Flag.READ_ONLY not in _flags(self._evidence.columns.get(guest.node), wwid)
         rules = (
             (column.sources[wwid in column.nvme.maps].doubt, "no-report"),
             (report.state == Health.FAILED, "no-path"),
@@ -132,12 +131,12 @@ class _Reach:
             return "no-ports" if self._gone else "standby"
         return "last-path" if report.paths_active == 1 else ""
 
-    def _without_map(self, wwid: str, home: str, column: Column) -> str:
+    def _without_map(self, wwid: str, guest: Located, column: Column) -> str:
         """A LUN on demand needs only its array. A plug-in may log in when the guest comes."""
-        evidence, graph, group = self._evidence, self._evidence.graph, self._group(wwid, home)
+        evidence, graph, group = self._evidence, self._evidence.graph, self._group(wwid, guest.node)
         targets = [graph.connections[number].target for number in members(group.paths if group else 0)]
         is_on_demand = Demand(graph.notes, evidence.expectations).covers(column.node, wwid, targets)
-        if wwid in column.had or wwid in evidence.shared or not is_on_demand:
+        if wwid in column.had or wwid in guest.fixed or not is_on_demand:
             return "no-map"
         arrays = {graph.array_of[target] for target in targets}
         own = members(graph.of_node(column.node) & graph.current)

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from pathfleet.core.fabric.users import GuestState
 from pathfleet.core.guests import last_known
-from pathfleet.core.guests.configs import Guest, Guests
+from pathfleet.core.guests.configs import Disk, Guest, Guests
 from pathfleet.core.guests.references import NAME, Mark, Reported, marks, unplaced
 from pathfleet.core.guests.stopped import Stopped, is_hidden, running_on, without_luns
 from pathfleet.core.matrix.column import Column, reported_users
@@ -27,23 +27,25 @@ _TITLE: Final = re.compile(r"(vm|ct) (?:([0-9]+) \((.*?)\)?|(.*))", re.DOTALL)
 class Located(Struct, frozen=True):
     """A guest on its node, with the `luns` that it uses or would use.
 
-    `needs` also has the other LUNs of its volume groups. `map_names`: by WWID, the name under which its configuration
-    opens a map. `is_partial`: it may have further LUNs. `has_more`: only some of its LUNs of a plug-in are known.
+    `fixed`: the LUNs that its configuration leads to, with all those of its volume groups. No plug-in attaches these.
+    `map_names`: by WWID, the name under which it opens a map. `untraced`: its disks that may be on further LUNs.
+    `is_partial`: not even the arrays of these are known.
     """
 
     name: str
     node: str
     state: GuestState
     luns: frozenset[str]
-    needs: frozenset[str]
+    fixed: frozenset[str] = frozenset()
     is_partial: bool = False
     map_names: Mapping[str, str] = {}
-    has_more: bool = False
+    untraced: tuple[str, ...] = ()
 
     def is_called(self, typed: str) -> bool:
         """Return whether a text such as `103`, `wiki`, `VM 103` or `vm:103` names this guest."""
         wanted, title = (" ".join(text.casefold().split()) for text in (typed, self.name))
         kind, *names = found.groups() if (found := _TITLE.fullmatch(title)) else [""]
+        names += [name.partition(".")[0] for name in names if name]  # a host name without its domain
         starts = "", kind, f"{kind} ", f"{kind}:"
         return wanted == title or any(wanted == start + name for name in names if name for start in starts)
 
@@ -55,7 +57,7 @@ class Whereabouts:
         self._columns, self._now = columns, reported_users(columns.values())
         self._guests = configured.guests if configured else None
         self._storages = configured.storages if configured else {}
-        self.reported = Reported(columns.values() if configured else (), self._storages)
+        self._reported = Reported(columns.values() if configured else (), self._storages)
 
     def everywhere(self) -> Iterator[Located]:
         """Yield the guests of all nodes, including nodes without a report."""
@@ -71,57 +73,56 @@ class Whereabouts:
         luns = self._luns_by_mark(node) if own else {}
         found = [self._configured(guest, seen.get(number), luns) for number, guest in own.items()]
         found += (
-            Located(user.name, node, "running" if is_current else "unknown", user.luns, user.luns)
+            Located(user.name, node, "running" if is_current else "unknown", user.luns)
             for key, user in seen.items()
             if key not in own and (is_current or key not in self._configurations)
         )
         return sorted(found, key=lambda guest: natural(guest.name))
 
     def _configured(self, guest: Guest, seen: User | None, luns: Mapping[Mark, set[str]]) -> Located:
-        wanted = {mark for disk in guest.disks if disk.is_needed for mark in marks(disk, self._storages)}
-        needs = frozenset(wwid for mark in wanted for wwid in luns.get(mark, ()))
-        names = {wwid: name for kind, name in wanted if kind == NAME for wwid in luns.get((kind, name), ())}
-        names = {wwid: name for wwid, name in names.items() if name != wwid}
-        is_unread = any(path.endswith(f"/{guest.number}.conf") for path in (self._guests or Guests()).unread)
-        untraced = self._untraced(guest)
+        disks = {disk: {*marks(disk, self._storages)} for disk in guest.disks if disk.is_needed}
+        below = {disk: {wwid for mark in own for wwid in luns.get(mark, ())} for disk, own in disks.items()}
+        fixed = frozenset[str]().union(*below.values())
+        named = (mark for own in disks.values() for mark in own if mark[0] == NAME)
+        names = {wwid: mark[1] for mark in named for wwid in luns.get(mark, ()) if mark[1] != wwid}
+        is_partial = any(path.endswith(f"/{guest.number}.conf") for path in (self._guests or Guests()).unread)
+        untraced = [disk for disk, own in disks.items() if not below[disk] and self._names_a_lun(disk, own)]
         if seen:
             state: GuestState = "running" if guest.node in self._now else "unknown"
-            used, further = seen.luns | self._added(guest, seen, luns), len(seen.luns - needs)
-            of_plugins = [name for name in untraced if name in self._storages]
-            is_partial, has_more = is_unread or further < len({*of_plugins}), further < len(of_plugins)
-            return Located(guest.title, guest.node, state, used, needs | used, is_partial, names, has_more)
-        tells_all = running_on(self._columns.get(guest.node), self._now.get(guest.node)) is not None
-        places = {(MOUNT, one.properties.get("path", "").rstrip("/")) for one in self._storages.values() if one.shared}
-        is_partial = (
-            is_unread
-            or bool(untraced)
-            or any((GROUP, storage.vgname) in wanted for storage in without_luns(self._storages, self.reported))
-            or (not tells_all and any(mark not in luns for mark in wanted & places))
-        )
-        # reports have only the guests that run on a LUN, and find a VM's later disks only in LVM and ZFS
-        volumes = (disk for disk in guest.disks if disk.is_needed and not disk.source.startswith("/"))
-        would_show = any(
-            not luns.keys().isdisjoint(own) and (guest.kind == "CT" or any(kind in (GROUP, POOL) for kind, _ in own))
-            for own in ({*marks(disk, self._storages)} for disk in volumes)
-        )
-        state = "stopped" if would_show and tells_all and not is_hidden(guest) else "unknown"
-        return Located(guest.title, guest.node, state, needs, needs, is_partial, names)
+            # a report lacks the disks that are not in the guest's command line
+            used, further = seen.luns.union(*filter(seen.luns.isdisjoint, below.values())), len(seen.luns - fixed)
+            of_plugins = [disk for disk in self._anywhere(guest) if _storage_of(disk) in self._storages]
+            is_partial |= bool(untraced) or further < len({*map(_storage_of, of_plugins)})
+            untraced += of_plugins if further < len(of_plugins) else []
+        else:
+            tells_all = running_on(self._columns.get(guest.node), self._now.get(guest.node)) is not None
+            unseen = self._shared_places(with_mounts=not tells_all) - luns.keys()
+            untraced += [*self._anywhere(guest), *(disk for disk, own in disks.items() if own & unseen)]
+            would_show = any(below[disk] and _shows_its_guest(guest, disk, own) for disk, own in disks.items())
+            state = "stopped" if would_show and tells_all and not is_hidden(guest) else "unknown"
+            used, is_partial = fixed, is_partial or bool(untraced)
+        places = tuple(f"{disk.place} ({disk.source})" for disk in disks if disk in untraced)
+        return Located(guest.title, guest.node, state, used, fixed, is_partial, names, places)
 
-    def _added(self, guest: Guest, seen: User, luns: Mapping[Mark, set[str]]) -> set[str]:
-        """Return the LUNs of the disks that a report lacks, because they are not in the guest's command line."""
-        disks = (disk for disk in guest.disks if disk.is_needed)
-        of_disks = ({wwid for mark in marks(disk, self._storages) for wwid in luns.get(mark, ())} for disk in disks)
-        return set[str]().union(*filter(seen.luns.isdisjoint, of_disks))
+    def _names_a_lun(self, disk: Disk, own: set[Mark]) -> bool:
+        is_resolved = disk.source.startswith("/") or _storage_of(disk) in self._storages
+        return is_resolved and any(kind == NAME for kind, _ in own)
 
-    def _untraced(self, guest: Guest) -> list[str]:
-        """Return the storage or the path of each needed disk that may be on any LUN."""
+    def _anywhere(self, guest: Guest) -> list[Disk]:
+        """Return the needed disks that may be on any LUN."""
         without = {name for name, storage in self._storages.items() if WITHOUT_LUNS.search(storage.kind)}
         disks = (disk for reference in unplaced(Guests((guest,)), self._storages, ()) for disk in reference.disks)
-        return [name for disk in disks if disk.is_needed and (name := disk.source.partition(":")[0]) not in without]
+        return [disk for disk in disks if disk.is_needed and _storage_of(disk) not in without]
+
+    def _shared_places(self, *, with_mounts: bool) -> set[Mark]:
+        """Return the marks of the shared storages that may be on a LUN without a report saying so."""
+        groups = {(GROUP, storage.vgname or "") for storage in without_luns(self._storages, self._reported)}
+        shared = (storage for storage in self._storages.values() if storage.shared and with_mounts)
+        return groups | {(MOUNT, storage.properties.get("path", "").rstrip("/")) for storage in shared}
 
     def _luns_by_mark(self, node: str) -> dict[Mark, set[str]]:
         found = defaultdict[Mark, set[str]](set)
-        for mark, luns in self.reported.marked(node, self._all_luns):
+        for mark, luns in self._reported.marked(node, self._all_luns):
             found[mark].update(luns)
         return found
 
@@ -138,3 +139,12 @@ class Whereabouts:
         silent = (column for column in self._columns.values() if column.doubt or column.by_proxmox)
         last = {column.node: last_known.of_node(column, None) for column in silent}
         return last_known.remaining(last, self._columns.values(), self._guests)
+
+
+def _storage_of(disk: Disk) -> str:
+    return disk.source.partition(":")[0]
+
+
+def _shows_its_guest(guest: Guest, disk: Disk, own: set[Mark]) -> bool:
+    """Return whether a report has the running guest of a disk on a LUN, even if it was added after the start."""
+    return not disk.source.startswith("/") and (guest.kind == "CT" or any(kind in (GROUP, POOL) for kind, _ in own))
