@@ -181,9 +181,9 @@ def test_a_path_that_does_not_answer_delays_no_report(node: Node) -> None:
 
 def test_proxmox_is_notified_from_outside_the_sandbox_of_the_executor(node):
     notify = 'open my $f, ">", "/var/spool/notified" or die; print $f @_; warn "INFO: notified via target `ops`\\n"'
-    unit = node.run("systemctl cat pathfleet-executor") + (
+    unit = node.run("systemctl cat pathfleet-executor | grep -Ev '^(Conflicts|Exec)'") + (
         f"\n[Service]\nType=oneshot\nRestart=no\nWatchdogSec=0\nRuntimeDirectoryPreserve=yes\nEnvironment=PYTHONPATH={HOME}"
-        "\nStandardOutput=truncate:/run/notified\nExecStart=\nExecStart=python3 /etc/perl/send.py\n"
+        "\nStandardOutput=truncate:/run/notified\nExecStart=python3 /etc/perl/send.py\n"
     )
     files = {
         "/etc/perl/JSON.pm": "sub main::decode_json { [@_] } 1;",
