@@ -11,6 +11,8 @@ PLAIN = {
     ("api/forward.py", "rule"),
     ("cli/maintenance.py", "ended.id"),
     ("cli/maintenance_ha.py", "ended.id"),
+    ("cli/maintenance_ha.py", "claim.window"),
+    ("cluster/ha.py", "window.id"),
     ("cli/maintenance_ha.py", "window.id"),
     ("cluster/maintenance.py", "number"),
     ("cluster/maintenance.py", "other.id"),

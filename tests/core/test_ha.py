@@ -66,3 +66,21 @@ def test_ha_that_does_not_work_is_trouble(status):
 
 def test_a_missing_status_confirms_nothing():
     assert not Manager({}).is_confirmed("a", on=False)
+
+
+@pytest.mark.parametrize(
+    ("rules", "groups", "numbers"),
+    [
+        ("", "", [102]),
+        (RULE, "", [100, 101, 102]),
+        (RULE.replace("a:2", "a"), "", [102]),
+        (RULE.replace("a:2,", "") + "\taffinity negative\n", "", [100, 101, 102]),
+        (APART.replace("negative", "positive"), "", [101, 102]),
+        ("", GROUP, [100, 102]),
+        ("", GROUP + "\tnofailback 1\n", [102]),
+    ],
+)
+def test_guests_return_to_the_node_that_they_left_or_prefer(rules, groups, numbers):
+    away = {"node": "b", "state": "started"}
+    guests = {"vm:100": away, "vm:101": away, "vm:102": away | {"maintenance_node": "a"}}
+    assert manager(rules, groups, service_status=guests).returning("a") == [f"vm:{number}" for number in numbers]

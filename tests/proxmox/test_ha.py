@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from pathfleet.cluster import maintenance
+from pathfleet.cluster.ha import with_reminder
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.lab.storage import Groups, Tools, guest_name
 from pathfleet.store import change_file
@@ -125,7 +126,7 @@ async def test_the_manual_keeps_guests_away_until_the_paths_are_back(site):
     await site.runs(f"{start} --dry-run", 0, "HA will move VM 103 (wiki).")
     assert await site.settled() == HOME
     await site.runs(start, 0, "HA runs no guest there")
-    await site.runs(START, 69, "in maintenance already")
+    await site.runs(START, 69, "in maintenance already", "`--reason 'new kernel'`")
     await site.changes(inflict, "pve3", "pve3-hba0")
     await site.changes(relieve, "pve3")
     await site.runs(f"{end} --timeout 0", 2)
@@ -196,7 +197,7 @@ async def test_a_request_in_the_hands_of_the_master_keeps_a_second_node_out(site
 async def test_an_interrupted_command_can_be_continued_or_canceled(site):
     async def interrupted(line, moment):
         site.on_request = lambda now: now == moment and site.shell.interrupt()
-        await site.runs(line, 130, "may be done: requested")
+        await site.runs(line, 130, "may be done: requested", *["HA goes on"] * (line == START))
         site.on_request = lambda _: None
 
     for moment in ("before", "after"):
@@ -214,7 +215,9 @@ async def test_an_interrupted_command_can_be_continued_or_canceled(site):
 @with_ha
 async def test_a_window_that_ended_elsewhere_leaves_the_mode_to_root(site):
     await site.runs(START)
-    await maintenance.end(site.store, site.cluster.live, 1, steady_seconds=0)
+    ended = await maintenance.end(site.store, site.cluster.live, 1, steady_seconds=0)
+    site.store.is_proxmox = True
+    assert "`pathfleet maintenance end 1` as root" in (await with_reminder(site.store, ended)).warnings[0]
     await site.runs("list", 0, "still in HA's maintenance mode", "`pathfleet maintenance end 1`")
     await site.runs("wait 1")
     await site.changes(inflict, "pve3-hba0")
@@ -282,3 +285,36 @@ async def test_a_status_that_is_being_replaced_is_read_again(site):
     await asyncio.sleep(0.05)
     await site.store.swap(ha.STATUS, status.content, None)
     assert "HA will move" in await checked
+
+
+@with_ha
+async def test_guests_return_only_to_luns_that_work(site):
+    await site.runs(START)
+    inflict(site.cluster.san, "suspend", "vm1", "pve3")
+    await asyncio.sleep(90)
+    await site.runs("end", 2, "VM 103 (wiki): HA may choose pve3 (I/O stands still)", BY_HAND)
+    assert await site.settled() == AWAY
+    relieve(site.cluster.san, "suspend", "vm1", "pve3")
+    await site.settled()
+    await site.runs("end 1", 0, "is off")
+    assert await site.settled() == HOME
+
+
+@with_ha
+async def test_a_silent_node_that_ha_may_not_choose_matters_only_for_the_quorum(site):
+    await site.writes("ha/rules.cfg", "node-affinity: san\n\tnodes pve1,pve3\n\tresources vm:103\n\tstrict 1\n")
+    site.cluster.san.nodes["pve2"].agent_runs = False
+    await asyncio.sleep(200)
+    await site.runs(START.replace("--ha", ""), 3, "keep the quorum")
+    await site.runs(START, 0, "no report from pve2")
+    await site.changes(inflict, "pve2")
+    await site.runs(START, 3, "keep the quorum")
+
+
+@with_ha
+async def test_an_untraced_disk_needs_no_repair(site):
+    await change_file(site.store, "storage.cfg", lambda content: content + b"\nvendor: nas\n\tshared 1\n")
+    site.configures(
+        "pve3", 103, "name: wiki\nscsi0: vm1:vm-103-disk-0\nscsi1: vm2:vm-103-disk-0\nscsi2: nas:vm-103-a\n"
+    )
+    assert "repair" not in await site.runs(START, 3, "`pathfleet status GUEST` names the disk")

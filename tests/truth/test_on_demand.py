@@ -91,6 +91,28 @@ async def test_a_declaration_covers_only_its_array_and_no_lun_that_a_file_expect
     assert (await admin.reads("fabric list"))["on-demand"] == [first]
 
 
+@pytest.mark.parametrize("reboots", [False, True])
+def test_the_end_of_a_window_does_not_overlook_connections_without_luns(reboots):
+    async def work(admin):
+        await admin.types("fabric on-demand cluster")
+        await admin.types("maintenance start pve2 --for 1h --reason kernel --yes")
+        await admin.breaks("other", "detach", "pve2", wait=40)
+        for part in ["pve2"] * reboots + ["pve2-hba2", "pve2-hba3"]:
+            await admin.breaks(part, wait=20)
+        end = "maintenance end pve2 --steady 0 --timeout 0 --yes"
+        if reboots:
+            await admin.repairs("pve2", wait=45)
+            said = (await admin.types(end)).out
+            assert ("not verified: pve2 lacks" in said, "all paths" in said) == (True, False)
+        else:
+            assert "pve2 lacks the connection" in (await admin.types(end, code=2)).out
+            for part in ("pve2-hba2", "pve2-hba3"):
+                await admin.repairs(part, wait=30)
+            assert "all paths" in (await admin.types(end)).out
+
+    rehearse(site('transport = "fc"', hosts=2) + SECOND.format(ISCSI), work)
+
+
 @in_lab((NVME,))
 async def test_a_namespace_that_is_taken_from_a_running_guest_has_a_way_out(lab):
     lab.cluster.users = lambda _, luns: Users(users=(User(GUEST, "VM 100", frozenset(luns)),))

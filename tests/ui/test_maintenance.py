@@ -9,6 +9,7 @@ from pathfleet import __version__
 from pathfleet.cluster import live
 from pathfleet.cluster.access import Role
 from pathfleet.core.boot.outlook import Fault, NextBoot, Outcome
+from pathfleet.core.ha import Manager
 from pathfleet.core.report import examination, node
 from pathfleet.core.report.examination import Examination, marks
 from pathfleet.core.wire import stamp
@@ -92,3 +93,16 @@ async def test_a_node_shows_what_will_not_return_after_its_reboot(page):
         await page.get_by_role("button", name="Cancel").click()
         await page.evaluate("location.hash = '#/fabric?part=node:pve2'")
         await expect(panel).to_contain_text("It is not known whether all paths of pve2 return after a reboot")
+
+
+async def test_the_end_of_a_window_says_that_the_mode_of_ha_stays_on(page, monkeypatch):
+    async def manager(_):
+        status = b'{"node_request": {"pve2": {"maintenance": 1}}}'
+        return Manager({"ha/resources.cfg": b"vm: 100\n", "ha/manager_status": status})
+
+    monkeypatch.setattr("pathfleet.cluster.ha.manager", manager)
+    async with site(name="pve1", memory=await stored()) as served:
+        await signed_in(page, served, "#/fabric?part=node:pve2", token=served.tokens[Role.OPERATOR])
+        await submit(page, "Start maintenance", Reason="kernel")
+        await page.get_by_role("button", name="End maintenance…").click()
+        await expect(page.get_by_role("dialog").locator("code")).to_have_text("pathfleet maintenance end 1")

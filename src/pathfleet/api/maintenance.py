@@ -9,7 +9,7 @@ from msgspec import Meta, Struct
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import in_use, maintenance
+from pathfleet.cluster import ha, in_use, maintenance
 from pathfleet.cluster.access import Role
 from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
 from pathfleet.core.fabric.windows import LONGEST_DAYS, REASON_LIMIT
@@ -63,7 +63,11 @@ class EndedWindow(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab
 async def maintenance_windows(call: Call, query: WindowsQuery) -> list[MaintenanceWindow]:
     """Return the open windows, each with the paths that are not back."""
     ready(call.service.live)
-    return [each for each in call.service.live.fabric.all_windows() if query.all or each.ended is None]
+    return [
+        await ha.with_reminder(call.service.store, window) if window.ended is None else window
+        for window in call.service.live.fabric.all_windows()
+        if query.all or window.ended is None
+    ]
 
 
 @operation("POST", _PATH, needs=Role.OPERATOR, summary="Start a maintenance window", tag="cluster")
@@ -97,7 +101,7 @@ async def end_maintenance(call: Call, body: EndedWindow) -> MaintenanceWindow:
     """End a window. The status is 409 until every expected path of its parts is back and steady."""
     service = call.service
     ready(service.live)
-    return await maintenance.end(
+    ended = await maintenance.end(
         service.store,
         service.live,
         body.id,
@@ -105,6 +109,7 @@ async def end_maintenance(call: Call, body: EndedWindow) -> MaintenanceWindow:
         steady_seconds=body.steady,
         expect_outage=body.expect_outage,
     )
+    return await ha.with_reminder(service.store, ended)
 
 
 OPERATIONS = (maintenance_windows, start_maintenance, extend_maintenance, end_maintenance)

@@ -29,6 +29,7 @@ F = TypeVar("F", bound=Callable[..., None])
 
 #: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
 _NODES: Final = 16
+_UNVERIFIED: Final = "A plug-in may log in only on demand. Check the links of these ports before guests need them."
 
 _for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
 _window_argument = click.argument("window", required=False, shell_complete=impact.complete_component)
@@ -324,10 +325,9 @@ def end(
 
     WINDOW is its number or one of its parts. Without it, the only open window is meant. If the part was never down,
     the command asks on a terminal, and warns elsewhere. Without --force, it turns off HA's maintenance mode if
-    `start --ha` turned it on, even if the window has ended already.
+    `start --ha` turned it on and the guests can return, even if the window has ended already.
 
-    Exit code: 0 ended; 2 paths are not back, and the window stays open; 3 a node does not report, or HA does not
-    confirm.
+    Exit code: 0 ended; 2 paths are not back, or HA's guests cannot return; 3 that is unknown, or HA does not confirm.
     """
     deadline = time.monotonic() + timeout
 
@@ -383,36 +383,41 @@ def _conclude(
 ) -> None:
     state = "is still open" if found.ended is None else "has ended"
     fine = f"all paths work, but {found.no_outage}" if found.never_down else "all paths are back"
+    if found.unverified:
+        fine = "the paths of attached LUNs work, but not all connections are verified"
     outcome = why or ("paths are missing" if found.abandoned else fine)
     texts = [
         f"window {found.id} for {found.subject} {state}: {outcome}",
         *(f"  {each.text}" for each in found.missing),
+        *(f"  not verified: {text}" for text in found.unverified),
+        *([_UNVERIFIED] if found.unverified else []),
         *([_way_out(found, expect_outage=expect_outage)] if why else []),
     ]
-    of_ha, has_failed = list[str](), False
+    of_ha, code = list[str](), 0
     if hands_back and not (why or found.abandoned) and any(name.startswith("node:") for name in found.components):
-        of_ha, has_failed = _hand_back(ctx, found)
+        of_ha, code = _hand_back(ctx, found)
     elif found.ended is not None:
         of_ha = _of_ha(ctx, ha.after_work, found.components)
     _warn(*found.warnings)
     render.show(found, output, lambda: _say(*texts, *of_ha))
     for text in of_ha if output != "table" else ():
         render.say(text, err=True)
-    if has_failed:
-        ctx.exit(impact.EXIT["cannot-tell"])
+    if code:
+        ctx.exit(code)
     is_unknown = found.missing and not any(each.initiator or each.paths for each in found.missing)
     ctx.exit(0 if why is None else impact.EXIT["cannot-tell" if is_unknown else "no"])
 
 
-def _hand_back(ctx: click.Context, ended: MaintenanceWindow) -> tuple[list[str], bool]:
-    """Return the lines about HA's maintenance mode, and whether it should be off but may be on."""
+def _hand_back(ctx: click.Context, ended: MaintenanceWindow) -> tuple[list[str], int]:
+    """Return the lines about HA's maintenance mode, and the exit code."""
     if not platform_of(local.patient_store(local.settings(ctx))).has_ha:
-        return [], False
+        return [], 0
     try:
-        return local.in_store(ctx, lambda store: maintenance_ha.hand_back(store, ended)), False
+        lines, obstacles = local.in_store(ctx, lambda store: maintenance_ha.hand_back(store, ended))
     except PathfleetError as error:
         again = f"See `ha-manager status`, and run `pathfleet maintenance end {ended.id}` again."
-        return [f"HA's maintenance mode may still be on: {error}. {again}"], True
+        return [f"HA's maintenance mode may still be on: {error}. {again}"], impact.EXIT["cannot-tell"]
+    return lines, min((impact.EXIT[obstacle.answer] for obstacle in obstacles), default=0)
 
 
 def _way_out(found: MaintenanceWindow, *, expect_outage: bool) -> str:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Sequence
-from contextlib import suppress
+from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from typing import Final
 
 from msgspec import Struct
@@ -17,12 +17,14 @@ from pathfleet.cluster import maintenance as windows
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import Started
 from pathfleet.cluster.nodes import Nodes
+from pathfleet.core.fabric.impact import Impact
 from pathfleet.core.fabric.maintenance import MaintenanceWindow
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.ha import command
 from pathfleet.core.ha_plan import Obstacle, Plan
+from pathfleet.core.pasting import argument
 from pathfleet.core.words import listed
-from pathfleet.errors import PathfleetError, Refused, StoreError, Unreachable
+from pathfleet.errors import Busy, PathfleetError, Refused, StoreError, Unreachable
 from pathfleet.store import Store
 
 _PAUSE_SECONDS: Final = 2
@@ -52,7 +54,7 @@ class Emptying(Struct, frozen=True, kw_only=True):
         return (f"node:{self.node}",)
 
     async def check(self, store: Store) -> Emptied:
-        """Return the preview, with the window that it continues. Raises Refused, StoreError."""
+        """Return the preview, with the window that it continues. Raises Busy, Refused, StoreError."""
         seen = Live(store, node=store.node)
         plan, claim = await ha.plan(store, seen, self.node), await ha.claim(store)
         if not plan.manager.is_used:
@@ -64,18 +66,24 @@ class Emptying(Struct, frozen=True, kw_only=True):
         if other and other.ended is None:
             text = f"window {other.id} for {other.subject} was started with `--ha`: wait for its end"
             obstacles = [Obstacle("no", text)]
-        if refusal := found.refusal(force=self.force, no_guests=False):
+        is_excused = _is_only_silence(found.impact, plan, san)
+        if refusal := found.refusal(force=self.force or is_excused, no_guests=False):
             refusal += "; `--force` overrides this check"
             obstacles.append(Obstacle("cannot-tell" if found.impact.answer == "cannot-tell" else "no", refusal))
         warnings = [*found.warnings, *plan.warnings()]
+        if is_excused and not obstacles:
+            warnings.append(f"no report from {listed(found.impact.unknown)}: online for HA, which needs no LUN there")
         if plan.staying:
             text = f"HA does not move {listed(plan.staying, len(plan.staying))}: move or stop them yourself"
             obstacles += [Obstacle("no", text)] if self.no_guests else []
             warnings += [] if self.no_guests else [text]
-        same = (
-            open_ for open_ in san.planned.windows if (open_.components, open_.reason) == (self._parts, self.reason)
-        )
-        found = replace(found, window=next(same, None), warnings=tuple(warnings))
+        same = next((window for window in san.planned.windows if window.components == self._parts), None)
+        if same and same.reason != self.reason:
+            raise Busy(
+                f"{same.subject} is in maintenance already: {same.purpose}; to continue window {same.id}, run this"
+                f" with `--reason {argument(same.reason, 'REASON')}`"
+            )
+        found = replace(found, window=same, warnings=tuple(warnings))
         return Emptied(**asdict(found), moved=tuple(plan.leaving.values()), obstacles=tuple(obstacles))
 
     async def run(self, store: Store, nodes: Nodes) -> Emptied:
@@ -86,13 +94,14 @@ class Emptying(Struct, frozen=True, kw_only=True):
                 return found
             if (window := found.window) is None:
                 with progress.step("opened the window", (Refused,)):
-                    new = await windows.start(store, seen, self._parts, self.seconds, self.reason, force=self.force)
+                    force = self.force or not found.impact.is_safe  # `check` has accepted that answer
+                    new = await windows.start(store, seen, self._parts, self.seconds, self.reason, force=force)
                 if (window := new.window) is None:
                     return replace(found, impact=new.impact, obstacles=(Obstacle("no", new.impact.reason),))
             found, claim = replace(found, window=window), ha.Claim(self.node, window.id, window.start)
             render.say(f"window {window.id} is open; `pathfleet maintenance end {window.id}` cancels it", err=True)
             try:
-                with progress.step("requested HA's maintenance mode", (Refused,), self.node):
+                with _going_on(claim), progress.step("requested HA's maintenance mode", (Refused,), self.node):
                     await ha.turn_on(store, claim)
             except PathfleetError as error:
                 return replace(found, obstacles=(Obstacle("cannot-tell", str(error)),))
@@ -101,7 +110,8 @@ class Emptying(Struct, frozen=True, kw_only=True):
                     f"HA's maintenance mode was on already, so `end` leaves `{command('disable', self.node)}` to you"
                 )
                 found = replace(found, warnings=(*found.warnings, text))
-        obstacles = await self._wait(store, seen, claim, found.moved)
+        with _going_on(claim):
+            obstacles = await self._wait(store, seen, claim, found.moved)
         guests, warnings = seen.fabric.guests(self._parts), found.warnings
         if self.no_guests and not obstacles:
             is_sure = not guests or seen.fabric.has_guests(self._parts)
@@ -134,6 +144,25 @@ class Emptying(Struct, frozen=True, kw_only=True):
                 _waits(awaited.text)
             told = awaited
         return (told,) if told else ()
+
+
+def _is_only_silence(impact: Impact, plan: Plan, san: Fabric) -> bool:
+    """Return whether the only doubt is about silent nodes that are in the quorum. The plan checks their paths."""
+    has_more = impact.answer != "cannot-tell" or impact.doubts or san.is_store_lost or san.windows_trouble
+    return not has_more and {plan.manager.nodes.get(node) for node in impact.unknown} == {"online"}
+
+
+@contextmanager
+def _going_on(claim: ha.Claim) -> Iterator[None]:
+    try:
+        yield
+    except (asyncio.CancelledError, KeyboardInterrupt):
+        render.say(
+            f"Once it has the request, HA goes on moving guests off {claim.node}. To continue, run the same command"
+            f" again. To cancel, run `pathfleet maintenance end {claim.window}`.",
+            err=True,
+        )
+        raise
 
 
 def _waits(reason: str) -> None:
@@ -172,21 +201,31 @@ def outcome(found: Emptied, node: str, *, dry_run: bool) -> list[str]:
     ]
 
 
-async def hand_back(store: Store, ended: MaintenanceWindow) -> list[str]:
-    """Turn off the mode if it was turned on for this window. Return the lines to print. Raises PathfleetError."""
-    claim = await ha.claim(store)
+async def hand_back(store: Store, ended: MaintenanceWindow) -> tuple[list[str], list[Obstacle]]:
+    """Turn off the mode of this window. Return the lines to print, and why it stays on. Raises PathfleetError."""
+    claim, seen = await ha.claim(store), Live(store, node=store.node)
     if claim is None or claim.window != ended.id:
-        return await ha.after_work(store, ended.components)
+        steps = await ha.after_work(store, ended.components)
+        nodes = [name.removeprefix("node:") for name in ended.components if steps and name.startswith("node:")]
+        plans = [await ha.plan(store, seen, node) for node in nodes]
+        return [*(f"not ready: {found.text}" for plan in plans for found in plan.obstacles_to_return()), *steps], []
     render.say(f"waiting for HA; if this is interrupted, run `pathfleet maintenance end {ended.id}`", err=True)
     async with ha.locked(store, _waits):
+        obstacles = (await ha.plan(store, seen, claim.node)).obstacles_to_return()
+        if obstacles and claim.window_in(seen.fabric):
+            return [
+                *(f"not ready: {obstacle.text}" for obstacle in obstacles),
+                f"HA's maintenance mode stays on. To check again, run `pathfleet maintenance end {ended.id}`.",
+                f"To let the guests return without this check, run `{command('disable', claim.node)}`.",
+            ], obstacles
         with progress.step("requested the end of HA's maintenance mode", (Refused,), claim.node):
             if not await ha.turn_off(store, claim):
-                return await ha.after_work(store, ended.components)
+                return await ha.after_work(store, ended.components), []
     async for _ in _tries(_OFF_SECONDS):
         if (await ha.manager(store)).is_confirmed(claim.node, on=False):
             async with ha.locked(store, _waits):
                 await ha.release(store, claim)
-            return [f"HA's maintenance mode of {claim.node} is off, so HA can move guests back."]
+            return [f"HA's maintenance mode of {claim.node} is off, so HA can move guests back."], []
     raise Unreachable("HA has not confirmed the request")
 
 

@@ -17,6 +17,7 @@ from typing import Final
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.cluster.live import Live, look
 from pathfleet.cluster.platform import platform_of
@@ -25,7 +26,7 @@ from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.ha import FILES, Manager, command
 from pathfleet.core.ha_plan import Plan
 from pathfleet.decoding import decoded
-from pathfleet.errors import LockBusy, Refused
+from pathfleet.errors import LockBusy, Refused, StoreError
 from pathfleet.store import File, Store, change_file
 from pathfleet.stored import Form
 from pathfleet.system import ha
@@ -137,6 +138,17 @@ async def after_work(store: Store, components: Iterable[str]) -> list[str]:
         for node, is_held in (await _held(store, components)).items()
         if is_held is not False
     ]
+
+
+async def with_reminder(store: Store, window: MaintenanceWindow) -> MaintenanceWindow:
+    """Return a window with a warning for each node that HA keeps empty, which the API cannot change."""
+    step = f"To let its guests return, run `pathfleet maintenance end {window.id}` as root."
+    try:
+        nodes = [node for node, is_held in (await _held(store, window.components)).items() if is_held is not False]
+        texts = [f"Ending the window here does not turn off HA's maintenance mode of {node}. {step}" for node in nodes]
+    except StoreError:
+        texts = [f"It is not known whether a node is in HA's maintenance mode. {step}"]
+    return replace(window, warnings=(*window.warnings, *texts))
 
 
 async def _held(store: Store, components: Iterable[str]) -> dict[str, bool | None]:

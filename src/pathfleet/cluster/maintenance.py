@@ -29,6 +29,7 @@ from pathfleet.store import Store, change_file
 log = logging.getLogger(__name__)
 
 _EXPIRY_SECONDS: Final = 5.0
+_SILENT: Final = "such a node may be down, so check that the others keep the quorum and can run the guests"
 
 
 class Started(Struct, frozen=True):
@@ -55,7 +56,9 @@ class Started(Struct, frozen=True):
             f"window {number} is overdue: if its work is done or canceled, run `pathfleet maintenance end {number}`"
             for number in self.overdue
         )
-        return "; ".join((self.impact.reason, *ends))
+        has_node = any(part.startswith("node:") for part in self.impact.components)
+        why = [_SILENT] if has_node and self.impact.unknown and self.impact.answer == "cannot-tell" else []
+        return "; ".join((self.impact.reason, *why, *ends))
 
 
 class WindowProgress(Struct, frozen=True, rename="kebab"):
@@ -215,6 +218,7 @@ async def end(
 
     Unless it is forced, raises Busy while something is `awaited`.
     """
+    unverified: list[str] = []
 
     def ended(san: Fabric, now: int) -> list[Window]:
         found = find(san, str(number))
@@ -225,11 +229,12 @@ async def end(
         found = replace(found, was_down=True, never_down=()) if was_down else found
         if not force and (why := awaited(san, found, steady_seconds, expect_outage=expect_outage)):
             raise Busy(f"cannot end the maintenance of {found.subject}: {found.progress if found.missing else why}")
+        unverified[:] = found.unverified
         own = (maintenance.with_outages(each, found) for each in san.windows if each.id == number)
         return [maintenance.closed(each, now, author().name, abandoned=bool(found.missing)) for each in own]
 
     await _change(store, live, ended)
-    return find(live.fabric, str(number))
+    return replace(find(live.fabric, str(number)), unverified=tuple(unverified))
 
 
 def find(san: Fabric, text: str | None) -> MaintenanceWindow:

@@ -44,6 +44,7 @@ class _Service(Struct, frozen=True):
     state: str
     node: str | None = None
     target: str | None = None
+    maintenance_node: str | None = None
 
 
 class _Status(Struct, frozen=True):
@@ -79,7 +80,9 @@ class Manager:
             sections.standing(sections.parse(texts[name]).sections)[0] for name in (_RESOURCES, _GROUPS, _RULES)
         )
         self.is_used = bool(resources)
-        self._limits = dict(_limits(resources, groups, rules))
+        self._members = _members(resources, groups, rules)
+        self._limits = dict(_limits(self._members))
+        self._settled = {f"{guest.kind}:{guest.id}" for guest in resources if _value(guest, "failback") == "0"}
 
     def trouble(self, now: float) -> str | None:
         """Return why HA would not move guests now."""
@@ -107,6 +110,22 @@ class Manager:
         """Return the guests that are on a node or on their way to it."""
         return [*in_order(service for service, guest in self.guests.items() if node in (guest.node, guest.target))]
 
+    def returning(self, node: str) -> list[str]:
+        """Return at least the guests that HA moves to a node after its mode: they left it, prefer it, or follow."""
+        away = {service: guest for service, guest in self.guests.items() if guest.node != node}
+        found = {service for service, guest in away.items() if guest.maintenance_node == node}
+        for section, services in self._members:
+            movable = () if _value(section, "nofailback") == "1" else (away.keys() & services) - self._settled
+            found |= {service for service in movable if _rank(section, node) > _rank(section, away[service].node)}
+        together = [
+            away.keys() & services
+            for section, services in self._members
+            if (section.kind, _value(section, "affinity")) == ("resource-affinity", "positive")
+        ]
+        while more := set[str]().union(*(services for services in together if services & found)) - found:
+            found |= more
+        return [*in_order(found)]
+
     def choices(self, service: str) -> frozenset[str]:
         """Return at least the nodes that HA may choose when a guest must leave its node, or after a failed start.
 
@@ -117,13 +136,28 @@ class Manager:
         return nodes & limit.nodes if limit and (limit.is_strict or nodes & limit.nodes) else nodes
 
 
-def _limits(
+def _rank(section: sections.Section, node: str | None) -> int:
+    """Return how much a group or a rule prefers a node."""
+    priorities = dict(entry.partition(":")[::2] for entry in sections.listed(_value(section, "nodes")))
+    if node is None or node not in priorities:
+        return -1
+    if _value(section, "affinity") == "negative":
+        return -2
+    return int(priorities[node]) if re.fullmatch("[0-9]{1,18}", priorities[node]) else 0
+
+
+def _members(
     resources: list[sections.Section], groups: list[sections.Section], rules: list[sections.Section]
-) -> Iterator[tuple[str, _Limit]]:
-    """Yield the limits that are certain. HA drops a whole rule if it conflicts with another one about any guest."""
+) -> list[tuple[sections.Section, list[str]]]:
+    """Return the groups and the enabled rules, each with its guests."""
     group_of = {f"{resource.kind}:{resource.id}": _value(resource, "group") for resource in resources}
     members = [(group, [service for service in group_of if group_of[service] == group.id]) for group in groups]
     members += [(rule, sections.listed(_value(rule, "resources"))) for rule in rules if _value(rule, "disable") != "1"]
+    return members
+
+
+def _limits(members: list[tuple[sections.Section, list[str]]]) -> Iterator[tuple[str, _Limit]]:
+    """Yield the limits that are certain. HA drops a whole rule if it conflicts with another one about any guest."""
     mentions = Counter(service for _, services in members for service in services)
     for section, services in members:
         forms = _LIMITING.get(section.kind, {})

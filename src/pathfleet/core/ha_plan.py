@@ -1,9 +1,9 @@
-"""Whether HA can empty a node without harm. HA itself chooses nodes without a look at their paths."""
+"""Whether HA can empty and refill a node without harm. HA itself chooses nodes without a look at their paths."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -14,7 +14,15 @@ from pathfleet.core.ha import Manager, command, service_of
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import listed
 
-_WAY_OUT: Final = "see `pathfleet status` for the repair, or first move such guests yourself"
+_REPAIR: Final = "see `pathfleet status` for the repair"
+#: What helps with the reasons of `destinations` for which `status` may have no problem.
+_STEPS: Final = {
+    "luns-unknown": "`pathfleet status GUEST` names the disk; check yourself where it is available",
+    "no-session": "a plug-in may log in only on demand; check that connection yourself",
+    "no-map": "`pathfleet status GUEST` names the LUNs that it needs there",
+    "other-name": "give the map the same name on all nodes",
+    "maintenance": "end the window there first",
+}
 
 
 class Obstacle(Struct, frozen=True):
@@ -33,19 +41,36 @@ class Plan:
 
     def __init__(self, node: str, manager: Manager, san: Fabric, now: float) -> None:
         self.node, self.manager, self._now = node, manager, now
-        self._paths = {service_of(guest.guest): guest for guest in san.destinations([node])}
+        self._returning = manager.returning(node)
+        nodes = {node, *(manager.guests[service].node or node for service in self._returning)}
+        found = san.destinations(in_order(nodes))
+        # after a move, both nodes report a guest for a while
+        self._paths = {
+            service: guest
+            for guest in found
+            if ((service := service_of(guest.guest)) in self._returning) == (guest.node != node)
+        }
         configured = san.stopped.guests.guests if san.stopped else ()
-        self._names = {service_of(guest.title): guest.title for guest in configured if guest.node == node}
+        self._names = {service_of(guest.title): guest.title for guest in configured if guest.node in nodes}
         self._names |= {service: guest.guest for service, guest in self._paths.items()}
         self.leaving = {service: self._names.get(service, service) for service in manager.guests_on(node)}
-        running = {service: guest.guest for service, guest in self._paths.items() if guest.state == "running"}
+        running = {
+            service_of(guest.guest): guest.guest for guest in found if (guest.node, guest.state) == (node, "running")
+        }
         rest = {service: name for service, name in running.items() if service not in self.leaving}
         self.gone = [name for service, name in rest.items() if service in manager.guests]
         self.staying = [name for service, name in rest.items() if service not in manager.guests]
 
     def obstacles(self) -> list[Obstacle]:
         """Return why the mode must not be turned on."""
-        return [*self._of_manager()] or [*self._of_guests()]
+        return [*self._of_manager()] or [*self._of_guests(self.leaving, self._of_guest)]
+
+    def obstacles_to_return(self) -> list[Obstacle]:
+        """Return why the mode must not be turned off. The window of the node must have ended."""
+        if not self.manager.is_readable:
+            return [*self._of_manager()]
+        services = self._returning if self.manager.is_requested(self.node) else ()
+        return [*self._of_guests(services, lambda service: self._of_choices(service, [self.node]))]
 
     def _of_manager(self) -> Iterator[Obstacle]:
         manager = self.manager
@@ -62,11 +87,11 @@ class Plan:
             elif manager.nodes[other] == "maintenance":
                 yield Obstacle("no", f"{other} is still in HA's maintenance mode: wait until it is back")
 
-    def _of_guests(self) -> Iterator[Obstacle]:
+    def _of_guests(self, services: Iterable[str], check: Callable[[str], Obstacle | None]) -> Iterator[Obstacle]:
         alike = defaultdict[Obstacle, list[str]](list)
-        for service, name in self.leaving.items():
-            if obstacle := self._of_guest(service):
-                alike[obstacle].append(name)
+        for service in services:
+            if obstacle := check(service):
+                alike[obstacle].append(self._names.get(service, service))
         return (Obstacle(found.answer, f"{listed(names)}: {found.text}") for found, names in alike.items())
 
     def _of_guest(self, service: str) -> Obstacle | None:
@@ -74,15 +99,19 @@ class Plan:
             return Obstacle("no", f"on the way to {target}; try again later") if target == self.node else None
         if not (choices := in_order(self.manager.choices(service))):
             return Obstacle("no", "HA's rules allow no other node that is online; change them, or stop such guests")
+        return self._of_choices(service, choices, ". Guests that you move yourself first are not checked")
+
+    def _of_choices(self, service: str, choices: Sequence[str], way_out: str = "") -> Obstacle | None:
         if service not in self._names:
-            return Obstacle("cannot-tell", f"cannot read the configuration on {self.node}; try again later")
+            return Obstacle("cannot-tell", "cannot read the configuration; try again later")
         if (paths := self._paths.get(service)) is None:  # it has no LUN
             return None
-        if unable := [node for node in choices if node in paths.unable]:
-            return Obstacle("no", f"HA may choose {with_reasons(paths, unable)}; {_WAY_OUT}")
-        if unknown := [node for node in choices if node not in paths.able]:
-            return Obstacle("cannot-tell", f"HA may choose {with_reasons(paths, unknown)}; {_WAY_OUT}")
-        return None
+        unable = [node for node in choices if node in paths.unable]
+        if not (nodes := unable or [node for node in choices if node not in paths.able]):
+            return None
+        steps = "; ".join(dict.fromkeys(_STEPS.get(paths.reasons.get(node, ""), _REPAIR) for node in nodes))
+        text = f"HA may choose {with_reasons(paths, nodes)}; {steps}{way_out}"
+        return Obstacle("no" if unable else "cannot-tell", text)
 
     def warnings(self) -> Iterator[str]:
         """Yield what else to know before the mode is turned on."""

@@ -121,6 +121,7 @@ export const texts = {
     aboutNotDown: "It has not been down yet. If its work is still to come, nothing keeps others from the spare part.",
     confirmNotDown: "End although it has not been down",
     aboutEnd: "The window can end when all expected paths of its parts have been back for 30 s.",
+    unverified: (lines: readonly string[]) => `Not verified: ${lines.join("; ")}. A plug-in may log in only on demand. Check the links of these ports.`,
     forceEnd: "End now, and report missing paths as problems",
   },
   fabric: {

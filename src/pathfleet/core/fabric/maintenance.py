@@ -63,7 +63,8 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     It is `overdue` after `until` if something is `missing` or has not been down. `paths` are expected through its
     components. `steady-since`: when the last connection returned, null while one is missing. `was-down`: each
     component has had an outage; `never-down` has those without one. `forced`: the start was not safe. `abandoned`: it
-    was ended with paths missing. Only the answer to a start has the `ports` that it covers, and `warnings`.
+    was ended with paths missing. Only the answer to a start has the `ports` that it covers. `warnings`: what else
+    to know. `unverified`: in words, the connections without LUNs that were up at the start and are no longer reported.
     """
 
     id: int
@@ -86,6 +87,7 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
     never_down: tuple[str, ...] = ()
     ports: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+    unverified: tuple[str, ...] = ()
 
     @property
     def no_outage(self) -> str:
@@ -365,7 +367,11 @@ class Maintenance:
         named = {(ends[0], wwid) for (ends, _), luns in lost.items() for wwid in luns}
         counted = [*self._counted(placed, names, heard, named)]
         lacking = [each for _, each in counted if each.paths]
-        missing = [*self._missing(placed, lost, names, silent, hosts), *lacking] or [*self._dependent(placed, names)]
+        before = (window.connections[place] for place in placed.places(window.up) if not placed.bits[place])
+        absent = {ends: self._is_cut(ends) for ends in before if ends[0] in heard and (ends, 0) not in lost}
+        cut = (self._lacking(ends, names) for ends, is_cut in absent.items() if is_cut)
+        missing = [*self._missing(placed, lost, names, silent, hosts), *lacking, *cut]
+        missing = missing or [*self._dependent(placed, names)]
         paths += sum(total for total, _ in counted)
         down = (name for name in window.parts if self._was_down(name, placed, silent, hosts))
         outage = Grounds.of(window.parts, "no outage of").seeing(down)
@@ -382,7 +388,25 @@ class Maintenance:
             steady_since=None if missing else int(min(max(self.returns(window.id), default=0), self._now)),
             was_down=outage.is_complete(),
             never_down=outage.missing(),
+            unverified=tuple(self._lacking(ends, names).text for ends, is_cut in absent.items() if not is_cut),
         )
+
+    def _is_cut(self, ends: Ends) -> bool:
+        """Return whether a connection without a session cannot work, because a port at one of its ends is down."""
+        port = self._graph.initiators.get(ends[:2])
+        return bool(port and port.link == DOWN) or ends[2] in self._dead_portals
+
+    @cached_property
+    def _dead_portals(self) -> set[str]:
+        graph, ends = self._graph, _ends(self._graph)
+        working = {ends[number][2] for number in members(graph.current & ~graph.down)}
+        failed = (ends[number] for number in members(graph.current & graph.down))
+        return {far for node, near, far in failed if graph.initiators[node, near].link != DOWN} - working
+
+    def _lacking(self, ends: Ends, names: Names) -> MissingPaths:
+        node, near, far = ends
+        text = f"{node} lacks the connection from {names.host_port(node, near)} to {self._far_end(far, names)}"
+        return MissingPaths(node, text, near, far)
 
     def _was_down(self, name: str, placed: _Placed, silent: set[str], hosts: Mapping[str, Host]) -> bool:
         """Return whether a part has had an outage: all its connections were down at one time, or its node was."""
@@ -540,15 +564,13 @@ class Maintenance:
                 ):
                     text += ", because the map is missing"
                 found.append(MissingPaths(node, text, near, far, len(luns), self._is_given_up(bit)))
-        named_over = union(bit for _, bit in lost)
+        named_over, were_up = union(bit for _, bit in lost), placed.over(window.up)
         for number in members(placed.through & self._graph.down & ~named_over):
             each = self._graph.connections[number]
-            if bare[each.node] and each.node not in silent:  # a LUN without a map has no paths that would show it
-                far = portal_of(each.target)
-                ends = f"from {names.host_port(each.node, each.initiator)} to {self._far_end(far, names)}"
-                found.insert(
-                    0, MissingPaths(each.node, f"{each.node} lacks the connection {ends}", each.initiator, far)
-                )
+            # a LUN that has no map, or is not attached now, has no paths that would show it
+            is_needed = bare[each.node] or were_up >> number & 1 or self._graph.notes.is_on_demand([each.target])
+            if is_needed and each.node not in silent:
+                found.insert(0, self._lacking((each.node, each.initiator, portal_of(each.target)), names))
         links, named = _links(self._graph), {each.node for each in found}
         for node, name in window.links:
             if node not in named and (node in silent or links.get((node, name), UP) != UP):

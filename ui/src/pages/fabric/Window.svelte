@@ -1,5 +1,6 @@
 <!-- An open maintenance window with the paths that are not back. -->
 <script lang="ts">
+  import Commands from "../../components/Commands.svelte";
   import Notice from "../../components/Notice.svelte";
   import { post, type Schema } from "../../lib/api";
   import { moment } from "../../lib/format";
@@ -31,6 +32,8 @@
     <FormDialog verb={t.extend} send={extend} {ondone}><Hours bind:hours /></FormDialog>
     <FormDialog verb={t.end} send={end} {ondone}>
       <p>{progress}. {t.aboutEnd}</p>
+      {#if work.unverified?.length}<Notice kind="warning">{t.unverified(work.unverified)}</Notice>{/if}
+      {#each work.warnings as text (text)}<Notice kind="warning"><Commands {text} /></Notice>{/each}
       {#if !work["was-down"]}
         <Notice kind="warning">{t.aboutNotDown}</Notice>
         <label><input type="checkbox" required /> {t.confirmNotDown}</label>
