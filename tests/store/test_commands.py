@@ -61,6 +61,7 @@ READING = (
     "store check",
     "store show multipath.cfg",
     "token list",
+    "token proxmox",
 )
 WRITING = (
     "doctor mute clock-skew --days 1 --reason x",

@@ -157,8 +157,8 @@ def _not_found(view: View, name: str) -> str:
     doubts = silent and f"the LUNs of {silent} are not all known", view.fabric.trouble
     parts = (
         f"no node reports a LUN {text!r}{hint}",
-        "no known guest has that name",
         *doubts,
+        "no known guest has that name",
         "`pathfleet status --all` lists all LUNs",
     )
     return "; ".join(filter(None, parts))

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from pathfleet._released import names_of
 from pathfleet.core.doctor.findings import Examined
-from pathfleet.core.doctor.offers import needed_by_storages, offers
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.notes import OnDemandOffer
 from pathfleet.core.matrix.column import reported_users
@@ -81,6 +80,8 @@ def offers_for(cells: Iterable[Concerned], examined: Examined) -> tuple[OnDemand
     places = [(node, group.luns) for group in cells for node in group.nodes]
     if not (_has_plugins(examined) and _may_be_detached(examined, places)):
         return ()
+    from pathfleet.core.doctor.offers import offers  # noqa: PLC0415 - not needed while no LUN is missing
+
     lost = {(node, wwid) for node, luns in places for wwid in luns}
     fitting = {offer: covered for offer, covered in offers(examined).items() if covered & lost}
     return () if lost.difference(*fitting.values()) else tuple(fitting)
@@ -93,6 +94,8 @@ def _has_plugins(examined: Examined) -> bool:
 def _may_be_detached(examined: Examined, places: Collection[tuple[str, Collection[str]]]) -> bool:
     if not (places and all(_have_left_unused(examined, node, luns) for node, luns in places)):
         return False
+    from pathfleet.core.doctor.offers import needed_by_storages  # noqa: PLC0415
+
     return needed_by_storages(examined).isdisjoint(wwid for _, luns in places for wwid in luns)
 
 
