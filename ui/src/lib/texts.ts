@@ -13,6 +13,7 @@ export const texts = {
   skip: "Skip to the content",
   loading: "Reading…",
   close: "Close",
+  table: { shown: (shown: number, all: number) => `${shown} of ${all} rows.`, more: (rows: number) => `Show ${rows} more` },
   cancel: "Cancel",
   again: "Try again",
   none: "none",
