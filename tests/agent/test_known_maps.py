@@ -39,7 +39,7 @@ class Node:
     def __init__(self, directory: Path | None = None, *, boot: str = "first") -> None:
         self.now = 1_751_546_766.5
         self.disks: Collection[str] = ()
-        self.known = KnownMaps(directory, clock=lambda: self.now, boot_id=lambda: boot)
+        self.known = KnownMaps(directory, clock=lambda: self.now, boot_id=lambda: boot, uptime=lambda: 40)
 
     def reads(self, *replied: Fields, before: Iterable[Uevent] = (), during: Iterable[Uevent] = ()) -> None:
         for event in before:
@@ -243,6 +243,15 @@ class TestARestart:
         again.disks = disks
         again.reads()
         assert again.known.lost.keys() == lost
+
+    async def test_of_the_node_loses_a_map_at_the_time_of_the_boot(self, tmp_path):
+        node = Node(tmp_path)
+        node.reads(HEALTHY)
+        await node.known.keep()
+        again = Node(tmp_path, boot="second")
+        again.now += 540
+        again.reads()
+        assert again.known.lost[WWID].since == 1_751_546_766 + 500
 
     async def test_with_a_pulled_cable_makes_its_maps_missing(self, tmp_path: Path) -> None:
         node = Node(tmp_path)

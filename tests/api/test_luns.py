@@ -39,7 +39,7 @@ async def test_a_lun_grows_on_every_node(tmp_path: Path) -> None:
         answer = await here.client.post(GROW, json={})
     assert answer.status_code == 200, answer.text
     data = answer.json()["data"]
-    assert data["result"] == {"wwid": WWID, "size": 2 * GIB, "nodes": ["a", "b"], "group": "vms"}
+    assert data["result"] == {"wwid": WWID, "size": 2 * GIB, "nodes": ["a", "b"], "group": "vms", "unchanged": 0}
     assert {"node": "b", "what": "the map grew to 2 GiB", "failed": False} in data["steps"]
     assert san.disk == 2 * GIB
 

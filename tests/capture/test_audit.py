@@ -63,7 +63,10 @@ def test_only_settings_that_apply_to_a_lun_are_compared_and_no_key_is_printed(tm
     hosts = {"a": host("a", "^AC"), "b": host("b", "OTHER"), "c": host("c", "THIRD")}
     assert "abc123" not in hosts["a"]
     (problem,) = audit_of(**hosts).problems
-    assert (problem.title, problem.detail) == ("Nodes differ in no_path_retry", "'30' on a; '5' on b, c. LUNs: db")
+    assert (problem.title, problem.detail) == (
+        "Nodes differ in no_path_retry",
+        "no_path_retry is '30' on a; '5' on b, c. LUNs: db",
+    )
 
 
 def test_the_earlier_capture_is_the_baseline_and_is_never_overwritten(tmp_path):

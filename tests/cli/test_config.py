@@ -555,6 +555,28 @@ def test_a_change_is_listed_with_its_comment_and_can_be_reverted(cluster: Cluste
     assert "too early" in cluster.run("history").out
 
 
+def test_a_refused_revert_names_each_change_in_its_way(cluster):
+    for setting in ("no-path-retry=5", "failback=manual", "no-path-retry=6"):
+        assert cluster.run("set", setting).code == 0
+    for later in ("5", "3"):
+        assert f"revert change {later} first" in cluster.run("revert", "2").err
+        assert cluster.run("revert", later).code == 0
+    assert cluster.run("revert", "2").code == 0
+
+
+def test_a_selector_needs_no_count(cluster):
+    assert cluster.run("set", "path-selector=round-robin").code == 0
+    assert cluster.run("lun", "set", LUN, "path-selector=queue-length").code == 0
+    assert all(f'"{name} 0"' in json.dumps(cluster.show()) for name in ("round-robin", "queue-length"))
+
+
+@pytest.mark.parametrize("setting", ["rr-min-io=1", "rr-min-io-rq=10", "rr-weight=priorities"])
+def test_a_setting_that_the_kernel_ignores_says_so_once(cluster, setting):
+    ran = cluster.run("set", setting)
+    assert (ran.code, "no effect, because the kernel" in ran.both) == (0, True)
+    assert "no effect, because" not in cluster.run("set", "failback=manual").both
+
+
 def test_import_dry_run_warns_and_writes_nothing(cluster, tmp_path):
     before = cluster.show()
     (tmp_path / "multipath.conf").write_text("defaults {\r\nchecker_timeout 7\r\n}\r\n", "utf-16")

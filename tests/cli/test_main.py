@@ -216,3 +216,17 @@ def test_a_device_cannot_add_a_line_to_the_log() -> None:
     record = logging.LogRecord("x", logging.WARNING, "", 0, "lun=%s", ("a\nx task-done",), None)
     for formatter in (logs.JournalFormatter(), logs.Formatter("%(message)s")):
         assert formatter.format(record).splitlines()[1:] == []
+
+
+def test_a_mistyped_command_gets_a_suggestion():
+    ran = run("stauts")
+    assert (ran.code, "'status'" in ran.err) == (64, True)
+
+
+@pytest.mark.parametrize("words", [("config", "set", "path-selector=x"), ("status", "-o", "a-format-that-nobody-has")])
+def test_errors_wrap_between_words_on_a_terminal(words, tmp_path, monkeypatch):
+    piped = run(*words, state_directory=str(tmp_path)).err
+    monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda **_: 60)
+    shown = run(*words, state_directory=str(tmp_path)).err
+    assert max(map(len, shown.splitlines())) <= 60 < max(map(len, piped.splitlines()))
+    assert shown.split() == piped.split()

@@ -30,6 +30,12 @@ async def test_paths_grow_first_then_maps_then_lvm() -> None:
     assert (san.disk, told.failed) == (2 * GIB, [])
 
 
+async def test_a_lun_that_did_not_grow_on_the_array_is_unchanged():
+    san = San(size=GIB)
+    async with opened(san) as store:
+        assert (await grow(store, san, WWID, Told())).unchanged
+
+
 async def test_growing_continues_after_a_failure() -> None:
     san, told = San(size=2 * GIB), Told()
     san.fails["b", "ResizeMap"] = CannotTell("multipathd hangs")

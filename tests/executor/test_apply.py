@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config.render import Wanted
 from pathfleet.errors import Refused
-from pathfleet.executor.apply import NOT_RUNNING, Applier
+from pathfleet.executor.apply import NOT_RUNNING, Applier, Outcome
 from pathfleet.system.dropins import Attempt, Files
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.multipathd_unit import MultipathdUnit
@@ -328,7 +328,15 @@ async def test_a_file_instead_of_the_directory_is_reported_and_stops_no_rollout(
     assert (host.etc / "conf.d").read_text() == "no directory"
 
 
-async def test_only_one_process_applies_at_a_time(host: Host) -> None:
+async def test_a_short_lock_of_another_process_is_no_failure(host):
+    with Files(host.etc, host.state).locked():
+        applying = asyncio.create_task(host.applier.apply(GOOD))
+        await asyncio.sleep(0)  # its first attempt
+    assert await applying == Outcome(GOOD.digest)
+
+
+async def test_only_one_process_applies_at_a_time(host: Host, monkeypatch) -> None:
+    monkeypatch.setattr("pathfleet.executor.apply._LOCK_SECONDS", 0)
     with Files(host.etc, host.state).locked():
         outcome = await host.applier.apply(GOOD)
     assert outcome.error is not None

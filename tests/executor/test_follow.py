@@ -396,7 +396,8 @@ async def test_a_node_without_journal_and_store_keeps_its_configuration(host: Ho
     assert "the store has no multipath.cfg" in (outcome.error or "")
 
 
-async def test_a_node_reports_its_configuration_while_another_process_applies(host: Host) -> None:
+async def test_a_node_reports_its_configuration_while_another_process_applies(host: Host, monkeypatch) -> None:
+    monkeypatch.setattr("pathfleet.executor.apply._LOCK_SECONDS", 0)
     store = await filled(MemoryStore("pve1"))
     await Follower(store, host.applier).once()
     files = Files(host.etc, host.state)

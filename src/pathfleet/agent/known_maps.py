@@ -62,6 +62,7 @@ class KnownMaps:
         clock: Callable[[], float] = time.time,
         boot_id: Callable[[], str] = lambda: _BOOT_ID.read_text("ascii").strip(),
         of_namespaces: bool = False,
+        uptime: Callable[[], float] = lambda: time.clock_gettime(time.CLOCK_BOOTTIME),
     ) -> None:
         name = "namespaces.json" if of_namespaces else "maps.json"
         self._file = StateFile(directory, name, _Content) if directory else None
@@ -71,6 +72,7 @@ class KnownMaps:
         self._needs_file = not of_namespaces
         self._clock = clock
         self._boot = boot_id()
+        self._uptime = uptime
         self._departures = Departures()
         self._verdicts: tuple[Verdict, ...] = ()
         self._seen = int(clock())
@@ -97,7 +99,9 @@ class KnownMaps:
 
     def for_namespaces(self) -> KnownMaps:
         """Return the same for NVMe namespaces. They have their own file, because release 0.2 would miss them."""
-        return KnownMaps(self._directory, clock=self._clock, boot_id=lambda: self._boot, of_namespaces=True)
+        return KnownMaps(
+            self._directory, clock=self._clock, boot_id=lambda: self._boot, of_namespaces=True, uptime=self._uptime
+        )
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. It may tell why a map is gone."""
@@ -154,6 +158,9 @@ class KnownMaps:
         with_disks = unheard and unheard & {*running_luns()}
         maps = {wwid: map_ for wwid, map_ in self.all().items() if wwid in gone}
         lost = {w: map_ for w, map_ in maps.items() if fate(Leaving(had_path.get(w), w in with_disks)) == "lost"}
+        if self._is_new_boot:  # the time in the file is up to ten minutes before the shutdown
+            booted = int(self._clock() - self._uptime())
+            lost |= {w: replace(lost[w], since=max(booted, lost[w].since or 0)) for w in lost.keys() & self._former}
         removed = {wwid: (replace(maps[wwid], since=None), self._clock()) for wwid in maps.keys() - lost.keys()}
         self._removed |= removed
         log.info("maps-gone lost=%s removed=%s", ",".join(sorted(lost)), ",".join(sorted(removed)))

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import atexit
 import gc
+import io
 import os
 import shlex
 import sys
@@ -122,7 +123,10 @@ class _Commands(click.Group):
             hint = f"more commands: `pathfleet {shlex.join(args[:-1])} --help`"
             ctx.call_on_close(lambda: click.secho(hint, dim=True, err=True))
         ctx.ensure_object(_Called).words = tuple(args)
-        return super().resolve_command(ctx, args)
+        try:
+            return super().resolve_command(ctx, args)
+        except click.NoSuchCommand as error:  # click suggests only commands that are loaded
+            raise click.NoSuchCommand(error.command_name, possibilities=self.list_commands(ctx), ctx=ctx) from None
 
     def list_commands(self, ctx: click.Context) -> list[str]:  # noqa: ARG002 - click's signature
         return [name for group in COMMANDS.values() for name in group]
@@ -197,7 +201,7 @@ def main() -> None:
         crash.report(error, is_plugin=called.is_plugin)
         code = called.crash_code
     if code == _EXIT_INTERRUPTED and " ".join(called.words[:2]) in _REPEATABLE:
-        click.echo("pathfleet: interrupted; the steps above stay; to continue, run the same command again", err=True)
+        _complain("pathfleet: interrupted; the steps above stay; to continue, run the same command again")
     crash.drop_unwritten()
     apart.end(code)
     sys.exit(code)
@@ -213,17 +217,15 @@ def _run(called: _Called) -> int:
         if isinstance(end.__cause__, EOFError):  # click takes the end of any file for Ctrl-D
             raise end.__cause__ from None
         status = _EXIT_INTERRUPTED
-    except click.UsageError as error:
-        error.show()
-        status = EXIT_USAGE
     except click.ClickException as error:
-        error.show()
-        status = error.exit_code
+        error.show(message := io.StringIO())
+        _complain(message.getvalue().removesuffix("\n"))
+        status = EXIT_USAGE if isinstance(error, click.UsageError) else error.exit_code
     except SystemExit as end:
         # Completion exits with 0. Click and rich exit with 1 if the reader closed the output.
         status = _EXIT_CLOSED if end.code == 1 else end.code
     except PathfleetError as error:
-        click.echo(f"pathfleet: {_clean(str(error))}", err=True)
+        _complain(f"pathfleet: {error}")
         status = called.crash_code if crash.is_full_disk(error) else _exit_code(error)
     except UnicodeEncodeError as error:
         status = _not_text(error)
@@ -237,7 +239,7 @@ def _not_text(error: UnicodeEncodeError) -> int:
     for argument in sys.argv[1:]:
         if not is_text(argument):
             shown = os.fsencode(argument[:80]).decode(errors="backslashreplace")
-            click.echo(f"pathfleet: '{_clean(shown)}' is not valid UTF-8; set the terminal to UTF-8", err=True)
+            _complain(f"pathfleet: '{shown}' is not valid UTF-8; set the terminal to UTF-8")
             return EXIT_USAGE
     raise error
 
@@ -256,8 +258,9 @@ def _exit_code(error: PathfleetError) -> int:
             return EXIT_UNAVAILABLE
 
 
-def _clean(text: str) -> str:
-    """Return text without terminal control characters, which a device or a node may have sent."""
-    from pathfleet.cli.render import clean  # noqa: PLC0415 - only failures need it
+def _complain(text: str) -> None:
+    """Print an error, wrapped for a terminal, without control characters that a device or a node may have sent."""
+    from pathfleet.cli.render import say  # noqa: PLC0415 - only failures need it
 
-    return "\n".join(map(clean, text.split("\n")))
+    for line in text.split("\n"):
+        say(line, err=True)

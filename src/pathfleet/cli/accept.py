@@ -42,7 +42,8 @@ def accept(
 
     Paths and LUNs that are gone from a node are no longer expected, unless their port has no link. A part that came
     and went counts as replaced. Unfinished work stays as it is. Any other problem is muted until it ends or gets
-    worse, and is OK in `status --one-line`. With a date, the problem is always muted. A muted error needs a date.
+    worse, and is OK in `status --one-line`. With a date, the problem is always muted. An error needs a date, except
+    for failed I/O, which is over.
 
     Exit code: 0 accepted; 69 something remains.
     """

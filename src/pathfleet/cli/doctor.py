@@ -131,7 +131,7 @@ def mute_(
 
 
 def _warn(text: str) -> None:
-    click.echo(f"warning: {render.clean(text)}", err=True)
+    render.say(f"warning: {text}", err=True)
 
 
 @doctor.command("unmute")

@@ -176,7 +176,11 @@ def grow(
 
 
 def _grown(done: Grown) -> Iterator[str]:
-    yield f"LUN {done.wwid} has {render.size(done.size)} on {', '.join(done.nodes)}"
+    has = f"has {render.size(done.size)} on {', '.join(done.nodes)}"
+    if done.unchanged:
+        yield f"LUN {done.wwid} did not grow: it still {has}. If you expected more, enlarge it on the array first"
+    else:
+        yield f"LUN {done.wwid} {has}"
 
 
 @click.command()

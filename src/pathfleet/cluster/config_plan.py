@@ -12,6 +12,7 @@ from pathfleet.core import proxmox_rules
 from pathfleet.core.config import configuration, properties, proxmox, render, reservations
 from pathfleet.core.config.advice import QUEUEING, queues_indefinitely
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE, Configuration
+from pathfleet.core.config.keywords import WITHOUT_EFFECT
 from pathfleet.core.config.lint import lint
 from pathfleet.core.config.map_changes import some
 from pathfleet.core.config.record import Files
@@ -235,7 +236,7 @@ def _refuse_taken_alias(findings: Collection[Diagnostic], before: Current, known
 
 
 def _risky(before: Configuration, after: Configuration) -> Iterator[str]:
-    """Yield a warning for each new setting that queues I/O indefinitely, or gives all nodes one key."""
+    """Yield a warning for each new setting that queues I/O indefinitely, gives all nodes one key, or does nothing."""
     places: dict[tuple[str, str], list[str]] = {}
     for name, value, place in sorted(_settings(after) - _settings(before)):
         places.setdefault((name, value), []).append(place)
@@ -244,6 +245,8 @@ def _risky(before: Configuration, after: Configuration) -> Iterator[str]:
             yield f"{FILE}, {name} {value} of {some(where)}: {QUEUEING}"
         elif reservations.is_key(keyword, value):
             yield f"{FILE}, {name} of {some(where)}: {reservations.SHARED}"
+        elif keyword in WITHOUT_EFFECT:
+            yield f"{FILE}, {name} of {some(where)}: no effect, because the kernel chooses a path for each request"
 
 
 def _settings(configured: Configuration) -> set[tuple[str, str, str]]:

@@ -55,7 +55,12 @@ async def plan(store: Store, number: int, *, digest: str | None = None, force: b
     old, new = (found.versions.get(each) for each in (change.before, change.after))
     if old is None or new is None:
         raise Refused(f"nothing was changed: the files of change {number} are no longer kept")
-    after = record.undone(current.files, old, new)
+    try:
+        after = record.undone(current.files, old, new)
+    except Refused as error:
+        later = await asyncio.to_thread(record.obstacle, found, change, current.files)
+        first = "that one" if later is None else f"change {later}"
+        raise Refused(f"{error}; revert {first} first") from None
     planned = await config.plan_files(store, current, after, digest=digest, force=force)
     if change.is_action:
         return replace(planned, warnings=(f"entry {number} did not change the configuration and cannot be undone",))

@@ -22,12 +22,16 @@ from pathfleet.store import Store
 
 
 class Grown(Struct, frozen=True, rename="kebab"):
-    """A LUN's new size in bytes on the nodes that have it, and the volume `group` on it."""
+    """A LUN's new size in bytes on the nodes that have it, and the volume `group` on it.
+
+    `unchanged`: all maps and the physical volume had this size before.
+    """
 
     wwid: str
     size: int
     nodes: tuple[str, ...]
     group: str | None
+    unchanged: bool = False
 
 
 async def grow(
@@ -41,13 +45,13 @@ async def grow(
     size = await _rescan(nodes, wwid, having, tell)
     async with unfinished.tracked(store, Work("grow", {"WWID": wwid})):
         await _resize_maps(nodes, wwid, having, size, tell)
-        if any(use.size != size for use in having.values()):
+        if maps_grew := any(use.size != size for use in having.values()):
             await config_record.note(store, f"grew the maps of LUN {wwid} to {size_text(size)}")
         leader = first if first in having else next(iter(having))
         lying = next(iter(having[leader].groups), None)
         async with locks.of_lun(store, wwid) if lying is None else locks.of_group(store, lying):
-            group = await _resize_disk(nodes, wwid, leader, tell)
-        grown = Grown(wwid, size, tuple(having), group)
+            disk = await _resize_disk(nodes, wwid, leader, tell)
+        grown = Grown(wwid, size, tuple(having), disk.group, unchanged=not maps_grew and disk.before == disk.after)
         await _check_others(nodes, leader, grown, tell)
     for node in without:
         tell(Step(node, "was left out and keeps the old size; unless it reboots, grow the LUN again when it is back"))
@@ -129,14 +133,14 @@ def _grew(sizes: Sizes) -> str:
     return f"{'has' if sizes.before == sizes.after else 'grew to'} {size_text(sizes.after)}"
 
 
-async def _resize_disk(nodes: Nodes, wwid: str, node: str, tell: Tell) -> str | None:
+async def _resize_disk(nodes: Nodes, wwid: str, node: str, tell: Tell) -> Sizes:
     try:
         sizes = await nodes.do(node, tasks.ResizeGroupDisk(wwid))
     except PathfleetError as error:
         raise stop("resizing LVM's physical volume", {node: error}, tell) from error
     what = f"the physical volume of group {sizes.group} {_grew(sizes)}" if sizes.group else "has no volume group on it"
     tell(Step(node, what))
-    return sizes.group
+    return sizes
 
 
 async def _check_others(nodes: Nodes, leader: str, grown: Grown, tell: Tell) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -25,7 +25,7 @@ from pathfleet.executor.naming import Naming
 from pathfleet.executor.retired import Retirements
 from pathfleet.executor.verify import Failed, Unit, Watch
 from pathfleet.system.disk import DiskTrouble
-from pathfleet.system.dropins import Attempt, Files, Journal, State
+from pathfleet.system.dropins import Attempt, Files, Journal, Locked, State
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.wwids import Wwids
@@ -33,6 +33,9 @@ from pathfleet.system.wwids import Wwids
 log = logging.getLogger(__name__)
 
 NOT_RUNNING = "written; multipathd is not running and reads the files when it starts: `systemctl start multipathd`"
+#: How long and how often to try the lock of the files. `config apply` and the service can apply at the same time.
+_LOCK_SECONDS = 10.0
+_AGAIN_SECONDS = 0.1
 
 
 class Outcome(Struct, frozen=True):
@@ -128,6 +131,22 @@ class Applier:
         """Return why multipathd must not reconfigure now, None if it can."""
         return await stranded.why_wait(self._multipathd, self._sysfs, is_rollback=is_rollback)
 
+    @contextlib.asynccontextmanager
+    async def _locked(self) -> AsyncIterator[None]:
+        """Lock the files, once another process is done with them. Raises DiskTrouble."""
+        clock = asyncio.get_running_loop().time
+        end = clock() + _LOCK_SECONDS
+        with contextlib.ExitStack() as held:
+            while True:
+                try:
+                    held.enter_context(self._files.locked())
+                    break
+                except Locked:
+                    if clock() >= end:
+                        raise
+                    await asyncio.sleep(_AGAIN_SECONDS)
+            yield
+
     async def recover(self) -> str | None:
         """Undo an interrupted apply, and return the result, None if there was none.
 
@@ -135,7 +154,7 @@ class Applier:
         """
         if not (await asyncio.to_thread(self._files.journal)).interrupted:
             return None
-        with self._files.locked():
+        async with self._locked():
             attempt = (await asyncio.to_thread(self._files.journal)).attempt
             if attempt is None or attempt.waits:
                 return None
@@ -150,7 +169,7 @@ class Applier:
         try:
             if not await asyncio.to_thread(self._wwids.leaving):
                 return
-            with self._files.locked():
+            async with self._locked():
                 leaving = await asyncio.to_thread(lambda: self._wwids.leaving() - self._wwids.listed())
                 stay = await self._watch.remove_maps(leaving - wanted.wwids)
                 await asyncio.to_thread(self._wwids.leave, stay | (leaving & wanted.wwids))
@@ -171,7 +190,7 @@ class Applier:
     async def apply(self, wanted: Wanted) -> Outcome:
         """Apply a configuration, or leave the node unchanged. Reports every problem of the node in the result."""
         try:
-            with self._files.locked():
+            async with self._locked():
                 return await self._apply(wanted)
         except DiskTrouble as error:
             return Outcome(await self._digest_if_known(), f"not applied: {error}")

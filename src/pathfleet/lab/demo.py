@@ -240,7 +240,7 @@ def collector_of(node: Node, state_directory: Path, *, samples: bool = True) -> 
         Multipathd(node.multipathd_socket),
         sysfs=node.sysfs,
         baseline=Baseline(state_directory),
-        known=KnownMaps(state_directory, boot_id=lambda: f"boot-{node.kernel.boots}"),
+        known=KnownMaps(state_directory, boot_id=lambda: f"boot-{node.kernel.boots}", uptime=lambda: 0),
         connections=Connections(LabConnections(node.kernel), state_directory),
         kernel_paths=node.kernel_paths,
         traffic=Traffic(LabCounters(node)) if samples else None,

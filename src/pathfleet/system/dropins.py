@@ -90,6 +90,10 @@ class Journal(Struct, frozen=True, rename="kebab"):
         return self.attempt is not None and not self.waiting
 
 
+class Locked(DiskTrouble):
+    """Another process of this node has locked the files."""
+
+
 class Files:
     """The drop-ins under `root` (/etc/multipath) and their journal under `state`. All methods raise DiskTrouble."""
 
@@ -106,7 +110,7 @@ class Files:
             try:
                 fcntl.flock(private.descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
-                raise DiskTrouble("another process is applying a configuration; try again in a minute") from None
+                raise Locked("another process is applying a configuration; try again in a minute") from None
             yield
 
     def adopt(self, former: Path) -> None:

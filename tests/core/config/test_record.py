@@ -92,5 +92,5 @@ def test_an_undone_change_leaves_later_ones(old: str, new: str, now: str, expect
     ],
 )
 def test_settings_that_changed_again_are_not_undone(old: Files, new: Files, now: Files) -> None:
-    with pytest.raises(Refused, match="revert that one first"):
+    with pytest.raises(Refused, match="a later change concerns"):
         record.undone(now, old, new)

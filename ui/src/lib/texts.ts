@@ -913,6 +913,7 @@ export const texts = {
         verb: "Grow on all nodes",
         verbWithout: (nodes: string) => `Grow without ${nodes}`,
         done: (size: string, nodes: string) => `The LUN has ${size} on ${nodes}.`,
+        unchanged: (size: string) => `The LUN did not grow: it still has ${size}. If you expected more, enlarge it on the array first.`,
       },
       retire: {
         open: "Retire…",

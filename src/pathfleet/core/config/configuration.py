@@ -15,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core import proxmox_rules, sections, typed
-from pathfleet.core.config.properties import check, check_together, check_wwid, settable, unknown
+from pathfleet.core.config.properties import check, check_together, check_typed, check_wwid, settable, unknown
 from pathfleet.core.sections import Problem, Section, Sections
 from pathfleet.errors import BadValue, NotFound
 
@@ -214,7 +214,7 @@ def _checked(changes: Mapping[str, str], delete: Collection[str], wwid: str | No
         settable(name, per_lun=wwid is not None)
         if name in changes:
             raise BadValue(name, changes[name], "either to set or to delete the property")
-    return {name: check(name, value, wwid=wwid) for name, value in changes.items()}
+    return {name: check_typed(name, value, wwid=wwid) for name, value in changes.items()}
 
 
 def _changed(found: Sections, kind: str, name: str, changes: Mapping[str, str], delete: Collection[str]) -> Sections:

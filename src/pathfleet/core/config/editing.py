@@ -19,7 +19,7 @@ def above_devices(text: str, changes: Mapping[str, str], delete: Collection[str]
         if (_OVERRIDES,) not in places_of(row.keyword):
             allowed = "a property that a device entry can have; set this one without `--overrides`"
             raise BadValue(name, changes.get(name, ""), allowed)
-    checked = {name: properties.check(name, value) for name, value in changes.items()}
+    checked = {name: properties.check_typed(name, value) for name, value in changes.items()}
     return with_properties(text, _OVERRIDES, checked, delete)
 
 

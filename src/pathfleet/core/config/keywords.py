@@ -112,6 +112,8 @@ _TIMEOUT = whole(4000, unit="milliseconds")
 _PER_MILLE = off_or("per mille")
 _SECONDS = whole(1, unit="seconds")
 _NODE = r"[A-Za-z0-9](?:[A-Za-z0-9._-]{0,61}[A-Za-z0-9])?"
+#: Keywords for the `repeat_count` of a path. The kernel's selectors ignore it, and choose a path for each request.
+WITHOUT_EFFECT = ("rr_weight", "rr_min_io", "rr_min_io_rq")
 _REPLACED = "the san-path-err properties replace it"
 
 # What the cluster configuration accepts: only values that all supported releases read in the same way.

@@ -126,6 +126,12 @@ def check(name: str, value: str, *, wwid: str | None = None) -> str:
     return written
 
 
+def check_typed(name: str, value: str, *, wwid: str | None = None) -> str:
+    """Check a value that an admin typed. Unlike in a file, a selector needs no count of its arguments."""
+    is_short = name in BY_NAME and f"{value} 0" in BY_NAME[name].words
+    return check(name, f"{value} 0" if is_short else value, wwid=wwid)
+
+
 def settable(name: str, value: str = "", *, per_lun: bool) -> Property:
     """Return the property of that name, for a LUN or for the defaults. Raises BadValue if there is none."""
     row = BY_NAME.get(name)

@@ -351,4 +351,31 @@ def _changed(old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[str]:
 
 
 def _changed_again(what: str) -> Refused:
-    return Refused(f"nothing was changed, because a later change concerns {what} too; revert that one first")
+    return Refused(f"nothing was changed, because a later change concerns {what} too")
+
+
+def obstacle(record: Record, change: Change, now: Files) -> int | None:
+    """Return the id of the later change to revert first, None if its files are no longer kept.
+
+    That is the oldest one that can be reverted. A newer one may itself be a revert, which would lead in a circle.
+    """
+    own = _touched(record.versions[change.before], record.versions[change.after])
+    for later in record.changes:
+        old, new = record.versions.get(later.before), record.versions.get(later.after)
+        if later.id > change.id and old is not None and new is not None:
+            with suppress(Refused):
+                theirs = _touched(now, undone(now, old, new))
+                if any(one[: len(other)] == other[: len(one)] for one in own for other in theirs):
+                    return later.id
+    return None
+
+
+def _touched(old: Files, new: Files) -> list[tuple[str, ...]]:
+    """Return what differs: a whole section, or a section with the name of a property."""
+    before, after = (configuration.parse(files.content.decode(errors="replace")) for files in (old, new))
+    found: list[tuple[str, ...]] = [("overrides",)] if old.overrides != new.overrides else []
+    found += [("defaults", name) for name in _changed(before.defaults, after.defaults)]
+    found += [(wwid,) for wwid in before.wwids.keys() ^ after.wwids.keys()]
+    for wwid in before.wwids.keys() & after.wwids.keys():
+        found += [(wwid, name) for name in _changed(before.wwids[wwid], after.wwids[wwid])]
+    return found

@@ -50,6 +50,7 @@ export async function work(kind: Kind, wwid: string, how: How): Promise<Course> 
   try {
     if (kind === "grow") {
       const { steps, result } = await post("/cluster/multipath/wwid/{wwid}/grow", { ...asked, body: { without, "dry-run": false } });
+      if (result?.unchanged) return ended(steps, t.grow.unchanged(bytes(result.size)), []);
       return ended(steps, result ? t.grow.done(bytes(result.size), result.nodes.join(", ")) : "", []);
     }
     const body = { without, force, nodes: [], "dry-run": false };

@@ -181,7 +181,9 @@ def settings_differ(examined: Examined) -> Iterator[Match]:
                 told[key].setdefault(value, []).extend(nodes)
         for key, of in ((shortened(key, 40), of) for key, of in told.items() if len(of) > 1):
             seen = "; ".join(f"{value[:60]!r} on {listed(in_order(nodes))}" for value, nodes in of.items())
-            seen += f". LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+            seen = f"{key} is {seen}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
             concerned = tuple(in_order(node for each in of.values() for node in each))
+            if silent := [node for node in concerned if (column := examined.columns.get(node)) and column.doubt]:
+                seen += f". There is no current report of {listed(silent)}, so that value can be out of date"
             title = f"Nodes differ in {key}"
             yield Match("cluster", "cluster", seen, concerned, title=title, luns=tuple(luns), key=f"{key}:{luns[0]}")
