@@ -19,8 +19,8 @@ from pathfleet import __version__
 from pathfleet.cli import pathfleet
 from pathfleet.cluster import access, store_files
 from pathfleet.core import forgotten, unfinished
+from pathfleet.core.alerts import deliveries, routes
 from pathfleet.core.alerts import record as alerts
-from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.guests import last_known
@@ -118,7 +118,7 @@ STATES = {
     ),
 }
 #: Work goes on without these: the next write keeps a damaged one aside, and replaces it.
-RECORDS = (record.FILE, rollout.FILE, renames.FILE, alerts.FILE, unfinished.FILE)
+RECORDS = (record.FILE, rollout.FILE, renames.FILE, alerts.FILE, deliveries.FILE, unfinished.FILE)
 #: `status` has these instead of the name of a file.
 PROBLEMS = ("A file of the cluster store is damaged", "The cluster needs attention")
 #: Commands that show ids instead of names.

@@ -14,7 +14,7 @@ from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.storage import messages
 from pathfleet.core.storage.proxmox_tasks import Notified, Notify
 from pathfleet.errors import Busy, Malformed, Refused
-from pathfleet.system.deliver import NotDelivered, deliver_with
+from pathfleet.system.deliver import NotDelivered, PartlyDelivered, deliver_with
 from pathfleet.system.delivery_proxmox import Notifications
 from pathfleet.system.program import Ended
 from tests.proxmox import notify
@@ -57,15 +57,15 @@ async def test_a_message_has_a_severity_and_fields_for_matchers(event: Event, se
 async def test_a_failed_target_repeats_an_alert_only_if_no_other_has_it(state: str, reason: str) -> None:
     with pytest.raises(NotDelivered, match=f"target pager failed: {reason}"):
         await Node(pager=state, old="disabled").send()
-    node = Node(pager=state, mail="works")
-    assert await node.send() == ("mail",)
-    with pytest.raises(NotDelivered, match=r"pager failed.*mail accepted"):
-        await node.send(event="test")
+    with pytest.raises(PartlyDelivered, match=r"pager failed.*mail accepted") as raised:
+        await Node(pager=state, mail="works").send()
+    assert (raised.value.targets, raised.value.reached) == (("mail",), ())
 
 
 async def test_targets_that_were_notified_before_the_deadline_count() -> None:
     hanging = dict.fromkeys("abc", "hangs")
-    assert await Node(mail="works", **hanging).send() == ("mail",)
+    with pytest.raises(PartlyDelivered, match="mail accepted"):
+        await Node(mail="works", **hanging).send()
     with pytest.raises(NotDelivered, match="did not finish"):
         await Node(**hanging, mail="works").send()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
@@ -11,17 +12,20 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.cluster import alert_deliveries
 from pathfleet.cluster.config_record import noted
 from pathfleet.cluster.old_releases import why_unread
 from pathfleet.cluster.platform import platform_of
 from pathfleet.core import typed
-from pathfleet.core.alerts import record, routes
+from pathfleet.core.alerts import deliveries, record, routes
+from pathfleet.core.alerts.deliveries import Delivery
 from pathfleet.core.alerts.follow import message_id
 from pathfleet.core.alerts.record import Message, Record, RouteState
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import BadRequest, Busy, NotFound, PathfleetError, Refused, StoreError
 from pathfleet.store import Store, change_file
 from pathfleet.stored import LaterRelease
+from pathfleet.system.deliver import PartlyDelivered
 
 #: Delivers a message and returns after the server accepted it. Without a message, checks only the URL. Raises
 #: PathfleetError. Only for Proxmox VE, it has a result: the targets that accepted the message.
@@ -93,13 +97,30 @@ async def remove(store: Store, name: str) -> None:
 async def _notify(store: Store, name: str, state: RouteState | None) -> None:
     """Write the change to the record as well: on Proxmox VE, agents do not see that a private file changed."""
 
-    def change(content: bytes | None) -> bytes:
-        known = record.decode(content)
+    def change(known: Record) -> Record:
         others = {other: each for other, each in known.routes.items() if other != name}
-        return record.encode(replace(known, routes={**others, name: state} if state else others))
+        return replace(known, routes={**others, name: state} if state else others)
 
     with suppress(LaterRelease):  # the route is stored already
-        await change_file(store, record.FILE, change, form=record.FORM)
+        before, after = await _change_record(store, change)
+        now = int(time.time())
+        dropped = (left for left in deliveries.waiting(before or after) if left.route == name and state is None)
+        ended = [deliveries.given_up(left, "the route was removed", now) for left in dropped]
+        await alert_deliveries.add(store, ended, before, after, now)
+
+
+async def _change_record(store: Store, change: Callable[[Record], Record]) -> tuple[Record | None, Record]:
+    """Return the record before and after a change. Raises StoreError."""
+    before, after = None, Record()
+
+    def changed(content: bytes | None) -> bytes:
+        nonlocal before, after
+        before = None if content is None else record.decode(content)
+        after = change(before or Record())
+        return record.encode(after)
+
+    await change_file(store, record.FILE, changed, form=record.FORM)
+    return before, after
 
 
 async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
@@ -115,18 +136,19 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
     try:
         targets = await deliver(route, message)
     except PathfleetError as error:
-        await _keep_result(store, partial(failing, name=name, error=str(error), since=now))
+        is_partly = isinstance(error, PartlyDelivered)
+        delivery = deliveries.of_message(message, name, "partly" if is_partly else "given-up", now, str(error))
+        await _keep_result(store, partial(failing, name=name, error=str(error), since=now), delivery)
         raise
-    await _keep_result(store, partial(record.tested, route=name, now=now))
+    delivery = deliveries.of_message(message, name, "sent", now, targets=targets)
+    await _keep_result(store, partial(record.tested, route=name, now=now), delivery)
     return Sent(message.id, targets)
 
 
-async def _keep_result(store: Store, result: Callable[[Record], Record]) -> None:
-    def change(content: bytes | None) -> bytes:
-        return record.encode(result(record.decode(content)))
-
+async def _keep_result(store: Store, result: Callable[[Record], Record], delivery: Delivery) -> None:
     with suppress(StoreError):  # the caller gets the result of the test anyway
-        await change_file(store, record.FILE, change, form=record.FORM)
+        before, after = await _change_record(store, result)
+        await alert_deliveries.add(store, [delivery], before, after, delivery.time)
 
 
 def failing(known: Record, name: str, error: str | None, since: int) -> Record:

@@ -11,16 +11,18 @@ import logging
 import time
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
 
+from pathfleet.cluster import alert_deliveries
 from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.cluster.alert_outage import Ask, Elsewhere, Outage
 from pathfleet.cluster.alert_routes import Deliver
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.platform import platform_of
-from pathfleet.core.alerts import mixed, record, routes
+from pathfleet.core.alerts import deliveries, mixed, record, routes
 from pathfleet.core.alerts.conditions import Condition, heir
 from pathfleet.core.alerts.follow import Now, follow
 from pathfleet.core.alerts.overview import UNREAD, Overview, overview
@@ -31,6 +33,7 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.wire import STALE
 from pathfleet.errors import LockBusy, Malformed, PathfleetError, StoreError
 from pathfleet.store import Store, keep_aside
+from pathfleet.system.deliver import PartlyDelivered
 from pathfleet.system.state_file import StateFile
 
 log = logging.getLogger(__name__)
@@ -46,6 +49,10 @@ _FAILING_WORK_SECONDS: Final = 5.0
 
 async def _alone() -> Elsewhere:
     return Elsewhere()
+
+
+def _waits(known: Record, route: str, message: str) -> bool:
+    return any(left.id == message and route in left.to for left in known.messages)
 
 
 def _reports_no_daemon(column: Column, now: float) -> bool:
@@ -92,9 +99,11 @@ class Alerts:
         #: When each condition was first seen. An older release drops those that it does not know from the record.
         self._began: dict[str, int] = {}
         #: What servers accepted, by route and message, until the store has it.
-        self._accepted: set[tuple[str, str]] = set()
+        self._accepted: dict[tuple[str, str], Callable[[Record], Record]] = {}
+        #: Finished deliveries that their list does not have yet.
+        self._unlisted: list[deliveries.Delivery] = []
         self._writing = asyncio.Lock()
-        self.outage = Outage(store.node or "", self._tried, ask, outage_file)
+        self.outage = Outage(store.node or "", self._try_without_store, ask, outage_file)
         self._trouble: str | None = None
         #: Without routes, the record that this node follows in memory once `reported` is asked for.
         self._unsent: Record | None = None
@@ -178,7 +187,7 @@ class Alerts:
         if self._is_unused() or (self._is_later and self._place()):
             return
         following = self._next()
-        if following == self.record and not record.due(following, int(self._wall_clock())):
+        if following == self.record and not (self._unlisted or record.due(following, int(self._wall_clock()))):
             self._due_since = None
             return
         now = self._clock()
@@ -216,12 +225,14 @@ class Alerts:
     def _next(self) -> Record:
         """Return the record with all messages that are due now."""
         agreed = self.conditions.agreed(self.record)
-        is_mixed = mixed.older_release(self._live.view.matrix.columns.values()) is not None
-        now = replace(self._present(agreed.conditions), is_mixed=is_mixed)
+        now = replace(self._present(agreed.conditions), is_mixed=self._is_mixed())
         known = record.of_routes(self.outage.into(self.record), self.routes)
-        for route, message in self._accepted:
-            known = record.accepted(known, route, message, now.time)
+        for (route, message), result in self._accepted.items():
+            known = result(known) if _waits(known, route, message) else known
         return mixed.follow_shared(known, now, agreed.withheld)
+
+    def _is_mixed(self) -> bool:
+        return mixed.older_release(self._live.view.matrix.columns.values()) is not None
 
     def _now(self, conditions: tuple[Condition, ...]) -> Now:
         columns, nodes = self._live.columns, {name: each.nodes for name, each in self.record.alerts.items()}
@@ -260,6 +271,7 @@ class Alerts:
     async def _send(self) -> None:
         """Write the messages that are due to the record, then deliver them. Raises StoreError, Malformed."""
         await self._read()
+        before = self.record
         await self.outage.back(self.record)
         await self.outage.compare(int(self._wall_clock()))
         await self._write(self._next())
@@ -269,6 +281,9 @@ class Alerts:
             await self._deliver_all(running)
         finally:  # to the end, even if the store fails meanwhile: a cancelled delivery could have been accepted
             await asyncio.gather(*running.values(), return_exceptions=True)
+        finished, self._unlisted = self._unlisted, []
+        if not self._is_later:
+            await alert_deliveries.add(self._store, finished, before, self.record, int(self._wall_clock()))
 
     async def _deliver_all(self, running: dict[str, asyncio.Task[None]]) -> None:
         """Keep one delivery `running` for each route. While one hangs, the others go on, also with new messages."""
@@ -302,23 +317,42 @@ class Alerts:
 
     async def _try(self, route: str, message: Message) -> None:
         """Deliver a message and write the result to the record. Raises StoreError."""
-        error = await self._tried(self.routes[route], message)
+        # an older release would try again with all receivers
+        error, reached = await self._tried(route, self.routes[route], message, can_resume=not self._is_mixed())
+        now = int(self._wall_clock())
         if error is None:
-            self._accepted.add((route, message.id))
+            result = partial(record.accepted, route=route, message=message.id, now=now)
+        else:
+            result = partial(record.refused, route=route, error=error, now=now, message=message.id, reached=reached)
+        if error is None or reached:
+            self._accepted[route, message.id] = result
         async with self._writing:
-            now = int(self._wall_clock())
-            if error is None:
-                await self._write(record.accepted(self.record, route, message.id, now))
-                self._accepted.discard((route, message.id))
-            else:
-                await self._write(record.refused(self.record, route, error, now, message.id))
+            await self._write(result(self.record))
+            self._accepted.pop((route, message.id), None)
+        if error is not None and not _waits(self.record, route, message.id):
+            last = deliveries.of_message(message, route, "partly" if reached else "waiting", message.time)
+            self._unlisted.append(deliveries.given_up(last, error, now))
 
-    async def _tried(self, route: Route, message: Message) -> str | None:
-        """Deliver a message. Return the reason if the server did not accept it."""
+    async def _try_without_store(self, route: Route, message: Message) -> str | None:
+        name = next((name for name, known in self.routes.items() if known is route), route.target)
+        error, _ = await self._tried(name, route, message, can_resume=False)
+        return error
+
+    async def _tried(
+        self, name: str, route: Route, message: Message, *, can_resume: bool
+    ) -> tuple[str | None, tuple[str, ...]]:
+        """Deliver a message. If it needs another try, return the reason, and the receivers that have it."""
+        finished = partial(deliveries.of_message, message, name)
         try:
-            await self.deliver(route, message)
+            targets = await self.deliver(route, message)
         except PathfleetError as error:
             log.warning("alert-not-delivered route=%s message=%s error=%s", route.target, message.id, error)
-            return str(error)
-        log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
-        return None
+            if not isinstance(error, PartlyDelivered):
+                return str(error), message.reached
+            if error.reached and can_resume:
+                return str(error), error.reached
+            self._unlisted.append(finished("partly", int(self._wall_clock()), str(error), targets=error.targets))
+        else:
+            log.info("alert-delivered route=%s message=%s title=%r", route.target, message.id, message.title)
+            self._unlisted.append(finished("sent", int(self._wall_clock()), targets=targets))
+        return None, ()

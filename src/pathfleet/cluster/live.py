@@ -292,7 +292,7 @@ class Live:
         kept = await self._store.read(record.FILE)
         self._failing_routes = record.failing_routes(record.decode(kept.content if kept else None))
         try:
-            self._damaged = tuple(await store_files.damaged(self._store))
+            self._damaged = tuple(await store_files.damaged(self._store, store_files.WATCHED))
         finally:
             self._judge(())
 

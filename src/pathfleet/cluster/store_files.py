@@ -8,8 +8,8 @@ from typing import Any, Final
 
 from pathfleet.cluster import access, config_record
 from pathfleet.core import forgotten, unfinished
+from pathfleet.core.alerts import deliveries, routes
 from pathfleet.core.alerts import record as alerts
-from pathfleet.core.alerts import routes
 from pathfleet.core.config import configuration, record, renames, rollout
 from pathfleet.core.doctor import mutes
 from pathfleet.core.fabric import notes, windows
@@ -40,7 +40,10 @@ ALL: Final = (
     forgotten.FILE,
     unfinished.FILE,
     last_known.FILE,
+    deliveries.FILE,
 )
+#: Every node checks these after each change. The deliveries are large, and the next one replaces a damaged list.
+WATCHED: Final = tuple(name for name in ALL if name != deliveries.FILE)
 
 #: Files that people edit have no form: they can be empty, and have errors by line.
 FORMS: Final[Mapping[str, Form[Any]]] = {
@@ -58,6 +61,7 @@ FORMS: Final[Mapping[str, Form[Any]]] = {
         forgotten,
         unfinished,
         last_known,
+        deliveries,
     )
 }
 
@@ -77,9 +81,9 @@ async def read(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:
     return await extras(store).read_each(names)
 
 
-async def damaged(store: Store) -> dict[str, File]:
+async def damaged(store: Store, names: tuple[str, ...] = ALL) -> dict[str, File]:
     """Return the damaged files. Raises StoreError."""
-    return {name: file for name, file in (await read(store)).items() if is_damaged(name, file.content)}
+    return {name: file for name, file in (await read(store, names)).items() if is_damaged(name, file.content)}
 
 
 async def repair(store: Store) -> dict[str, str]:

@@ -46,6 +46,18 @@ class NotDelivered(Refused, code="not-delivered", status=502):
     """The service did not accept the message, or the URL is invalid. The text contains no secret."""
 
 
+class PartlyDelivered(NotDelivered):
+    """Only some receivers have the message. `targets`: those of Proxmox VE among them.
+
+    `reached`: their marks, with which another try leaves them out. Without any, there must be no other try.
+    """
+
+    def __init__(self, reason: str, reached: tuple[str, ...] = (), targets: tuple[str, ...] | None = None) -> None:
+        super().__init__(reason)
+        self.reached = reached
+        self.targets = targets
+
+
 class Result(Struct, frozen=True):
     """Why the server did not accept the message, None if it did."""
 
@@ -86,9 +98,9 @@ async def deliver_with(
         result = await executor(Notify(message.event, message.severity, cut(message.title, TITLE_LIMIT), text))
     except PathfleetError as error:
         raise NotDelivered(str(error)) from error
-    # If some targets accept an alert, it is sent: a repetition would reach them again.
-    if result.errors and (message.event == "test" or not result.targets):
-        raise NotDelivered("; ".join((*result.errors, *(f"target {name} accepted it" for name in result.targets))))
+    if result.errors:
+        reason = "; ".join((*result.errors, *(f"target {name} accepted it" for name in result.targets)))
+        raise PartlyDelivered(reason, targets=result.targets) if result.targets else NotDelivered(reason)
     return result.targets
 
 

@@ -104,7 +104,8 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A message that the routes `to` have not accepted yet. `about`: the message that it continues.
 
     `alerts` has the worst first, and `key` is that of the first. `topic`: the title without the cluster, the severity
-    and the word for `is_resolved`. Older releases drop these two and `outline`.
+    and the word for `is_resolved`. Older releases drop these two and `outline`. `reached`: that of its `Refusal`,
+    while it is tried again.
     """
 
     id: str
@@ -121,12 +122,13 @@ class Message(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     topic: str = ""
     is_resolved: bool = False
     outline: Outline | None = None
+    reached: tuple[str, ...] = ()
 
 
 class Refusal(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A message was refused `tries` times, `since` until `last`. `passed`: the tries before the route took another.
 
-    `is_too_long`: the reason that the server gave can mean that.
+    `is_too_long`: the reason that the server gave can mean that. `reached`: marks of the receivers that have it.
     """
 
     since: Time
@@ -135,6 +137,7 @@ class Refusal(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     next_try: Time = 0
     passed: Count = 0
     is_too_long: bool = False
+    reached: tuple[str, ...] = ()
 
 
 class RouteState(Struct, frozen=True, omit_defaults=True, rename="kebab"):
@@ -182,7 +185,7 @@ def due(record: Record, now: int) -> dict[str, Message]:
             refusal = refusals.get(message.id)
             if refusal and (refusal.is_too_long or 0 < refusal.passed <= refusal.tries - _FAILING_TRIES):
                 message = _brief(message)
-            found[route] = message
+            found[route] = replace(message, reached=refusal.reached) if refusal else message
     return found
 
 
@@ -232,7 +235,9 @@ def tested(record: Record, route: str, now: int) -> Record:
     return replace(record, routes={**record.routes, route: state})
 
 
-def refused(record: Record, route: str, error: str, now: int, message: str | None = None) -> Record:
+def refused(
+    record: Record, route: str, error: str, now: int, message: str | None = None, *, reached: Iterable[str] = ()
+) -> Record:
     """Return the record after a route refused a message, by default its first. After a day, it loses the message."""
     before = record.routes.get(route, RouteState())
     tried = next((each for each in record.messages if route in each.to and message in (None, each.id)), None)
@@ -241,6 +246,7 @@ def refused(record: Record, route: str, error: str, now: int, message: str | Non
     refusal = before.refused.get(tried.id, first) if tried else first
     pause = min(_FIRST_RETRY_SECONDS << min(refusal.tries, 16), _LAST_RETRY_SECONDS)
     refusal = replace(refusal, last=now, tries=refusal.tries + 1, next_try=now + pause)
+    refusal = replace(refusal, reached=tuple(sorted({*refusal.reached, *reached})))
     is_too_long = _TOO_LONG.search(error) or (refusal.tries > 1 and _INVALID.search(error))
     if tried and is_too_long and not refusal.is_too_long and len(tried.text) > _BRIEF:
         refusal = replace(refusal, is_too_long=True, next_try=now)

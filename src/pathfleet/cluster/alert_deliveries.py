@@ -1,0 +1,42 @@
+"""Read and extend the list of deliveries. Neither raises an error of the store."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from functools import partial
+from typing import Final
+
+from pathfleet.core.alerts import deliveries, record
+from pathfleet.core.alerts.deliveries import Deliveries, Delivery
+from pathfleet.core.alerts.record import Record
+from pathfleet.errors import PathfleetError
+from pathfleet.store import Store, change_file
+
+log = logging.getLogger(__name__)
+
+#: Less than one step of the alerts, so that the next message does not wait for the list.
+_WRITE_SECONDS: Final = 3.0
+
+
+async def read(store: Store, now: int) -> Deliveries:
+    """Return all deliveries. If they cannot be read, all time is a gap."""
+    try:
+        file, kept = await store.read(deliveries.FILE), await store.read(record.FILE)
+        if not (kept and record.FORM.is_later(kept.content)):  # else nodes send without writing it
+            known = record.decode(kept.content) if kept else None
+            return deliveries.decode(file.content if file else None, known, now)
+    except PathfleetError as error:
+        log.debug("deliveries-not-read error=%s", error)
+    return Deliveries(gaps=((0, now),))
+
+
+async def add(store: Store, new: Sequence[Delivery], before: Record | None, after: Record, now: int) -> None:
+    """Add the deliveries that led from one record of alerts to another. A failure leaves a gap."""
+    change = partial(deliveries.added, new=new, before=before, after=after, now=now)
+    try:
+        async with asyncio.timeout(_WRITE_SECONDS):
+            await change_file(store, deliveries.FILE, change, form=deliveries.FORM)
+    except (PathfleetError, TimeoutError) as error:
+        log.warning("deliveries-not-recorded error=%s", str(error) or "timeout")

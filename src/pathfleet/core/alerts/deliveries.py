@@ -1,0 +1,185 @@
+"""Which route got which message. The store has the list in `pathfleet-deliveries.json`.
+
+No decision about an alert depends on it, and releases before 0.5 do not know it. It has a copy of each route's last
+results. If the record of alerts has others, a node has sent without adding to the list, so the list has a gap.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import Final, Literal
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.length import cut
+from pathfleet.core.alerts.record import Event, Message, Record, RouteState
+from pathfleet.core.doctor.findings import Severity
+from pathfleet.core.wire import Count, Time
+from pathfleet.stored import Form
+
+FILE: Final = "pathfleet-deliveries.json"
+#: As long as the history.
+_KEPT_SECONDS: Final = 90 * 86_400
+#: Half the limit of the store, because etcd keeps each revision for a while.
+_SIZE_LIMIT: Final = 256 * 1024
+_NAMES_KEPT: Final = 50
+_TEXT_KEPT: Final = 300
+#: Without news, the file is written at most this often. A later gap begins at the last write.
+_CONFIRM_SECONDS: Final = 600
+
+DeliveryOutcome = Literal["sent", "partly", "unconfirmed", "waiting", "given-up"]
+_Gaps = tuple[tuple[Time, Time], ...]
+#: By route: when it last accepted a message, and how many it has lost.
+_Results = dict[str, tuple[Time, Count]]
+
+
+class Delivery(Struct, frozen=True, omit_defaults=True):
+    """A message to a route. It was `due` at one time, and has had its `outcome` since `time` (epoch seconds).
+
+    `sent`: a server accepted it. `partly`: only for some receivers. `unconfirmed`: Proxmox VE took it, and named no
+    target. `problems`, `causes` and `nodes` are those of its first 50 alerts, and it has `more` alerts.
+    `targets`: those that Proxmox VE named. `error`: the last refusal, without secrets.
+    """
+
+    time: Time
+    due: Time
+    route: str
+    subject: str
+    event: Event
+    severity: Severity
+    outcome: DeliveryOutcome
+    problems: tuple[str, ...] = ()
+    causes: tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
+    more: Count = 0
+    targets: tuple[str, ...] = ()
+    error: str | None = None
+
+
+class Deliveries(Struct, frozen=True):
+    """Deliveries, the oldest first. Others may be missing in the `gaps`, each with its first and last second."""
+
+    entries: tuple[Delivery, ...] = ()
+    gaps: _Gaps = ()
+
+    def is_complete(self, start: float, end: float) -> bool:
+        """Return whether the entries have every message of this time, with all its alerts."""
+        is_cut = any(entry.more and start <= entry.due <= end for entry in self.entries)
+        return not is_cut and not any(first <= end and start <= last for first, last in self.gaps)
+
+
+class _File(Deliveries, frozen=True):
+    """The finished deliveries `until` a time, at which the routes had these `results`."""
+
+    until: Time = 0
+    results: _Results = {}
+    version: int = 1
+
+
+FORM: Final = Form(FILE, msgspec.json.Decoder(_File).decode, "it is unknown who got earlier alerts")
+
+
+def of_message(
+    message: Message,
+    route: str,
+    outcome: DeliveryOutcome,
+    now: int,
+    error: str | None = None,
+    *,
+    targets: tuple[str, ...] | None = None,
+) -> Delivery:
+    """Return the delivery of a message. Only Proxmox VE has `targets`."""
+    items = message.alerts[:_NAMES_KEPT]
+    return Delivery(
+        now,
+        message.time,
+        route,
+        cut(message.title, _TEXT_KEPT),
+        message.event,
+        message.severity,
+        "unconfirmed" if outcome == "sent" and targets == () else outcome,
+        tuple(item.id for item in items),
+        tuple(dict.fromkeys(item.cause for item in items if item.cause)),
+        tuple(dict.fromkeys(node for item in items for node in item.nodes))[:_NAMES_KEPT],
+        len(message.alerts) - len(items),
+        (targets or ())[:_NAMES_KEPT],
+        error and cut(error, _TEXT_KEPT),
+    )
+
+
+def waiting(record: Record) -> Iterator[Delivery]:
+    """Yield the deliveries that will be tried again."""
+    for message in record.messages:
+        for route in message.to:
+            state = record.routes.get(route, RouteState())
+            refusal = state.refused.get(message.id)
+            outcome: DeliveryOutcome = "partly" if refusal and refusal.reached else "waiting"
+            yield of_message(message, route, outcome, message.time, state.error)
+
+
+def given_up(delivery: Delivery, error: str, now: int) -> Delivery:
+    """Return a `waiting` delivery after its last try."""
+    is_partly = delivery.outcome == "partly"
+    ended = delivery if is_partly else replace(delivery, outcome="given-up", time=now)
+    return replace(ended, error=cut(error, _TEXT_KEPT))
+
+
+def decode(content: bytes | None, record: Record | None, now: int) -> Deliveries:
+    """Return all deliveries. `record` is None if the cluster has never had a route. Raises Malformed."""
+    known = _compared(FORM.read(content), record, now)
+    entries = sorted((*known.entries, *waiting(record or Record())), key=lambda entry: entry.time)
+    return Deliveries(tuple(entries), known.gaps)
+
+
+def added(
+    content: bytes | None, new: Iterable[Delivery], before: Record | None, after: Record, now: int
+) -> bytes | None:
+    """Return the file with the deliveries that led from one record to another. Raises LaterRelease."""
+    stored = FORM.salvage(content)
+    known = _compared(stored, before, now)
+    if before and after.outages != before.outages:  # any node may have reported that the store failed
+        known = _with_gap(known, min(known.until, now), now)
+    known = replace(known, entries=(*known.entries, *new), results=_results(after))
+    if known == stored and abs(now - known.until) < _CONFIRM_SECONDS:
+        return content
+    known = _without(replace(known, until=now), [old for old in known.entries if old.time < now - _KEPT_SECONDS])
+    while len(content := msgspec.json.encode(known)) > _SIZE_LIMIT and known.entries:
+        known = _without(known, known.entries[: len(known.entries) // 10 + 1])
+    return content
+
+
+def _results(record: Record) -> _Results:
+    return {name: (state.accepted or 0, state.lost) for name, state in record.routes.items()}
+
+
+def _compared(known: _File | None, record: Record | None, now: int) -> _File:
+    """Return the file with a gap if routes have results that it lacks."""
+    if known is None:
+        return _File(gaps=() if record is None else ((0, now),))
+    results = _results(record or Record())
+    ends = [now for name in known.results if name not in results]
+    for name, (accepted, lost) in results.items():
+        noted, noted_lost = known.results.get(name, (0, 0))
+        if (accepted, lost) != (noted, noted_lost):
+            ends.append(accepted if accepted > noted and lost == noted_lost else now)
+    return _with_gap(known, min(known.until, *ends), max(ends)) if ends else known
+
+
+def _without(known: _File, entries: Iterable[Delivery]) -> _File:
+    if not (old := {*entries}):
+        return known
+    left = tuple(entry for entry in known.entries if entry not in old)
+    return _with_gap(replace(known, entries=left), 0, max(entry.time for entry in old))
+
+
+def _with_gap(known: _File, start: int, end: int) -> _File:
+    """Add a gap. Those that overlap become one, and so do the oldest of too many."""
+    gaps, joined = sorted((*known.gaps, (start, end))), list[tuple[int, int]]()
+    for place, (first, last) in enumerate(gaps):
+        if joined and (first <= joined[-1][1] or place <= len(gaps) - _NAMES_KEPT):
+            joined[-1] = joined[-1][0], max(joined[-1][1], last)
+        else:
+            joined.append((first, last))
+    return replace(known, gaps=tuple(joined))
