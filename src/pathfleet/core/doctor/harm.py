@@ -9,6 +9,7 @@ from itertools import compress
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
 from pathfleet.core.doctor.problems import Problem
@@ -20,7 +21,7 @@ from pathfleet.core.fabric.users import Blocked, incomplete, summary
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.matrix.reason import shortened
-from pathfleet.core.report.users import GROUP, Users
+from pathfleet.core.report.users import GROUP, GUEST, Users
 from pathfleet.core.typed import in_order
 
 #: The kinds of harm, the worst first, with the words after one node and after several.
@@ -52,13 +53,22 @@ _OF: Final = {
 #: Why a harm is only an info. Of two problems with the same harm, the first of these counts.
 _EXCUSES: Final = ("", "muted", "accepted", "planned")
 _NODES_NAMED: Final = 2
+_GUESTS_LISTED: Final = 12
 
 
 class Harm(Struct, frozen=True):
-    """One kind of harm, such as `pve3 has no path to 11 LUNs: VM 103 (wiki)`."""
+    """One kind of harm, such as `pve3 has no path to 11 LUNs: VM 103 (wiki)`.
+
+    `kind`: such as `no-path`. `guests`: up to 12 running guests for which it is the worst. `more` counts the rest.
+    `problems`: the ids of the problems that `status` lists below this line.
+    """
 
     severity: Severity
     text: str
+    kind: str = ""
+    guests: tuple[str, ...] = ()
+    more: int = 0
+    problems: tuple[str, ...] = ()
 
 
 #: A kind of harm, and one of `_EXCUSES`.
@@ -76,9 +86,16 @@ def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = N
     named = set[tuple[str, str, str]]()
     found = [*_of_disks(problems, examined, wwid)]
     for (kind, excuse), luns in lines.items():
-        text = _sentence(kind, luns, examined) + ("" if kind == "unknown" else _users(luns, known, named))
+        users = _users(luns, known) - named
+        named |= users
+        text = _sentence(kind, luns, examined) + ("" if kind == "unknown" else _clause(users, luns, known))
         text += _stopped(luns, examined, named) if kind in ("no-path", "no-map") else ""
-        found.append(_excused(_KINDS[kind][0], text, excuse))
+        guests = tuple(in_order(name for _, of, name in users if of == GUEST))
+        line = _excused(_KINDS[kind][0], text, excuse)
+        found.append(replace(line, kind=kind, guests=guests[:_GUESTS_LISTED], more=len(guests[_GUESTS_LISTED:])))
+    for severity, last in {line.severity: place for place, line in enumerate(found)}.items():
+        below = (problem for problem in problems if severity == ("info" if problem.mute else problem.severity))
+        found[last] = replace(found[last], problems=tuple(problem.id for problem in below if harms(problem)))
     return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
 
 
@@ -208,16 +225,18 @@ def _nodes(nodes: Collection[str]) -> str:
     return count(len(nodes), "node") if len(nodes) > _NODES_NAMED else listed(in_order(nodes))
 
 
-def _users(luns: Mapping[str, _Luns], known: Mapping[str, Users], named: set[tuple[str, str, str]]) -> str:
-    """Return a clause with the users of these LUNs that are not `named` yet, and add them there."""
-    found = {
+def _users(luns: Mapping[str, _Luns], known: Mapping[str, Users]) -> set[tuple[str, str, str]]:
+    """Return the node, kind and name of each user of these LUNs."""
+    return {
         ("" if user.kind == GROUP else node, user.kind, user.name)  # nodes share volume groups
         for node in luns.keys() & known.keys()
         for user in known[node].users
         if not user.luns.isdisjoint(luns[node])
     }
-    names = summary(found - named)
-    named |= found
+
+
+def _clause(users: Collection[tuple[str, str, str]], luns: Mapping[str, _Luns], known: Mapping[str, Users]) -> str:
+    names = summary(users)
     is_partial = incomplete(luns, known) or (names and luns.keys() - known.keys())
     return (names and f": {names}") + ("; not all users are known" if is_partial else "")
 
