@@ -76,7 +76,7 @@ async def first_hour(page, lab):
     with pytest.MonkeyPatch.context() as patch:  # only a terminal gets the ports
         patch.setattr(render, "terminal_width", lambda **_: 100)
         await page.runs("impact")
-    await page.runs("impact san-a", 1)
+        await page.runs("impact san-a", 1)
     await page.runs("alerts test")
     assert "Test message from pathfleet" in await lab.mails.next()
     await page.runs("config import")
@@ -137,6 +137,12 @@ async def troubleshooting(page, lab):
 
 
 async def maintenance(page, lab):
+    with pytest.MonkeyPatch.context() as patch:  # only a terminal gets the short answers
+        patch.setattr(render, "terminal_width", lambda **_: 400)
+        await _planned_work(page, lab)
+
+
+async def _planned_work(page, lab):
     # tests/truth/test_maintenance.py runs the scripts, each on a SAN of its own
     page.steps = [step for step in page.steps if step.shown is not None]
     controller = "controller:0x204479a8f1459dc0"

@@ -216,7 +216,7 @@ class Audited:
             ),
             fabric=self.view.fabric.document(),
             changes=differences(self._old, self._new, self._peers) if self._old else None,
-            impact=self._impact(parts) if parts else None,
+            impact=self.view.fabric.summed_up(self._impact(parts)) if parts else None,
         )
 
     def _lacking(self, *keys: str) -> tuple[str, ...]:
@@ -249,7 +249,7 @@ class Audited:
 
     def _impact(self, parts: Iterable[str]) -> Impact:
         try:
-            found = self.view.fabric.impact(parts)
+            found = self.view.fabric.effect(parts)
         except NotFound:
             nodes = (*self._lacking("ports", "links", "controllers"), *self._unread)
             if not nodes:

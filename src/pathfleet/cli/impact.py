@@ -37,6 +37,8 @@ _ANSWERS = {
     "cannot-tell": ("cannot tell", "magenta"),
 }
 
+details_option = click.option("--details", is_flag=True, help="Also show the LUNs, users and ports, as in a pipe.")
+
 
 def complete_component(ctx: click.Context, _parameter: click.Parameter, incomplete: str) -> list[CompletionItem]:
     """Return the ids of parts for the shell."""
@@ -51,15 +53,23 @@ def complete_component(ctx: click.Context, _parameter: click.Parameter, incomple
 @click.argument("components", metavar="[PART]...", nargs=-1, shell_complete=complete_component)
 @click.option("--wait", is_flag=True, help="Wait until every LUN would keep a reliable path.")
 @click.option("--timeout", type=Duration(), default="15min", show_default=True, help="Wait no longer than this.")
+@details_option
 @render.output_option()
 @click.pass_context
 def impact(
-    ctx: click.Context, components: tuple[str, ...], output: str, *, wait: bool = False, timeout: int = 0
+    ctx: click.Context,
+    components: tuple[str, ...],
+    output: str,
+    *,
+    wait: bool = False,
+    timeout: int = 0,
+    details: bool = False,
 ) -> None:
     """Check whether a port, switch or array can be taken out.
 
     PART is the id of a part, or the name of a port, a node or an array. Several parts are taken out together.
-    Without PART, list all parts, with the ports of controllers and switches. For a LUN, see `pathfleet status`.
+    Without PART, list all parts, with the ports of controllers and switches. In a pipe, that list has only the
+    kind and the id of each; `-o json` has everything. For a LUN, see `pathfleet status`.
 
     Exit code: 0 every LUN that loses a path keeps two independent ones; 1 it keeps another one; 2 a LUN would lose its
     last reliable path, or has none; 3 not everything that may depend on the part is known. With two ports in each
@@ -86,7 +96,7 @@ def impact(
             click.echo(render.clean(f"waiting: {answer.reason}"), err=True)
         told = answer.reason
         time.sleep(pause)
-    render.show(getattr(answer, "impact", None), output, lambda: render.print_lines(_lines(answer)))
+    render.show(getattr(answer, "impact", None), output, lambda: render.print_lines(_lines(answer, details=details)))
     ctx.exit(EXIT[answer.answer])
 
 
@@ -137,17 +147,20 @@ def warn_unknown(found: Fabric) -> None:
         click.echo(f"pathfleet: not all paths are known: {render.clean(why)}", err=True)
 
 
-def lines(found: Impact, san: Fabric, *, has_warnings: bool = False) -> Iterator[Line]:
-    """Return an answer with all that it is based on. `has_warnings`: the caller tells ports and losses by a reboot."""
+def lines(found: Impact, san: Fabric, *, has_warnings: bool = False, details: bool = True) -> Iterator[Line]:
+    """Return the lines of an answer. `has_warnings`: the caller tells ports and losses by a reboot."""
     from pathfleet.core.fabric.impact_text import worded
 
-    return _lines(worded(found, san, time.time(), has_warnings=has_warnings))
+    return _lines(worded(found, san, time.time(), has_warnings=has_warnings), details=details)
 
 
-def _lines(found: Advised) -> Iterator[Line]:
-    yield from folded([_ANSWERS[found.answer], (f": {found.reason}", "")])
-    for each in found.sentences:
-        yield from folded([(" " * (each.indent or 0) + each.text, each.style)])
+def _lines(found: Advised, *, details: bool) -> Iterator[Line]:
+    """Yield an answer. Scripts read its first word, so a pipe gets the long form of release 0.4."""
+    word, style = _ANSWERS[found.answer]
+    is_for_people = bool(found.summary and render.terminal_width())
+    yield from folded([(found.summary, style)] if is_for_people else [(word, style), (f": {found.reason}", "")])
+    for sentence in found.brief if is_for_people and not details else found.sentences:
+        yield from folded([(" " * (sentence.indent or 0) + sentence.text, sentence.style)])
 
 
 def folded(line: Line) -> Iterator[Line]:

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, TypeVar
 
 import click
+from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.api.ask import Asker
@@ -22,6 +23,7 @@ from pathfleet.cluster.maintenance import Started, WindowProgress
 from pathfleet.cluster.platform import platform_of
 from pathfleet.core.fabric.maintenance import STEADY_SECONDS, MaintenanceWindow
 from pathfleet.core.fabric.naming import PORTS_NAMED, listed
+from pathfleet.core.fabric.san import Fabric
 from pathfleet.errors import Busy, PathfleetError, Refused, StoreError
 from pathfleet.store import Store
 
@@ -29,10 +31,41 @@ F = TypeVar("F", bound=Callable[..., None])
 
 #: Each reading has the reports of all nodes, so the pause between two is a second for this number of them.
 _NODES: Final = 16
+_NUMBERED: Final = ("switch:", "fabric:", "controller:")
+_STILL_NEEDED: Final = "it needs an open window, or a colleague may take out the remaining paths at the same time"
 _UNVERIFIED: Final = "A plug-in may log in only on demand. Check the links of these ports before guests need them."
 
 _for_option = click.option("--for", "length", required=True, metavar="DURATION", help="Expire after 30min, 2h or 1d.")
 _window_argument = click.argument("window", required=False, shell_complete=impact.complete_component)
+
+
+class _Opening(Struct, frozen=True):
+    """A window that an admin asks for. `has_guests`: a node among the parts reports some."""
+
+    parts: tuple[str, ...]
+    seconds: int
+    reason: str
+    force: bool
+    no_guests: bool
+    has_guests: bool
+
+    def refusal(self, found: Started) -> str | None:
+        """Return why the window cannot start, None if it can."""
+        return found.refusal(force=self.force, no_guests=self.no_guests)
+
+    async def newer_guests(self, found: Started, peers: Peers) -> tuple[tuple[str, ...], tuple[str, ...]]:
+        """Return in words the virtual machines that no report has yet, and what else may be a guest."""
+        if not self.no_guests or found.guests:
+            return (), ()
+        machines = await in_use.machines(found.impact, peers)
+        return machines, () if machines else await in_use.unidentified(found.impact, peers)
+
+    async def run(self, store: Store) -> Started:
+        """Open the window unless there is a refusal."""
+        view = Live(store, node=store.node)
+        return await windows.start(
+            store, view, self.parts, self.seconds, self.reason, force=self.force, no_guests=self.no_guests
+        )
 
 
 class _Waiting:
@@ -123,6 +156,7 @@ def maintenance() -> None:
 @click.option("--no-guests", is_flag=True, help="Start only if no guest runs on the node.")
 @click.option("--ha", "with_ha", is_flag=True, help="Let Proxmox VE's HA manager move its guests off the node.")
 @click.option("--timeout", type=Duration(), default="15min", show_default=True, help="Wait this long with --ha.")
+@impact.details_option
 @confirm.yes_option
 @confirm.dry_run_option
 @render.output_option()
@@ -137,6 +171,7 @@ def start(
     no_guests: bool = False,
     with_ha: bool = False,
     timeout: int = 0,
+    details: bool = False,
     yes: bool,
     dry_run: bool,
     output: str,
@@ -152,44 +187,50 @@ def start(
     """
     seconds, reason, current = windows.seconds_of(length), windows.reason_of(reason), local.settings(ctx)
     san = asyncio.run(causes.fabric(current))
-    found = told = windows.preview(san, parts, seconds)
+    found = windows.preview(san, parts, seconds)
     node = parts[0].removeprefix("node:")  # as typed, because the agent can change what other names mean
     if with_ha and found.impact.components != (f"node:{node}",):
         raise Refused("`--ha` needs one node, by its name in Proxmox VE")
-    machines = asyncio.run(in_use.machines(found.impact, Peers(current))) if no_guests and not found.guests else ()
-    found = replace(found, guests=found.guests or machines)
     if output == "table":
-        render.print_lines(impact.lines(impact.with_use(found.impact, san, current), san, has_warnings=True))
-        covers = f"covers {listed(found.ports, PORTS_NAMED)}" if found.ports else "covers no known port"
-        render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
+        _print_check(replace(found, impact=impact.with_use(found.impact, san, current)), san, details=details)
     if with_ha:
         asked = maintenance_ha.Emptying(
             node=node, seconds=seconds, reason=reason, force=force, no_guests=no_guests, timeout=timeout
         )
         ctx.exit(_start_with_ha(ctx, asked, output, yes=yes, dry_run=dry_run))
-    of_ha = _of_ha(ctx, ha.before_work, found.impact.components)
-    opened = asyncio.run(in_use.unidentified(found.impact, Peers(current))) if no_guests and not found.guests else ()
-    _warn(*(() if no_guests else found.guests), *found.warnings, *opened, *of_ha)
+    opening = _Opening(parts, seconds, reason, force, no_guests, san.has_guests(found.impact.components))
+    ctx.exit(_start_alone(ctx, opening, found, output, yes=yes, dry_run=dry_run))
 
-    async def work(store: Store) -> Started:
-        view = Live(store, node=store.node)
-        return await windows.start(store, view, parts, seconds, reason, force=force, no_guests=no_guests)
 
-    if not (found.refusal(force=force, no_guests=no_guests) or dry_run):
+def _print_check(found: Started, san: Fabric, *, details: bool) -> None:
+    """Print whether the parts can go. Only their ports identify hardware that pathfleet has numbered itself."""
+    render.print_lines(impact.lines(found.impact, san, has_warnings=True, details=details))
+    unnamed = (name for name in found.impact.components if name not in san.own_names)
+    if details or not render.terminal_width() or any(name.startswith(_NUMBERED) for name in unnamed):
+        covers = f"covers {listed(found.ports, PORTS_NAMED)}" if found.ports else "covers no known port"
+        render.print_lines([(line, "")] for line in render.wrapped(covers, render.terminal_width(), 2))
+
+
+def _start_alone(ctx: click.Context, asked: _Opening, told: Started, output: str, *, yes: bool, dry_run: bool) -> int:
+    """Open a window without the HA manager, and return the exit code. `told` is its preview."""
+    machines, opened = asyncio.run(asked.newer_guests(told, Peers(local.settings(ctx))))
+    found = replace(told, guests=told.guests or machines)
+    warnings = *opened, *_of_ha(ctx, ha.before_work, found.impact.components)
+    _warn(*(() if asked.no_guests else found.guests), *found.warnings, *warnings)
+    if not (asked.refusal(found) or dry_run):
         confirm.ask("Start the maintenance?", yes=yes, output=output)
-        found = local.in_store(ctx, work)
-    found = replace(found, warnings=(*found.warnings, *opened, *of_ha))
-    refusal = found.refusal(force=force, no_guests=no_guests)
+        found = local.in_store(ctx, asked.run)
+    found, refusal = replace(found, warnings=(*found.warnings, *warnings)), asked.refusal(found)
     if new := found.window:
-        _warn(*(each for each in found.guests if each not in told.guests))
+        _warn(*(text for text in found.guests if text not in told.guests))
         text = f"started window {new.id} for {new.subject}, until {render.moment(new.until)}"
     else:
         text = f"not started: {refusal or 'this is a dry run'}"
     render.show(found, output, lambda: _say(text))
     answer = found.impact.answer
-    if no_guests and found.guests and answer != "no":
-        answer = "no" if machines or san.has_guests(found.impact.components) else "cannot-tell"
-    ctx.exit(impact.EXIT[answer] if refusal else 0)
+    if asked.no_guests and found.guests and answer != "no":
+        answer = "no" if machines or asked.has_guests else "cannot-tell"
+    return impact.EXIT[answer] if refusal else 0
 
 
 def _start_with_ha(
@@ -343,7 +384,7 @@ def end(
                 return found, why
             if not (found.was_down or is_told):
                 is_told = True
-                _warn(f"{found.no_outage}; if its work is still to come, nothing keeps others from the spare part")
+                _warn(f"{found.no_outage}; if the work is still to come, {_STILL_NEEDED}")
                 if confirm.asks(yes=yes, output=output):
                     confirm.ask("End the maintenance?")
                     await seen.read()

@@ -40,8 +40,16 @@ class Sentence(Struct, frozen=True, omit_defaults=True):
     indent: Literal[0, 2] | None = None
 
 
-class Advised(Struct, frozen=True, rename="kebab"):
-    """Whether parts can be taken out, and the `sentences` about what that is based on."""
+class _Short(Struct, frozen=True, kw_only=True):
+    summary: str = ""
+    brief: tuple[Sentence, ...] = ()
+
+
+class Advised(_Short, frozen=True, rename="kebab"):
+    """Whether parts can be taken out, and the `sentences` about what that is based on.
+
+    `summary` and `brief` are the short form. An agent of release 0.4 has none.
+    """
 
     answer: Literal["yes", "without-spare", "no", "cannot-tell"]
     reason: str

@@ -56,7 +56,7 @@ _ACTIONS: Final = {
 def action_of(cause: CauseEntry) -> str:
     """Return the first step of the remedy of a cause."""
     if cause.maintenance is not None and cause.kind != LOGIN:
-        return f"finish maintenance {cause.maintenance}"
+        return "do the work, then end its window"
     if cause.id.startswith(STALLED):
         return "check the array and the switch"
     if cause.slowness:

@@ -97,6 +97,9 @@ class Impact(Struct, frozen=True, rename="kebab"):
     `after_reboot`: what the nodes among the components lack after a reboot; null if none of them has LUNs. It does not
     change the `answer`. `after_reboot_unknown`: why more may be lacking.
     `destinations`: where up to 200 guests of these nodes have paths. It does not change the `answer` either.
+
+    `summary`: the answer for people, in a line or two. `cautions`: further sentences that bear on safety. Show them
+    with the summary, and so `in_use` and `after_reboot`.
     """
 
     components: tuple[str, ...]
@@ -127,6 +130,8 @@ class Impact(Struct, frozen=True, rename="kebab"):
     after_reboot: tuple[AfterReboot, ...] | None = None
     after_reboot_unknown: tuple[Doubt, ...] = ()
     destinations: tuple[Destinations, ...] = ()
+    summary: str = ""
+    cautions: tuple[str, ...] = ()
 
     @property
     def is_safe(self) -> bool:
@@ -147,12 +152,13 @@ def with_users(found: Impact, known: Mapping[str, Users], blocking: Blocking | N
     hits = [(fate, node, loss.luns) for fate, each in losses.items() for loss in each for node in loss.nodes]
     users = affected_users(hits, known)
     unknown = incomplete((node for _, node, _ in hits), known)
-    texts = *sentences(users, would=True), *caveats(unknown, known)
+    cautions = tuple(caveats(unknown, known))
     if blocking:
         blocked = blocking((node, luns) for fate, node, luns in hits if fate == "no-path")
-        texts = *texts, *blocked.sentences("could not")
+        cautions += blocked.sentences("could not")
         found = replace(found, stopped=blocked.guests[:LISTED], stopped_unknown=blocked.doubts)
-    return replace(found, users=users[:LISTED], affected=texts, users_unknown=unknown)
+    texts = *sentences(users, would=True), *cautions
+    return replace(found, users=users[:LISTED], affected=texts, users_unknown=unknown, cautions=cautions)
 
 
 def needing(graph: Graph, parts: Sequence[Part]) -> int:

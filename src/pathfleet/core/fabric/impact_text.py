@@ -25,7 +25,15 @@ def worded(found: Impact, san: Fabric, now: float, *, has_warnings: bool = False
         *(() if has_warnings else _ports(found, san)),
         *_grounds(found, san, now),
     )
-    return WordedImpact(found.answer, found.reason, found.is_safe, sentences, found)
+    brief = (
+        *map(Sentence, found.cautions),
+        *([Sentence("In use now:")] if found.in_use else []),
+        *(Sentence(text, indent=2) for text in found.in_use or ()),
+        *_reboot(found, has_warnings=has_warnings),
+    )
+    return WordedImpact(
+        found.answer, found.reason, found.is_safe, sentences, found, summary=found.summary, brief=brief
+    )
 
 
 def _effects(found: Impact, names: Names) -> Iterator[Sentence]:

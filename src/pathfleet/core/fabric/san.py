@@ -364,7 +364,10 @@ class Fabric:
         from pathfleet.core.guests.destinations import sentences  # noqa: PLC0415
 
         guests = self.destinations(nodes, parts)
-        return replace(found, destinations=guests[:LISTED], affected=(*found.affected, *sentences(guests)))
+        texts = tuple(sentences(guests))
+        return replace(
+            found, destinations=guests[:LISTED], affected=found.affected + texts, cautions=found.cautions + texts
+        )
 
     def successor(self, former: str) -> str | None:
         """Return the successor of a former cause, as `core.fabric.successor` does."""
@@ -408,13 +411,38 @@ class Fabric:
 
     def impact(self, components: Iterable[str]) -> Impact:
         """Return the effect of taking out these parts. Raises NotFound for an unknown part."""
+        return self.summed_up(self.effect(components))
+
+    def summed_up(self, found: Impact) -> Impact:
+        """Return an `effect` with its summary."""
+        from pathfleet.core.fabric.impact_summary import Summing  # noqa: PLC0415
+
+        causes = self.causes(self._followed_at).causes if found.repair_first else ()
+        return Summing(
+            found,
+            self._graph,
+            self.names,
+            users=self._last_reported_users(),
+            repairs=[cause for cause in causes if cause.id in found.repair_first],
+            windows=self.planned.windows,
+            in_doubt=self._in_doubt,
+            silence=self.why_unknown(found.unknown),
+            distrust=self._distrust,
+        ).result()
+
+    def _last_reported_users(self) -> Mapping[str, Users]:
+        return reported_users(
+            replace(column, doubt=None) if column.doubt else column for column in self._columns.values()
+        )
+
+    def effect(self, components: Iterable[str]) -> Impact:
+        """Return the `impact` without its summary, for a caller that knows more. Raises NotFound."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self._in_doubt)
         if found.answer == "cannot-tell" and any(map(self._broken_daemon, found.unknown)):
             found = replace(found, reason="; ".join(self.why_unknown(found.unknown)))
         names, found = self.names, self._last_known().added_to(found, parts)
-        last_users = reported_users(replace(column, doubt=None) for column in self._columns.values() if column.doubt)
-        found = self._silent().doubted(with_users(found, {**last_users, **names.users}, names.blocking), parts)
+        found = self._silent().doubted(with_users(found, self._last_reported_users(), names.blocking), parts)
         nodes = (part.name for part in parts if part.kind == "node")
         found = with_reboots(
             found, (_rebooting(self._columns[node], self._graph) for node in nodes if node in self._columns), names

@@ -175,11 +175,16 @@ def summary(users: Collection[tuple[str, str, str]]) -> str:
     return ", ".join(parts)
 
 
+def named(user: AffectedUser) -> str:
+    """Return a user for use within a sentence."""
+    return _PREFIXES.get(user.kind, "") + user.name
+
+
 def _names(users: Sequence[AffectedUser]) -> list[str]:
     """Return each user once, with its nodes."""
     nodes: dict[str, list[str]] = defaultdict(list)
     for each in users:
-        nodes[_PREFIXES.get(each.kind, "") + each.name].append(each.node)
+        nodes[named(each)].append(each.node)
     return [f"{name} on {count(len(of), 'node') if of[1:] else of[0]}" for name, of in nodes.items()]
 
 
