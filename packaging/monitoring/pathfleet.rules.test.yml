@@ -163,3 +163,62 @@ tests:
             exp_annotations:
               summary: The agents of old are too old for these rules, so no problem is reported
               description: Upgrade pathfleet on the nodes that Prometheus reads for the cluster.
+
+  - name: a cluster whose agents are down (east) or reach no holder (west) is critical, and its alerts stay open
+    interval: 30s
+    input_series:
+      - series: up{job="east", instance="a"}
+        values: 1x3 0x39 1x10
+      - series: pathfleet_luns{job="east", instance="a", state="failed"}
+        values: 1x3 stale _x39 0x10
+      - series: pathfleet_alert_reported{job="east", instance="a", severity="error", title="Down"}
+        values: 1x3 stale
+      - series: up{job="west", instance="b"}
+        values: 1x60
+      - series: pathfleet_luns{job="west", instance="b", state="failed"}
+        values: 0x3 stale _x39 0x10
+      - series: up{job="pathfleet-nodes", instance="c"}
+        values: 1x60
+      - series: pathfleet_store_up{job="pathfleet-nodes", instance="c"}
+        values: 1x60
+      - series: pathfleet_luns{job="removed", instance="d", state="failed"}
+        values: 0x3 stale
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: PathfleetClusterUnread
+      - eval_time: 20m
+        alertname: PathfleetClusterUnread
+        exp_alerts:
+          - exp_labels: {severity: critical, job: east}
+            exp_annotations:
+              summary: No agent of east exports the cluster, so no new problem is reported
+              description: Run `pathfleet status` on the nodes that Prometheus reads without `cluster=0`.
+          - exp_labels: {severity: critical, job: west}
+            exp_annotations:
+              summary: No agent of west exports the cluster, so no new problem is reported
+              description: Run `pathfleet status` on the nodes that Prometheus reads without `cluster=0`.
+      - eval_time: 20m
+        alertname: PathfleetError
+        exp_alerts:
+          - exp_labels: {severity: critical, job: east, title: Down}
+            exp_annotations:
+              summary: Down
+              description: "`pathfleet alerts list` shows the effect and the fix."
+      - eval_time: 22m
+        alertname: PathfleetClusterUnread
+      - eval_time: 22m
+        alertname: PathfleetError
+
+  - name: no agent has ever exported the cluster
+    interval: 30s
+    input_series:
+      - series: pathfleet_store_up{job="pathfleet-nodes", instance="c"}
+        values: 1x10
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: PathfleetClusterUnread
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: No agent of pathfleet exports the cluster, so no new problem is reported
+              description: Run `pathfleet status` on the nodes that Prometheus reads without `cluster=0`.

@@ -3,10 +3,18 @@ groups:
   # Every agent exports the whole cluster, so these drop the agent's address.
   - name: pathfleet-cluster
     rules:
+      # The jobs that have had the series of a cluster, and lack them now.
+      - record: job:pathfleet_cluster_unread:group
+        expr: >-
+          group by (job) (last_over_time(pathfleet_luns{state="failed"}[7d]))
+          and on (job) up unless on (job) pathfleet_luns
       - record: cluster:pathfleet_alert:max
         expr: max without (instance) (pathfleet_alert)
+      # An alert stays open while its end cannot be seen.
       - record: cluster:pathfleet_alert_reported:max
-        expr: max without (instance) (pathfleet_alert_reported)
+        expr: >-
+          max without (instance) (pathfleet_alert_reported)
+          or (cluster:pathfleet_alert_reported:max and on (job) job:pathfleet_cluster_unread:group)
       - record: cluster:pathfleet_luns:max
         expr: max without (instance) (pathfleet_luns)
       - record: cluster:pathfleet_lun_node_state:max
@@ -59,6 +67,16 @@ groups:
         annotations:
           summary: "No agent of {{ $labels.job }} can read the cluster store"
           description: "Run `pathfleet store check` on a node."
+      - alert: PathfleetClusterUnread
+        expr: >-
+          (job:pathfleet_cluster_unread:group or on () (absent(pathfleet_luns) and on () pathfleet_store_up == 1))
+          unless on (job) max by (job) (pathfleet_store_up) == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'No agent of {{ or $labels.job "pathfleet" }} exports the cluster, so no new problem is reported'
+          description: "Run `pathfleet status` on the nodes that Prometheus reads without `cluster=0`."
       - alert: PathfleetAgentDown
         expr: up{job=~"pathfleet.*"} == 0
         for: 5m

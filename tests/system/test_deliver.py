@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import warnings
 from collections.abc import AsyncIterator
 from email import message_from_bytes, policy
@@ -16,7 +17,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import record
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import Route
-from pathfleet.system.deliver import Letter, NotDelivered, deliver
+from pathfleet.system.deliver import Letter, NotDelivered, PartlyDelivered, cautions, deliver
 from pathfleet.system.delivery_process import delivered
 
 #: The child process can need this time on a busy machine.
@@ -31,10 +32,18 @@ class Server:
         self.refuses: str | None = None
         self.mails: list[EmailMessage] = []
         self.port = 0
+        self.later: dict[str, str] = {}
+        self.receivers: list[str] = []
+        self.farewell = "221 Bye"
+
+    async def handle_QUIT(self, *_: object) -> str:  # noqa: N802
+        return self.farewell
 
     async def handle_RCPT(self, _: object, __: object, envelope: Envelope, address: str, ___: object) -> str:  # noqa: N802
         if address.startswith("nobody@"):
             return "550 5.1.1 unknown user"
+        if address in self.later:
+            return self.later.pop(address)
         envelope.rcpt_tos.append(address)
         return "250 OK"
 
@@ -45,6 +54,7 @@ class Server:
         mail = message_from_bytes(envelope.content, policy=policy.default)
         assert isinstance(mail, EmailMessage)
         self.mails.append(mail)
+        self.receivers += envelope.rcpt_tos
         return "250 OK"
 
     @property
@@ -95,6 +105,61 @@ async def test_a_refused_receiver_fails_a_test_but_does_not_repeat_an_alert(serv
     assert error == "the server refused 1 of 2 receivers: 550 5.1.1 unknown user"
     assert await here(url) is None
     assert len(server.mails) == 2
+
+
+async def partly(url: str, reached: tuple[str, ...] = (), seconds: float = BUSY_SECONDS) -> tuple[str, ...]:
+    with pytest.raises(PartlyDelivered) as raised:
+        await deliver(Route(url), replace(MESSAGE, reached=reached), deadline_seconds=seconds)
+    return raised.value.reached
+
+
+async def test_only_a_receiver_that_is_refused_for_now_gets_another_try(server: Server) -> None:
+    url, server.later = f"{server.route.url},nobody@example.com&bcc=b@example.com", {"b@example.com": "450 later"}
+    assert await partly(url, await partly(url)) == ()
+    assert server.receivers == ["you@example.com", "b@example.com"]
+
+
+async def test_a_server_that_closes_has_a_mail_only_after_its_text(server: Server) -> None:
+    server.later, server.farewell = {"b@example.com": "421 closing"}, "421 closing"
+    url = f"{server.route.url}&cc=b@example.com"
+    assert [bool(await here(url)) for _ in range(2)] == [True, False]
+    assert len(server.mails) == 1
+
+
+@pytest.mark.parametrize("hangs", [False, pytest.param(True, marks=pytest.mark.slow)])
+async def test_each_topic_gets_a_message_once(hangs: bool) -> None:
+    got, broken = [], {"gone"}
+
+    async def ntfy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        topic = json.loads(await reader.readuntil(b"}"))["topic"]
+        if topic not in broken:
+            got.append(topic)
+        elif hangs:
+            await reader.read()
+        writer.write(b"HTTP/1.0 %d X\r\nContent-Length: 2\r\n\r\n{}" % (403 if topic in broken else 200))
+        writer.close()
+
+    async with await asyncio.start_server(ntfy, "127.0.0.1", 0) as hook:
+        url = f"ntfy://127.0.0.1:{hook.sockets[0].getsockname()[1]}/oncall/gone?mode=private&rto=100"
+        reached = await partly(url, seconds=25 if hangs else BUSY_SECONDS)
+        broken.clear()
+        assert await here(url, replace(MESSAGE, reached=reached)) is None
+    assert got == ["oncall", "gone"]
+
+
+async def test_a_mail_has_the_headers_of_its_url_and_a_test_names_what_it_lacks(server: Server) -> None:
+    url = f"{server.route.url}&cc=s3cret&+X-Team=s%C3%A4n&+Subject=x&+X-Bad=a%0Ab&pgp=encrypt&format=html"
+    assert await here(url, replace(MESSAGE, event="test")) is None
+    (mail,) = server.mails
+    assert (mail["x-team"], mail.get_all("subject"), mail["x-bad"]) == ("sän", ["Resolved: Switch 1"], None)
+    found = await cautions(Route(url))
+    assert found == (
+        "Apprise: Dropped invalid Carbon Copy email (…) specified.",
+        "pathfleet does not use PGP, so this mail is neither encrypted nor signed",
+        "pathfleet ignores these options of a mail: 'format', '+Subject', '+X-Bad'",
+    )
+    assert all(caution in mail.get_content() for caution in found)
 
 
 async def test_a_mail_server_that_is_down_is_named() -> None:

@@ -9,6 +9,9 @@ import requests
 from msgspec.structs import replace
 
 from pathfleet.core.alerts.record import Item, Message
+from pathfleet.system.deliver import Letter
+from pathfleet.system.delivery_process import _tried
+from pathfleet.system.delivery_progress import Progress
 from tests.system.test_deliver import here
 
 ARRAY = Item("key-one", "array:1", "array", "error", "Array <b>A&B is down", ("a",), ("36",))
@@ -20,6 +23,7 @@ END = replace(BEGIN, id="<2@x>", event="end", about="<1@x>", key=PORT.key, alert
 
 class Sent(list):
     status = 200
+    accepts = 0
 
     @property
     def documents(self):
@@ -34,6 +38,8 @@ def sent(monkeypatch):
         found.append(request)
         response = requests.Response()
         response.status_code, response.raw = found.status, io.BytesIO(b'{"requestId": "1"}')
+        if any(request is early for early in found[: found.accepts]):
+            response.status_code = 200
         return response
 
     monkeypatch.setattr(requests.Session, "send", send)
@@ -75,6 +81,24 @@ async def test_a_message_of_an_earlier_release_ends_by_the_id_of_its_beginning(s
     for each in (BEGIN, END):
         await here("pagerduty://key@api", replace(each, key="", alerts=()))
     assert [each["dedup_key"] for each in sent.documents] == ["1@x", "1@x"]
+
+
+@pytest.mark.parametrize(
+    ("url", "message"),
+    [
+        ("goalert://localhost/12345678-1234-1234-1234-123456789012", BEGIN),
+        ("json://localhost?overflow=split", replace(BEGIN, text="a" * 40_000)),
+    ],
+    ids=["incidents", "pieces"],
+)
+async def test_another_try_sends_only_the_refused_part(sent, url, message):
+    assert await here(url, None) is None
+    sent.accepts, sent.status, progress = 1, 503, Progress(message)
+    assert _tried(Letter(url, message), progress)
+    sent.status = 200
+    assert await here(url, replace(message, reached=tuple(progress.reached))) is None
+    first, refused, again = (request.body for request in sent)
+    assert first != refused == again
 
 
 async def test_the_choices_in_a_url_stay(sent):

@@ -26,7 +26,7 @@ from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.silent import Remarked
 from pathfleet.core.view import Status
 from pathfleet.errors import PathfleetError, StoreError
-from pathfleet.system.deliver import DEADLINE_SECONDS, deliver
+from pathfleet.system.deliver import DEADLINE_SECONDS, cautions, deliver
 
 _PATH: Final = ("cluster", "multipath", "alerts")
 _STATES: Final = {
@@ -161,8 +161,11 @@ def routes_(ctx: click.Context, output: str) -> None:
 @click.argument("url", required=False)
 @click.option("--only-errors", is_flag=True, help="Send only errors to this route, and no warnings.")
 @click.option("--remind", metavar="HOURS", type=click.IntRange(1, REMIND_LIMIT), help="Send open alerts again.")
+@confirm.yes_option
 @click.pass_context
-def add_(ctx: click.Context, name: str, url: str | None, *, only_errors: bool, remind: int | None) -> None:
+def add_(
+    ctx: click.Context, name: str, url: str | None, *, only_errors: bool, remind: int | None, yes: bool = False
+) -> None:
     """Add a route for all alerts.
 
     URL is one of Apprise, such as `mailtos://USER:PASSWORD@mail.example.com?to=ops@example.com`. `mailto:root` sends
@@ -174,6 +177,10 @@ def add_(ctx: click.Context, name: str, url: str | None, *, only_errors: bool, r
     if url is None:
         url = click.prompt("URL", hide_input=True) if sys.stdin.isatty() else saved.read_line()
     route = Route(url, int(time.time()), only_errors, remind or 0)
+    if found := asyncio.run(cautions(route)):
+        for caution in found:
+            render.say(f"warning: {caution}", err=True)
+        confirm.ask(f"Add route {name} anyway?", yes=yes)
     local.in_store(ctx, lambda store: alert_routes.add(store, name, route, deliver))
     target = f"the {_TARGETS[url]}" if url == PROXMOX else route.target
     render.say(f"alerts go to {target}; send a test message with `pathfleet alerts test {name}`", err=True)

@@ -349,7 +349,7 @@ class Alerts:
             log.warning("alert-not-delivered route=%s message=%s error=%s", route.target, message.id, error)
             if not isinstance(error, PartlyDelivered):
                 return str(error), message.reached
-            if error.reached and can_resume:
+            if error.reached and (can_resume or error.may_repeat):
                 return str(error), error.reached
             self._unlisted.append(finished("partly", int(self._wall_clock()), str(error), targets=error.targets))
         else:

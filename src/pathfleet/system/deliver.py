@@ -6,8 +6,10 @@ standard input, because all users can read command lines.
 
 from __future__ import annotations
 
+import logging
 import os
 import sys
+import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
@@ -23,8 +25,12 @@ from pathfleet.decoding import decoded
 from pathfleet.errors import PathfleetError, Refused
 from pathfleet.system.program import NotDone, ended
 
+log = logging.getLogger(__name__)
+
 #: The longest duration of a delivery.
 DEADLINE_SECONDS: Final = 25.0
+#: The child stops this much earlier, to report the receivers that it has reached.
+_REPORT_SECONDS: Final = 1.5
 #: Those of Debian, RHEL, Fedora and SLES.
 _AUTHORITIES: Final = (
     "/etc/ssl/certs/ca-certificates.crt",
@@ -36,10 +42,11 @@ _PROCESS: Final = "pathfleet.system.delivery_process"
 
 
 class Letter(Struct, frozen=True):
-    """A message for a URL, or None to only check the URL."""
+    """A message for a URL, or None to only check the URL. `until`: the deadline, by the monotonic clock."""
 
     url: str
     message: Message | None
+    until: float | None = None
 
 
 class NotDelivered(Refused, code="not-delivered", status=502):
@@ -50,18 +57,34 @@ class PartlyDelivered(NotDelivered):
     """Only some receivers have the message. `targets`: those of Proxmox VE among them.
 
     `reached`: their marks, with which another try leaves them out. Without any, there must be no other try.
+    `may_repeat`: the service ignores a repetition.
     """
 
-    def __init__(self, reason: str, reached: tuple[str, ...] = (), targets: tuple[str, ...] | None = None) -> None:
+    def __init__(
+        self,
+        reason: str,
+        reached: tuple[str, ...] = (),
+        targets: tuple[str, ...] | None = None,
+        *,
+        may_repeat: bool = False,
+    ) -> None:
         super().__init__(reason)
+        self.may_repeat = may_repeat
         self.reached = reached
         self.targets = targets
 
 
 class Result(Struct, frozen=True):
-    """Why the server did not accept the message, None if it did."""
+    """Why the server did not accept the message for all receivers, None if it did. See `PartlyDelivered`.
+
+    `is_final`: those that it has not `reached` are refused for good. `cautions`: what does not work as the URL says.
+    """
 
     error: str | None = None
+    reached: tuple[str, ...] = ()
+    is_final: bool = False
+    may_repeat: bool = False
+    cautions: tuple[str, ...] = ()
 
 
 async def deliver(route: Route, message: Message | None, *, deadline_seconds: float = DEADLINE_SECONDS) -> None:
@@ -69,21 +92,35 @@ async def deliver(route: Route, message: Message | None, *, deadline_seconds: fl
 
     Raises NotDelivered.
     """
+    result = await _run(route, message, deadline_seconds)
+    for caution in result.cautions if message else ():
+        log.warning("alert-route-differs route=%s caution=%r", route.target, caution)
+    if result.error is not None and result.reached:
+        raise PartlyDelivered(result.error, () if result.is_final else result.reached, may_repeat=result.may_repeat)
+    if result.error is not None:
+        raise NotDelivered(result.error)
+
+
+async def cautions(route: Route) -> tuple[str, ...]:
+    """Return the ways in which a route would not work as its URL says."""
+    return () if route.is_proxmox else (await _run(route, None, DEADLINE_SECONDS)).cautions
+
+
+async def _run(route: Route, message: Message | None, deadline_seconds: float) -> Result:
+    until = time.monotonic() + max(deadline_seconds - _REPORT_SECONDS, deadline_seconds / 2)
     try:
         done = await ended(
             sys.executable,
             *("-P", "-s", "-m", _PROCESS),
             deadline_seconds=deadline_seconds,
             environment=_environment(),
-            given=msgspec.json.encode(Letter(route.url, message)),
+            given=msgspec.json.encode(Letter(route.url, message, until)),
         )
-        result = decoded(done.out, Result)
+        return decoded(done.out, Result)
     except NotDone:
-        raise NotDelivered(f"the service did not respond within {deadline_seconds:g} s") from None
+        return Result(f"the service did not respond within {deadline_seconds:g} s")
     except msgspec.DecodeError:  # the output of the child can contain the URL
-        raise NotDelivered("the program that sends messages failed; reinstall pathfleet") from None
-    if result.error is not None:
-        raise NotDelivered(result.error)
+        return Result("the program that sends messages failed; reinstall pathfleet")
 
 
 async def deliver_with(
@@ -109,4 +146,6 @@ def _environment() -> dict[str, str]:
     kept = {name: value for name, value in os.environ.items() if name == "PATH" or name.lower().endswith("_proxy")}
     # Apprise would trust only the authorities of a Python package, not those of the admin
     authorities = next(({"REQUESTS_CA_BUNDLE": each} for each in _AUTHORITIES if Path(each).exists()), {})
+    # Apprise names some receivers by their place in a list, which must be the same in each try
+    kept["PYTHONHASHSEED"] = "0"
     return {**kept, **authorities, "PYTHONPATH": str(Path(__file__).parents[2]), "LC_ALL": "C.UTF-8"}

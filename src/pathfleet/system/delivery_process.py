@@ -5,44 +5,72 @@ It gets a `Letter` on its standard input, and writes a `Result` to its standard 
 
 from __future__ import annotations
 
+import os
 import re
 import smtplib
 import socket
 import ssl
 import sys
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
 from datetime import datetime
 from email import policy
 from email.header import Header
 from email.message import EmailMessage
 from email.utils import format_datetime, formataddr
 from typing import TYPE_CHECKING, Final
-from urllib.parse import unquote
+from urllib.parse import parse_qs, unquote
 
 import msgspec
+from msgspec.structs import replace
 
 from pathfleet.core.alerts.record import Message
 from pathfleet.core.alerts.routes import LOCAL_ROOT
 from pathfleet.decoding import decoded
 from pathfleet.system.deliver import Letter, Result
+from pathfleet.system.delivery_progress import Progress
 
 if TYPE_CHECKING:
     from apprise.plugins.email.base import NotifyEmail
 
 _SERVER_SECONDS: Final = 15.0
 _REASON_LIMIT: Final = 300
+#: Options of Apprise that our own mail does not have.
+_NOT_FOR_MAIL: Final = frozenset(("cto", "emojis", "format", "optional", "overflow", "retry", "rto", "tz", "wait"))
+_OWN_HEADERS: Final = re.compile(
+    r"from|to|b?cc|subject|date|message-id|in-reply-to|references|auto-submitted|mime-version|(content|resent)-.*",
+    re.IGNORECASE,
+)
 
 
 def main() -> None:
     """Deliver the letter on the standard input, and write the result to the standard output."""
     letter = decoded(sys.stdin.buffer.read(), Letter)
-    sys.stdout.buffer.write(msgspec.json.encode(Result(delivered(letter))))
+    progress = Progress(letter.message)
+    work = ThreadPoolExecutor(1).submit(_tried, letter, progress)
+    try:
+        error = work.result(letter.until and letter.until - time.monotonic())
+    except TimeoutError:
+        error = "the service did not respond in time"
+    result = Result(error, tuple(progress.reached), progress.is_final, progress.may_repeat, progress.cautions)
+    sys.stdout.buffer.write(msgspec.json.encode(result))
+    if not work.done():
+        sys.stdout.buffer.flush()
+        os._exit(0)  # the thread must reach no further receiver
 
 
 def delivered(letter: Letter) -> str | None:
-    """Deliver a letter in this process. Return the reason if the server did not accept it, without secrets."""
+    """Deliver a letter in this process. Return the reason if it needs another try, without secrets."""
+    progress = Progress(letter.message)
+    error = _tried(letter, progress)
+    return None if progress.is_final and letter.message and letter.message.event != "test" else error
+
+
+def _tried(letter: Letter, progress: Progress) -> str | None:
     try:
-        deliver_by = _by_mail_to_root if letter.url == LOCAL_ROOT else _by_apprise
-        error = deliver_by(letter)
+        error = _by_mail_to_root(letter) if letter.url == LOCAL_ROOT else _by_apprise(letter, progress)
     except (OSError, smtplib.SMTPException, ValueError) as problem:
         error = str(problem) or type(problem).__name__
     return None if error is None else _without_secrets(error, letter.url)[:_REASON_LIMIT]
@@ -59,7 +87,7 @@ def _by_mail_to_root(letter: Letter) -> str | None:
     return None
 
 
-def _by_apprise(letter: Letter) -> str | None:
+def _by_apprise(letter: Letter, progress: Progress) -> str | None:
     import apprise  # noqa: PLC0415 - takes half a second
     from apprise.plugins.email.base import NotifyEmail  # noqa: PLC0415
 
@@ -76,24 +104,64 @@ def _by_apprise(letter: Letter) -> str | None:
                 "; for a webhook, write json:// instead of http://, or jsons:// instead of https://" if is_web else ""
             )
             return f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}{hint}"
+        # such as a receiver that it has dropped; to install PGP would not help
+        remarks = (line for line in log.getvalue().splitlines() if "PGP" not in line)
+        progress.cautions = tuple(f"Apprise: {_without_secrets(line, url)[:_REASON_LIMIT]}" for line in remarks)
+        if isinstance(service, NotifyEmail):
+            progress.cautions += tuple(_ignored(url, service))
+        elif service.optional:
+            progress.cautions += ("with `optional`, a message counts as sent even if the service refuses it",)
+        if message and message.event == "test":
+            message = replace(message, text=message.text + "".join(f"Warning: {why}\n" for why in progress.cautions))
         if isinstance(service, NotifyEmail) and message:
-            return _by_mail(message, service)
-        if message and not send(url, service, message):
+            return _by_mail(message, service, progress)
+        if message and not send(url, service, message, progress):
             return log.getvalue().strip().rpartition("\n")[2] or "the service did not accept the message"
     return None
 
 
-def _by_mail(message: Message, route: NotifyEmail) -> str | None:
-    """Send a mail with the settings that Apprise read from the URL. Return why a test did not reach all receivers.
+def _ignored(url: str, route: NotifyEmail) -> Iterator[str]:
+    """Yield a sentence for each kind of option that a mail lacks."""
+    if route.pgp_mode in ("sign", "encrypt"):
+        yield "pathfleet does not use PGP, so this mail is neither encrypted nor signed"
+    given = parse_qs(url.partition("?")[2].lower())
+    names = [name for name in given if name in _NOT_FOR_MAIL and given[name] != ["text"]]
+    if names := names + [f"+{name}" for name in route.headers if name not in _headers(route)]:
+        yield f"pathfleet ignores these options of a mail: {', '.join(map(repr, names))}"
 
-    Apprise itself creates a new Message-ID for each attempt, and does not return the reason of a failure.
-    """
+
+def _headers(route: NotifyEmail) -> dict[str, str]:
+    """Return the headers of the URL that are valid and replace none of ours."""
+    return {
+        name: value
+        for name, value in route.headers.items()
+        if re.fullmatch(r"[!-9;-~]+", name) and not _OWN_HEADERS.fullmatch(name) and value.isprintable()
+    }
+
+
+def _addressed(message: Message, route: NotifyEmail) -> EmailMessage:
     to = [(str(name or ""), str(address)) for name, address in route.targets]
     name, sender = str(route.from_addr[0] or "pathfleet"), str(route.from_addr[1])
     mail = _mail(message, formataddr((name, sender)), [formataddr(each) for each in to])
     for header, addresses in (("Cc", route.cc), ("Reply-To", route.reply_to)):
         if addresses:
             mail[header] = ", ".join(sorted(addresses))
+    for header, value in _headers(route).items():
+        if header not in mail:
+            mail.set_raw(header, Header(value, header_name=header).encode())
+    return mail
+
+
+def _by_mail(message: Message, route: NotifyEmail, progress: Progress) -> str | None:
+    """Send a mail with the settings that Apprise read from the URL. Return why it did not reach all receivers.
+
+    Apprise itself creates a new Message-ID for each attempt, and does not return the reason of a failure.
+    """
+    receivers = dict.fromkeys((*(str(address) for _, address in route.targets), *route.cc, *route.bcc))
+    left = [address for address in receivers if not progress.had(address)]
+    if not left:
+        return None if receivers else "the URL has no valid receiver"
+    mail = _addressed(message, route)
     context = ssl.create_default_context()
     # From Python 3.13, the default rejects authorities that other programs accept, such as one without a key usage.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
@@ -106,24 +174,38 @@ def _by_mail(message: Message, route: NotifyEmail) -> str | None:
             server.starttls(context=context)
         if route.user and route.password:
             server.login(route.user, route.password)
-        receivers = [*(address for _, address in to), *route.cc, *route.bcc]
-        refused = server.send_message(mail, sender, receivers)
-    # If the server accepts some receivers, an alert is sent: a repetition would reach them again.
-    if not refused or message.event != "test":
+        try:
+            refused = server.send_message(mail, str(route.from_addr[1]), left)
+        except smtplib.SMTPRecipientsRefused as error:  # after 421, even those that it has accepted get nothing
+            refused = error.recipients
+        else:
+            for address in {*left} - refused.keys():
+                progress.add(address)
+    if not refused:
         return None
-    code, reply = next(iter(refused.values()))
+    code, reply = min(refused.values())
+    progress.is_final = bool(progress.reached) and code >= 500
     return f"the server refused {len(refused)} of {len(receivers)} receivers: {code} {reply.decode(errors='replace')}"
 
 
-def _server(host: str, port: int, tls: ssl.SSLContext | None = None) -> smtplib.SMTP:
+@contextmanager
+def _server(host: str, port: int, tls: ssl.SSLContext | None = None) -> Iterator[smtplib.SMTP]:
     """Connect to a mail server. Raises ConnectionError with its name."""
     try:
-        if tls:
-            return smtplib.SMTP_SSL(host, port, timeout=_SERVER_SECONDS, context=tls)
-        return smtplib.SMTP(host, port, timeout=_SERVER_SECONDS)
+        server = (
+            smtplib.SMTP_SSL(host, port, timeout=_SERVER_SECONDS, context=tls)
+            if tls
+            else smtplib.SMTP(host, port, timeout=_SERVER_SECONDS)
+        )
     except OSError as error:
         why = error.strerror or str(error) or type(error).__name__
         raise ConnectionError(f"cannot connect to the mail server {host}:{port}: {why}") from error
+    try:
+        yield server
+    finally:
+        with suppress(OSError):  # the reply to QUIT does not take a mail back
+            server.quit()
+        server.close()
 
 
 def _mail(message: Message, sender: str, receivers: list[str]) -> EmailMessage:

@@ -21,6 +21,7 @@ from urllib3.util import ssl_
 from pathfleet.core.alerts import older
 from pathfleet.core.alerts.length import Outline, cut, shortened_to
 from pathfleet.core.alerts.record import Message
+from pathfleet.system.delivery_progress import Progress
 
 #: Webhooks get fields besides the text, so that programs need not parse it.
 _WEBHOOKS: Final = ("json", "jsons", "xml", "xmls", "form", "forms")
@@ -34,21 +35,23 @@ _AT_ONCE: Final = 8
 _TITLE_MARKUP: Final = len("<h1></h1><br />\r\n")
 
 
-def send(url: str, service: NotifyBase, message: Message) -> bool:
+def send(url: str, service: NotifyBase, message: Message, progress: Progress | None = None) -> bool:
     """Return whether the service of a URL accepted a message. Apprise logs why not. Raises OSError."""
     # Trust the same authorities as for mail. Apprise takes no TLS context, and this process only delivers.
     vars(ssl_)["VERIFY_X509_STRICT"] = 0
+    progress = progress or Progress(message)
     if url.partition("://")[0].lower() in _WEBHOOKS:
-        return _to_webhook(url, message)
+        return _to_webhook(url, message, progress)
     parameter = _key_parameter(url, service)
     if parameter is None:
-        return _notify(service, _fitted(service, message), _type(message))
+        return _notify(service, _fitted(service, message), _type(message), progress)
+    progress.may_repeat = True
     with ThreadPoolExecutor(_AT_ONCE) as pool:
-        accepted = [*pool.map(partial(_to_incident, url, parameter), _events(message))]
+        accepted = [*pool.map(partial(_to_incident, url, parameter, progress), _events(message))]
     return all(accepted)
 
 
-def _to_webhook(url: str, message: Message) -> bool:
+def _to_webhook(url: str, message: Message, progress: Progress) -> bool:
     service = _service(url, {f":{name}": getattr(message, name) for name in ("id", "event", "severity")})
     alerts = msgspec.json.encode(message.alerts).decode()
     more = {
@@ -58,7 +61,7 @@ def _to_webhook(url: str, message: Message) -> bool:
     }
     # a field that the URL sets keeps its value
     service.payload_extras = more | service.payload_extras  # type: ignore[attr-defined]
-    return _notify(service, message, _BY_EVENT.get(message.event, NotifyType.INFO))
+    return _notify(service, message, _BY_EVENT.get(message.event, NotifyType.INFO), progress)
 
 
 def _key_parameter(url: str, service: NotifyBase) -> str | None:
@@ -95,13 +98,15 @@ def _events(message: Message) -> list[Message]:
     ]
 
 
-def _to_incident(url: str, parameter: str, event: Message) -> bool:
+def _to_incident(url: str, parameter: str, progress: Progress, event: Message) -> bool:
     # with `map`, Apprise sends no test message to Opsgenie, and still reports success
     service = _service(url, {parameter: event.key, "action": "new" if parameter == "alias" else "map"})
     if event.event == "end" and isinstance(service, NotifyOpsgenie | NotifyJira):
-        _close_by_alias(service, event)
+        if not progress.had(event.key):
+            _close_by_alias(service, event)
+            progress.add(event.key)
         return True
-    return _notify(service, _fitted(service, event), _type(event))
+    return _notify(service, _fitted(service, event), _type(event), progress, event.key)
 
 
 def _close_by_alias(service: NotifyOpsgenie | NotifyJira, event: Message) -> None:
@@ -148,7 +153,30 @@ def _fitted(service: NotifyBase, message: Message) -> Message:
     return replace(message, title=title, text=text)
 
 
-def _notify(service: NotifyBase, message: Message, kind: NotifyType) -> bool:
+def _track(service: NotifyBase, progress: Progress, incident: str) -> None:
+    """Extend Apprise's own list of the targets and pieces that are done, which lasts only for one call."""
+    slot = getattr(service, "_slot", None)
+    if slot is None:  # a later Apprise must still deliver
+        return
+    is_delivered, mark_delivered = service.is_delivered, service.mark_delivered
+
+    def receiver(key: object, per_message: bool) -> str:
+        # the key of a whole piece has no name, only an address in memory
+        return f"{incident} {slot(... if type(key) is object else key, per_message)}"
+
+    def has(key: object, per_message: bool = False) -> bool:
+        return progress.had(receiver(key, per_message)) or is_delivered(key, per_message)
+
+    def mark(key: object, per_message: bool = False) -> None:
+        if not per_message:  # an icon is no alert
+            progress.add(receiver(key, per_message))
+        mark_delivered(key, per_message)
+
+    vars(service).update(is_delivered=has, mark_delivered=mark)
+
+
+def _notify(service: NotifyBase, message: Message, kind: NotifyType, progress: Progress, incident: str = "") -> bool:
     """Send through `Apprise`, which converts plain text for services that expect HTML or Markdown."""
+    _track(service, progress, incident)
     sender = Apprise(service, asset=AppriseAsset(async_mode=False))
     return bool(sender.notify(message.text, message.title, kind, body_format=NotifyFormat.TEXT))

@@ -1,0 +1,30 @@
+"""Which receivers of a route have a message, so that another try leaves them out."""
+
+from __future__ import annotations
+
+import hashlib
+
+from pathfleet.core.alerts.record import Message
+
+
+class Progress:
+    """What one try has done so far. The attributes are those of its `Result`."""
+
+    def __init__(self, message: Message | None) -> None:
+        self._id, self._earlier = (message.id, frozenset(message.reached)) if message else ("", frozenset())
+        self.reached = {*self._earlier}
+        self.is_final = False
+        self.may_repeat = False
+        self.cautions: tuple[str, ...] = ()
+
+    def had(self, receiver: str) -> bool:
+        """Return whether an earlier try has reached a receiver."""
+        return self._mark(receiver) in self._earlier
+
+    def add(self, receiver: str) -> None:
+        """Note that a receiver has the message."""
+        self.reached.add(self._mark(receiver))
+
+    def _mark(self, receiver: str) -> str:
+        # the store gets no receiver, because a topic or a device can be a secret
+        return hashlib.sha256(f"{self._id} {receiver}".encode()).hexdigest()[:10]
