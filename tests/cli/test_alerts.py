@@ -15,7 +15,7 @@ from pathfleet.core.alerts.routes import Route
 from pathfleet.store.sqlite import SQLiteStore
 from tests.api.site import site
 from tests.cli.api import answering
-from tests.cli.commands import Ran, run_beside, spawn
+from tests.cli.commands import Ran, run, run_beside, spawn
 
 MANUAL = (Path(__file__).parents[2] / "docs/reference/alerts.md").read_text()
 DOWN = AlertEntry(
@@ -101,6 +101,15 @@ async def test_the_url_of_a_new_route_comes_from_the_standard_input(tmp_path: Pa
     assert [each.url for each in routes.decode(file.content if file else None).values()] == ["mailto:root"]
     assert (await run_beside("alerts", "routes", "remove", "root", **place)).code == 0
     assert (await run_beside("alerts", "routes", "remove", "root", **place)).code == 69
+
+
+def test_a_route_that_ignores_an_option_is_added_unless_the_user_declines(tmp_path: Path, monkeypatch) -> None:
+    place: dict[str, Any] = {"node": "n1", "state_directory": str(tmp_path)}
+    url = "mailto://localhost?from=a@example.com&to=b@example.com&pgp=encrypt"
+    for is_terminal in (True, False):
+        monkeypatch.setattr("pathfleet.cli.confirm.asks", lambda asks=is_terminal, **_: asks)
+        ran = run("alerts", "routes", "add", "ops", url, stdin=b"n\n", **place)
+        assert (ran.code != 0, "does not use PGP" in ran.err) == (is_terminal, True)
 
 
 @pytest.mark.parametrize("content", [b"", b'{"routes', b'{"version": 99}'])

@@ -59,7 +59,7 @@ def test_a_broken_switch_is_one_message_and_its_repair_another(seed: int, tmp_pa
         copies = Counter(message for message in messages if "Switch" in message[1])
         assert sorted(title.partition(", and ")[0] for _, title in copies) == [
             "[cluster of node1] Resolved: Switch 1 of fabric A is down",
-            "[cluster of node1] warning: Switch 1 of fabric A is down",
+            "[cluster of node1] warning: 16 nodes run on half their paths. Switch 1 of fabric A is down",
         ]
         # only a node that died before it could write the server's OK causes a repetition
         assert copies.total() <= 3
@@ -181,5 +181,7 @@ def test_the_next_node_hands_over_what_the_first_one_cannot(tmp_path: Path) -> N
             return second.alerts.record
 
     known = timelapse.run(story())
-    assert [got.subject for got in proxmox.got] == ["[cluster of node1] warning: Switch 1 of fabric A is down"]
+    assert [got.subject for got in proxmox.got] == [
+        "[cluster of node1] warning: 16 nodes run on half their paths. Switch 1 of fabric A is down"
+    ]
     assert (known.messages, known.routes["pve"].failing) == ((), None)

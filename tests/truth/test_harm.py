@@ -41,7 +41,7 @@ class Reader:
             conditions = tuple(replace(each, since=each.since or self.began[each.id]) for each in found.conditions)
             view = Conditions(self.site.store, self.site.live)
             found = replace(found, conditions=conditions, routes=ROUTES, harm=view.harm, expected=view.expected)
-            self.record = follow(self.record, found)
+            self.record = follow(self.record, replace(found, subjects=view.subjects))
 
     def breaks(self, *names):
         for name in names:
@@ -147,9 +147,21 @@ async def test_the_last_message_about_a_dead_switch_that_came_and_went_is_that_i
         await reader.passes(40, 20)
     reader.breaks("switch-a")
     await reader.passes(160, 20)
-    assert reader.titles() == ["Switch 1 of fabric A is down"]
+    down = "3 nodes run on half their paths: 3 guests. Switch 1 of fabric A is down"
+    assert reader.titles() == [down]
     await reader.passes(900, 60)
-    assert reader.titles() == ["Switch 1 of fabric A is down"]
+    assert reader.titles() == [down]
+
+
+@in_lab((FC, QUEUES))
+async def test_a_subject_has_the_last_path_and_the_controller_that_a_dead_switch_hides(site):
+    reader = Reader(site)
+    for part in ("switch-a", "array1-ct0"):
+        reader.breaks(part)
+        await reader.passes(160, 20)
+    _, subject = reader.titles()
+    assert subject.startswith("3 nodes run on their last path: 3 guests. Port ")
+    assert subject.endswith(" or controller 1 is down")
 
 
 @in_lab((FC, QUEUES))
@@ -158,6 +170,8 @@ async def test_an_error_ends_when_the_luns_have_a_path_again(site):
     reader.breaks("switch-a", "cable:pve3-hba1")
     await reader.passes(40)
     assert "Guests without a path: VM 103 (web) on pve3." in reader.messages()[0].text
+    for subject in (reader.titles()[0], *reader.messages()[0].outline.subjects.values()):
+        assert subject.startswith("pve3 has no path to 2 LUNs: VM 103 (web). ")
     reader.repairs("cable:pve3-hba1")
     await reader.passes(140, 20)
     begun, ended = (

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -12,6 +12,7 @@ from pathfleet.core.alerts import mixed
 from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems
 from pathfleet.core.alerts.former import RELEASES, Former
 from pathfleet.core.alerts.record import Expected, Item, Record
+from pathfleet.core.alerts.subjects import subjects
 from pathfleet.core.doctor.harm import Harm
 from pathfleet.store import Store
 
@@ -50,6 +51,11 @@ class Conditions:
         """Return the harm of some of the `current` problems."""
         view, now = self._live.view, self._wall_clock()
         return harm_of(conditions, view.problems(now), replace(view.examined(now), noticed=view.noticed))
+
+    def subjects(self, conditions: Sequence[Condition]) -> dict[str, str]:
+        """Return by id the subjects of some of the `current` problems, the worst first."""
+        view, now = self._live.view, self._wall_clock()
+        return subjects(conditions, view.problems(now), view.examined(now), view.fabric.parts, view.fabric.own_names)
 
     def expected(self, item: Item) -> Expected:
         """Return what the nodes of an alert expect of its LUNs now."""

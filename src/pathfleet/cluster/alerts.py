@@ -253,6 +253,7 @@ class Alerts:
             lambda node: node not in columns,
             self._live.fabric.is_unmeasured,
             notifying=frozenset(node for node, column in columns.items() if column.published.proxmox),
+            subjects=self.conditions.subjects,
         )
 
     def _page(self) -> str | None:

@@ -84,15 +84,16 @@ def _events(message: Message) -> list[Message]:
     paragraphs, places = message.text.split("\n\n"), older.places(message)
     link = [last for last in paragraphs[-1:] if last.startswith(("http://", "https://"))]
     own = {key: paragraph for key, place in places.items() for paragraph in paragraphs[place : place + 1]}
-    checks = message.outline.checks if message.outline else ()
+    outline = message.outline or Outline()
+    subjects = {item.key: item.title for item in message.alerts} | outline.subjects
     return [
         replace(
             message,
             key=item.key,
             severity=item.severity,
-            title=f"{cluster}{'resolved' if message.event == 'end' else item.severity}: {item.title}",
+            title=f"{cluster}{'resolved' if message.event == 'end' else item.severity}: {subjects[item.key]}",
             text="\n\n".join((own.get(item.key, f"{item.title}."), *link)),
-            outline=message.outline and Outline(checks=checks if item.kind == "io-failed" else ()),
+            outline=message.outline and Outline(checks=outline.checks if item.kind == "io-failed" else ()),
         )
         for item in message.alerts
     ]

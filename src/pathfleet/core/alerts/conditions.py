@@ -231,12 +231,16 @@ def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examine
 
 
 def harm_of(conditions: Iterable[Condition], problems: Iterable[Problem], examined: Examined) -> tuple[Harm, ...]:
-    """Return the harm of these conditions, each of which can have some LUNs of its problem."""
+    """Return the harm of these conditions."""
+    return tuple(line for line in harm(problems_of(conditions, problems), examined) if line.severity != "info")
+
+
+def problems_of(conditions: Iterable[Condition], problems: Iterable[Problem]) -> list[Problem]:
+    """Return the problems of these conditions, with only the LUNs that the conditions have."""
     luns: dict[str, set[str]] = {}
     for each in conditions:
         luns.setdefault(each.short_id, set()).update(each.luns)
-    told = [_of_luns(each, luns[each.short_id]) for each in problems if each.short_id in luns]
-    return tuple(each for each in harm(told, examined) if each.severity != "info")
+    return [_of_luns(each, luns[each.short_id]) for each in problems if each.short_id in luns]
 
 
 def _of_luns(problem: Problem, luns: set[str]) -> Problem:

@@ -18,12 +18,13 @@ class Outline(Struct, frozen=True, omit_defaults=True):
     """The form of a text. `summary`: the number of paragraphs before the heading of its details, 0 without one.
 
     `checks`: the sentences with the users of failed I/O. They are harm, although they are among the details.
-    `places`: by the key of each alert, the number of its paragraph.
+    `places`: by the key of each alert, the number of its paragraph. `subjects`: by key, those of several alerts.
     """
 
     summary: int = 0
     checks: tuple[str, ...] = ()
     places: dict[str, int] = {}
+    subjects: dict[str, str] = {}
 
 
 def cut(line: str, length: int) -> str:

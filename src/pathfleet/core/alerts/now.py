@@ -36,6 +36,7 @@ class Now(Struct, frozen=True):
     multipathd does not work. `is_removed` returns whether a node is no longer in the cluster. `is_unmeasured`
     returns whether a former condition is a slow part that no I/O has shown to be fast again.
     `is_mixed`: nodes with an older release also decide. `notifying`: nodes on which Proxmox VE reports LUNs.
+    `subjects` returns those of some conditions by id, the worst first.
     """
 
     time: int
@@ -53,6 +54,7 @@ class Now(Struct, frozen=True):
     is_unmeasured: Callable[[str], bool] = lambda _: False
     is_mixed: bool = False
     notifying: frozenset[str] = frozenset()
+    subjects: Callable[[Sequence[Condition]], Mapping[str, str]] = older.subjects
 
 
 class Ending(Enum):

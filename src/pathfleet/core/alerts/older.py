@@ -6,6 +6,7 @@ These releases drop the fields that they do not know whenever they write the rec
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from msgspec.structs import replace
@@ -33,6 +34,12 @@ def lost(condition: Condition) -> str:
         return condition.lost
     luns, found, _ = condition.effect.partition(" no path")
     return luns + found if found else ""
+
+
+def subjects(conditions: Sequence[Condition]) -> dict[str, str]:
+    """Return subjects by id for programs that were written for these releases, and give `Now` none."""
+    harms = (lost(told) if told.cause and told.severity == "error" else "" for told in conditions)
+    return {told.id: (harm and f"{harm}. ") + told.title for told, harm in zip(conditions, harms, strict=True)}
 
 
 def with_topic(message: Message) -> Message:

@@ -196,7 +196,7 @@ def _brief(message: Message) -> Message:
     before, after = dict(enumerate(message.text.split("\n\n"))), text.split("\n\n")
     places = {key: after.index(before[n]) for key, n in message.outline.places.items() if before.get(n) in after}
     # the users to check are now in its summary
-    return replace(message, text=text, outline=Outline(message.outline.summary, places=places))
+    return replace(message, text=text, outline=replace(message.outline, checks=(), places=places))
 
 
 def _next(waiting: Sequence[Message], refusals: Mapping[str, Refusal], now: int) -> Message | None:

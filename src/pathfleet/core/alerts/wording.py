@@ -50,12 +50,14 @@ def beginning(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now, includ
     parts = [_paragraph(told, now.zone, with_users=not harms) for told in shown]
     if included:
         parts.append("\n".join(("This includes what was reported before:", *(old.title for old in included[:_SHOWN]))))
-    lost = older.lost(first) if first.cause and first.severity == "error" else ""
-    prefix = _EASED if state_of(alerts[first.id]) in NO_ERROR else ""
-    title, head = f"{lost}. {first.title}" if lost else first.title, ["\n".join(lines), "Details:"] if lines else []
-    message = _message("begin", alerts, prefix + title, head + parts, now)
+    is_eased = state_of(alerts[first.id]) in NO_ERROR
+    subjects = {first.id: _EASED + first.title} if is_eased else now.subjects(shown)
+    head = ["\n".join(lines), "Details:"] if lines else []
+    message = _message("begin", alerts, next(iter(subjects.values())), head + parts, now)
+    own = {item.key: _clean(subjects[item.id]) for item in message.alerts if len(subjects) > 1 and item.id in subjects}
     checks = tuple(_clean(told.check) for told in shown if told.check)
-    return replace(message, to=to, outline=Outline(1 if lines else 0, checks, _places(message.alerts, head, parts)))
+    outline = Outline(1 if lines else 0, checks, _places(message.alerts, head, parts), own)
+    return replace(message, to=to, outline=outline)
 
 
 def reminder(alerts: Mapping[str, Alert], to: tuple[str, ...], now: Now) -> Message:

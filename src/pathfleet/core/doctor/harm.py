@@ -71,6 +71,15 @@ class Harm(Struct, frozen=True):
     problems: tuple[str, ...] = ()
 
 
+class Headline(Struct, frozen=True):
+    """A harm in few words. `rank`: lower is worse. `guests`: the name of the only running one, or their number."""
+
+    rank: int
+    kind: str
+    text: str
+    guests: str = ""
+
+
 #: A kind of harm, and one of `_EXCUSES`.
 _Line = tuple[str, str]
 _Luns = frozenset[str]
@@ -97,6 +106,23 @@ def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = N
         below = (problem for problem in problems if severity == ("info" if problem.mute else problem.severity))
         found[last] = replace(found[last], problems=tuple(problem.id for problem in below if harms(problem)))
     return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
+
+
+def headline(problems: Collection[Problem], examined: Examined) -> Headline | None:
+    """Return the worst harm of problems that is known and not excused."""
+    lines = _worst(_hits(problems, examined, None))
+    kind = next((kind for kind, excuse in lines if not excuse), "unknown")
+    disks = next((lost for lost in _of_disks(problems, examined, None) if lost.severity == "error"), None)
+    if disks and _KINDS[kind][0] != "error":
+        return Headline(_RANKS["no-map"], "no-map", shortened(disks.text, 80))
+    if kind == "unknown":
+        return None
+    luns = lines[kind, ""]
+    known = reported_users(examined.columns[node] for node in luns if node in examined.columns)
+    names = [name for _, of, name in _users(luns, known) if of == GUEST]
+    guests = count(len(names), "guest") if names[1:] else shortened("".join(names), 40)
+    is_partial = names and (incomplete(luns, known) or luns.keys() - known.keys())
+    return Headline(_RANKS[kind], kind, _sentence(kind, luns, examined), "at least " * bool(is_partial) + guests)
 
 
 def harms(problem: Problem) -> bool:
