@@ -41,7 +41,7 @@ def metrics() -> dict[str, set[str]]:
             found.setdefault(sample.name, {"job", "instance"}).update(sample.labels)
     for rule in rules():
         if "record" in rule:
-            (source,) = re.findall(r"\((pathfleet_\w+)\)", rule["expr"])
+            (source,) = re.findall(r"\((pathfleet_\w+)[){]", rule["expr"])
             found[rule["record"]] = found[source] - {"instance"}
     return found
 
@@ -49,7 +49,7 @@ def metrics() -> dict[str, set[str]]:
 @pytest.mark.parametrize("expression", [*(rule["expr"] for rule in rules()), *queries()])
 def test_every_metric_and_label_exists(expression: str) -> None:
     known = metrics()
-    used = re.findall(r"\b((?:cluster:)?pathfleet_\w+(?::max)?|up)\b(?:\{([^}]*)\})?", expression)
+    used = re.findall(r"\b((?:\w+:)?pathfleet_\w+(?::\w+)?|up)\b(?:\{([^}]*)\})?", expression)
     assert used
     for name, selector in used:
         assert name in known
