@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from pathfleet.core.alerts import record
+from pathfleet.core.alerts import deliveries, record
 from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.problems import acceptance
 from pathfleet.lab.faults import inflict, relieve
@@ -205,3 +205,19 @@ def test_titles_keep_the_words_that_old_releases_look_for():
         assert cluster.sent[-1].title.startswith("[cluster of pve1] Resolved: ")
 
     run(story, FC, [None] * 3)
+
+
+def test_what_an_old_node_sends_is_a_gap_in_the_deliveries():
+    async def story(cluster):
+        await fail(cluster, "switch")
+        cluster.versions["pve1"] = "0.4"
+        await cluster.after(60)
+        relieve(cluster.san, "break", "switch-a")
+        await cluster.after(150)
+        files, now = cluster.memory.files, int(time.time())
+        found = deliveries.decode(files[deliveries.FILE].content, record.decode(files[record.FILE].content), now)
+        begin, end = cluster.sent
+        assert [entry.subject for entry in found.entries] == [begin.title]
+        assert [found.is_complete(at, at) for at in (begin.time - 10, end.time, now)] == [True, False, True]
+
+    run(story, FC, beside("0.4", is_first=False))
