@@ -230,3 +230,15 @@ async def test_an_audit_of_all_nodes_names_the_controller_too(cluster):
     found = codes(audit_of(cluster.san).problems)
     assert "pve3 reaches 2 LUNs only through controller 1" in found["single-point-of-failure"].title
     assert (found["no-optimized-path"].nodes, found["single-domain"].nodes) == (("pve3",), ("pve4",))
+
+
+@in_demo(LUNS)
+async def test_settings_that_differ_name_the_keyword_and_the_silent_node(cluster):
+    await cluster.after()
+    inflict(cluster.san, "agent", "pve3")
+    await cluster.after()
+    assert (await cluster.command("config", "set", "no-path-retry=30", "--yes")).code == 0
+    await cluster.after(600)
+    doctor = (await cluster.command("doctor")).out
+    assert "no_path_retry is '30' on pve1, pve2, pve4" in doctor
+    assert "no current report of pve3" in doctor
