@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from pathfleet.api import config_change, config_history
+from pathfleet.api import config_change, config_history, config_import
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
 from pathfleet.cluster import config, drift
@@ -159,4 +159,5 @@ OPERATIONS = (
     effective,
     *config_change.OPERATIONS,
     *config_history.OPERATIONS,
+    *config_import.OPERATIONS,
 )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
@@ -63,9 +64,11 @@ class EndedWindow(Struct, frozen=True, forbid_unknown_fields=True, rename="kebab
 async def maintenance_windows(call: Call, query: WindowsQuery) -> list[MaintenanceWindow]:
     """Return the open windows, each with the paths that are not back."""
     ready(call.service.live)
+    windows = call.service.live.fabric.all_windows()
+    last_end = max((window.ended or 0 for window in windows), default=0)
     return [
-        await ha.with_reminder(call.service.store, window) if window.ended is None else window
-        for window in call.service.live.fabric.all_windows()
+        await ha.with_reminder(call.service.store, window) if window.ended in (None, last_end) else window
+        for window in windows
         if query.all or window.ended is None
     ]
 
@@ -78,7 +81,11 @@ async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
     impact = service.live.fabric.impact(body.components)  # rejects unknown parts before the whole store is read
     reason = maintenance.reason_of(body.reason)
     if body.dry_run:
-        return maintenance.as_if_started(service.live.fabric, body.components, body.seconds)
+        await service.live.read_guests()
+        window = maintenance.as_if_started(service.live.fabric, body.components, body.seconds)
+        opened = await in_use.unidentified(impact, Executors(call)) if body.no_guests else ()
+        of_ha = await ha.before_work(service.store, impact.components)
+        return replace(window, warnings=(*window.warnings, *opened, *of_ha))
     if body.no_guests and (machines := await in_use.machines(impact, Executors(call))):
         raise Busy(f"cannot start the maintenance: {'; '.join(machines)}; move or stop the guests")
     found = await maintenance.start(

@@ -110,6 +110,7 @@ async def _run(current: Settings, directory: Path) -> None:
         proxmox=proxmox.do,
         retired=retired,
         examine_without_lvm=partial(look, skip_lvm=True),
+        root=sysfs.parent,
     )
     counter = TaskSocket(tasks, () if user is None else (user,), work)
     async with proxmox.running(), counter.open(socket, group=group), watching(sysfs.parent, counter.touch):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from pathfleet.core.config import effective, merge, properties, proposal, retire
 from pathfleet.core.config.proposal import Left, NodeFiles, Source
 from pathfleet.core.config.releases import Release, releases
 from pathfleet.core.config.render import OUR_FILES
+from pathfleet.core.facts import without_keys
 from pathfleet.errors import NotFound
 from pathfleet.store import Store
 
@@ -73,6 +75,24 @@ def node_files(root: Path, *, is_copy: bool = True) -> NodeFiles:
         raise NotFound(f"there is nothing to import: {main} does not exist, and {directory} has no multipath files")
     gone = source(directory / "conf.d" / retired.FILE)
     return replace(files, retired=retired.wwids_in(gone.text)) if gone else files
+
+
+def files_to_send(root: Path) -> NodeFiles:
+    """Return the files of this node without reservation keys. Raises what `node_files` does.
+
+    JSON cannot have bytes that are not UTF-8. Each becomes a control character, which no imported value may have.
+    """
+
+    def sendable(text: str) -> str:
+        return re.sub("[\udc80-\udcff]", "\x1a", text)
+
+    def cleaned(source: Source) -> Source:
+        return Source(sendable(source.name), sendable(without_keys(source.text)))
+
+    files = node_files(root, is_copy=False)
+    wwids, bindings = (cleaned(source) if source else None for source in (files.wwids, files.bindings))
+    sources, warnings = tuple(map(cleaned, files.sources)), tuple(map(sendable, files.warnings))
+    return replace(files, sources=sources, wwids=wwids, bindings=bindings, warnings=warnings)
 
 
 def with_policy(files: NodeFiles, printed: str) -> NodeFiles:

@@ -20,6 +20,7 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from pathfleet.cluster.config_import import files_to_send
 from pathfleet.core.config.effects import Setup
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage import messages, tasks, volumes
@@ -55,6 +56,7 @@ _WITHOUT_STORAGE: Final = (
     tasks.Examine,
     tasks.ExamineWithoutLvm,
     tasks.ReadSetup,
+    tasks.ReadFiles,
     ChangeProxmox,
     TrySettings,
     EndTrial,
@@ -69,6 +71,7 @@ class Executor:
 
     `examine` collects the node's facts for the doctor, `setup` what a configuration change affects. `storage` is the
     setting `storage-tasks`. `proxmox` changes Proxmox VE's configuration. `retired` blacklists LUNs.
+    `root` is the node's root directory.
     """
 
     def __init__(
@@ -82,7 +85,9 @@ class Executor:
         proxmox: Callable[[AnyProxmoxTask], Awaitable[object]] = proxmox.unavailable,
         retired: Retirements | None = None,
         examine_without_lvm: Callable[[], Awaitable[NodeFacts]] | None = None,
+        root: Path = Path("/"),
     ) -> None:
+        self._root = root
         self._maps = maps
         self._groups = groups
         self._examine = examine
@@ -122,6 +127,8 @@ class Executor:
                 return await (self._examine if isinstance(task, tasks.Examine) else self._examine_without_lvm)()
             case tasks.ReadSetup():
                 return await self._setup()
+            case tasks.ReadFiles():
+                return await asyncio.to_thread(files_to_send, self._root)
             case tasks.Discover():
                 found = await self._maps.discover(dry_run=task.dry_run)
                 return found if task.dry_run else await self._checked(found)

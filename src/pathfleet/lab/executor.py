@@ -230,5 +230,7 @@ def counter(
 
     read = partial(read_setup, multipathd, files, wwids, node.sysfs, sysfs)
     work, retired = GroupWork(maps, run=tools, zero=lambda *_: None), Retirements(multipathd, files, wwids, node.sysfs)
-    executor = Executor(maps, work, look, read, proxmox=proxmox, retired=retired, examine_without_lvm=without_lvm)
+    executor = Executor(
+        maps, work, look, read, proxmox=proxmox, retired=retired, examine_without_lvm=without_lvm, root=sysfs.parent
+    )
     return TaskSocket(executor, ())

@@ -2,13 +2,15 @@
 <script lang="ts">
   import Button from "../components/Button.svelte";
   import Notice from "../components/Notice.svelte";
+  import Page from "../components/Page.svelte";
   import { link, route } from "../lib/route.svelte";
   import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import { current } from "./configuration/current.svelte";
   import Defaults from "./configuration/Defaults.svelte";
-  import Drift from "./configuration/Drift.svelte";
   import { unsaved } from "./configuration/draft.svelte";
+  import Drift from "./configuration/Drift.svelte";
+  import Import from "./configuration/Import.svelte";
   import Lun from "./configuration/Lun.svelte";
   import Luns from "./configuration/Luns.svelte";
   import Overrides from "./configuration/Overrides.svelte";
@@ -20,6 +22,10 @@
   const wwid = $derived(part === "luns" ? route.parts[2] : undefined);
   /** The digests of all nodes. A change means that the configuration may have changed. */
   const digests = $derived([...status.columns.values()].map(({ head }) => head.apply?.digest ?? "").join());
+  const PARTS = ["luns", "defaults", "overrides", "drift", "history"] as const;
+  const links = $derived(PARTS.map((name) => ({ title: t.parts[name], href: link(["configuration", name]), current: part === name })));
+  /** With LUNs and no configuration, the import is the one step. */
+  const offersOnlyImport = $derived(current.isUnmanaged && !route.query.has("by-hand") && (!status.known || status.rows.size > 0));
 
   $effect(() => {
     void digests;
@@ -29,17 +35,11 @@
 
 <svelte:window onbeforeunload={(event) => unsaved() && event.preventDefault()} onfocus={() => current.read()} />
 
-<div class="page">
-  <header>
-    <h1>{t.title}</h1>
-    <nav class="page-tabs" aria-label={t.parts.label}>
-      {#each ["luns", "defaults", "overrides", "drift", "history"] as const as name (name)}
-        <a href={link(["configuration", name])} aria-current={part === name ? "page" : undefined}>{t.parts[name]}</a>
-      {/each}
-    </nav>
+<Page title={t.title} tabs={{ label: t.parts.label, links }}>
+  {#snippet actions()}
     <a href={link(["start"])}>{texts.start.title}</a>
-    <Button kind="quiet" onclick={() => current.read()}>{texts.maps.refresh}</Button>
-  </header>
+    <Button onclick={() => current.read()}>{texts.maps.refresh}</Button>
+  {/snippet}
   {#if current.why}<Notice kind="error" title={t.unread}>{current.why}</Notice>{/if}
   {#each current.index?.problems ?? [] as problem, at (at)}
     <Notice kind="error">{t.problem(problem.line, problem.message)}</Notice>
@@ -47,33 +47,23 @@
   {#each current.index?.skipped ?? [] as problem, at (at)}
     <Notice kind="warning">{t.skipped(problem.line, problem.message)}</Notice>
   {/each}
-  {#if current.index?.["by-proxmox"]}<div class="proxmox"><Notice kind="info" title={t.byProxmox}>{t.tried}</Notice></div>{/if}
+  {#if current.index?.["by-proxmox"]}<Notice kind="info" title={t.byProxmox}>{t.tried}</Notice>{/if}
   {#if current.index && current.properties.length}
     {#if status.known && !current.index["by-proxmox"]}<Roll />{/if}
-    {#if part === "defaults"}<Defaults />{:else if part === "overrides"}<Overrides />{:else if part === "drift"}<Drift />{:else if part === "history"}<Record />{:else if wwid !== undefined}{#key wwid}<Lun {wwid} />{/key}{:else}<Luns />{/if}
+    <Import />
+    {#if part === "defaults"}<div class="card"><Defaults /></div>
+    {:else if part === "overrides"}<div class="card"><Overrides /></div>
+    {:else if part === "drift"}<Drift />
+    {:else if part === "history"}<div class="card"><Record /></div>
+    {:else if wwid !== undefined}<div class="card">{#key wwid}<Lun {wwid} />{/key}</div>
+    {:else if !offersOnlyImport}<Luns />{/if}
   {:else if !current.why}
     <p class="dim">{texts.loading}</p>
   {/if}
-</div>
+</Page>
 
 <style>
-  .page {
-    max-width: 75rem;
-    padding: var(--space-3) var(--space-4) 0;
-  }
-  header {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: var(--space-1) var(--space-4);
-    margin-bottom: var(--space-2);
-  }
-  .proxmox {
-    margin-bottom: var(--space-3);
-  }
-  @media (max-width: 720px) {
-    .page {
-      padding: var(--space-2);
-    }
+  .card {
+    padding: var(--space-3) var(--gutter);
   }
 </style>

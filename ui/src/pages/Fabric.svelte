@@ -1,38 +1,58 @@
 <!-- The SAN from nodes to arrays: what broke, and what happens without a part. The selected parts are in the address. -->
 <script lang="ts">
+  import { untrack } from "svelte";
   import Notice from "../components/Notice.svelte";
-  import { get, type Schema } from "../lib/api";
-  import { route } from "../lib/route.svelte";
+  import Page from "../components/Page.svelte";
+  import { get } from "../lib/api";
+  import { Question } from "../lib/question.svelte";
+  import { link, route } from "../lib/route.svelte";
+  import { session } from "../lib/session.svelte";
   import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
+  import Broken from "./fabric/Broken.svelte";
+  import Edits from "./fabric/Edits.svelte";
   import Find from "./fabric/Find.svelte";
-  import { Model, type Fabric } from "./fabric/model";
-  import Panel from "./fabric/Panel.svelte";
+  import { AGAIN_MS, shownWindows, type Work } from "./fabric/job";
+  import { Model } from "./fabric/model";
+  import PartPanel from "./fabric/PartPanel.svelte";
   import Parts from "./fabric/Parts.svelte";
   import Picture from "./fabric/Picture.svelte";
+  import Plan from "./fabric/Plan.svelte";
   import Window from "./fabric/Window.svelte";
 
   const REFRESH_MS = 30_000;
+  const DISMISSED = "pathfleet-dismissed-window";
   const t = texts.fabric;
-  let fabric = $state.raw<Fabric | null>(null);
-  let windows = $state.raw<Schema["MaintenanceWindow"][]>([]);
-  let why = $state("");
+  const parts = new Question(() => get("/cluster/multipath/fabric"));
+  const work = new Question(() => get("/cluster/multipath/maintenance", { query: { all: true } }));
+  let started = $state(0);
+  let dismissed = $state(Number(sessionStorage.getItem(DISMISSED)));
 
+  const { found: fabric } = $derived(parts);
+  const { why: unread } = $derived(work);
+  const why = $derived(parts.why || unread);
+  const windows = $derived(work.found ?? []);
+  const open = $derived(windows.filter(({ ended }) => ended === null));
+  const shown = $derived(shownWindows(windows, Date.now() / 1000).filter(({ id, ended }) => ended === null || id !== dismissed));
+  /** Texts, so that an unchanged answer draws nothing again. */
+  const held = $derived(open.flatMap(({ components }) => components).join("|"));
+  const progress = $derived(open.map((window) => window["paths-back"]).join());
   const model = $derived.by(() => {
     void status.version;
-    return fabric && new Model(fabric, status.causes, status.rows.values(), status.columns, windows.flatMap((each) => each.components));
+    const [found, { causes, rows, columns }, ids] = [fabric, status, held.split("|")];
+    // Each event changes the version, so thousands of cells need not be tracked.
+    return found && untrack(() => new Model(found, causes, rows.values(), columns, ids));
   });
   const asTable = $derived(route.query.get("view") === "table");
   const chosen = $derived((route.query.get("part") ?? "").split("|").filter((id) => model?.parts.has(id)));
 
-  async function read() {
-    try {
-      [fabric, why] = [await get("/cluster/multipath/fabric"), ""];
-      status.name = fabric.names["cluster"] ?? null;
-      windows = await get("/cluster/multipath/maintenance");
-    } catch (error) {
-      why = error instanceof Error ? error.message : String(error);
-    }
+  const tab = (title: string, view: string) => ({ title, href: link(["fabric"], { ...Object.fromEntries(route.query), view }), current: asTable === (view === "table") });
+  const read = () => void Promise.all([parts.renew(), work.renew()]);
+
+  function onstarted({ id }: Work) {
+    started = id;
+    route.set({ part: undefined });
+    read();
   }
 
   /** Select parts, or take them away if they are selected. With `add`, the others stay. */
@@ -43,82 +63,70 @@
   }
 
   $effect(() => {
-    void status.causes;
-    void read();
-    const timer = setInterval(() => void read(), REFRESH_MS);
-    return () => clearInterval(timer);
+    void [status.causes, progress];
+    untrack(read);
+    const timers = [setInterval(parts.renew, REFRESH_MS), setInterval(() => document.hidden || work.renew(), AGAIN_MS)];
+    return () => timers.forEach(clearInterval);
   });
+  $effect(() => void (fabric && (status.name = fabric.names["cluster"] ?? null)));
 </script>
 
 <svelte:window onkeydown={(event) => event.key === "Escape" && chosen.length && !document.querySelector("dialog[open]") && route.set({ part: undefined })} />
 
-<div class="bar">
-  <h1 class="hidden">{t.title}</h1>
-  {#if model}<Find {model} onfind={(id) => route.set({ part: id })} />{/if}
-  <span class="views" role="group" aria-label={t.view}>
-    <button type="button" aria-pressed={!asTable} onclick={() => route.set({ view: undefined })}>{t.picture}</button>
-    <button type="button" aria-pressed={asTable} onclick={() => route.set({ view: "table" })}>{t.table}</button>
-  </span>
-  {#if fabric}
-    <span class="count dim">{t.count(status.columns.size, fabric["host-ports"].length + fabric["array-ports"].length, fabric.connections.length)}</span>
+<Page title={t.title} tabs={{ label: t.view, links: [tab(t.picture, "picture"), tab(t.table, "table")] }}>
+  {#snippet actions()}
+    {#if model}
+      <Find {model} onfind={(id) => route.set({ part: id })} />
+      {#if session.may("admin")}<Edits {model} chosen={[]} ondone={read} />{/if}
+    {/if}
+  {/snippet}
+  {#if why}<Notice kind="error" title={t.failedToRead}>{why}</Notice>{/if}
+  {#if model}
+    {#if model.fabric.connections.length === 0}<Notice>{t.empty}</Notice>{/if}
+    {#each shown as work (work.id)}
+      <Window {work} {windows} {model} {unread} isNew={work.id === started} ondone={read} ondismiss={() => sessionStorage.setItem(DISMISSED, String((dismissed = work.id)))} />
+    {:else}
+      <Plan {model} {chosen} />
+    {/each}
+    <div class="san">
+      <div class="card">
+        {#if asTable}<Parts {model} {chosen} onchoose={(id) => choose([id], false)} />{:else}<Picture {model} {chosen} onchoose={choose} />{/if}
+      </div>
+      {#if !chosen.length}<div class="broken"><Broken {model} onchoose={(id) => choose([id], false)} /></div>{/if}
+    </div>
   {/if}
-</div>
-{#if why}<div class="notice"><Notice kind="error" title={t.failedToRead}>{why}</Notice></div>{/if}
-{#if model && fabric && fabric.connections.length === 0}<div class="notice"><Notice>{t.empty}</Notice></div>{/if}
-{#each windows as work (work.id)}<Window {work} ondone={read} />{/each}
-{#if model}
-  <div class="page">
-    {#if asTable}<Parts {model} onchoose={(id) => choose([id], false)} />{:else}<Picture {model} {chosen} onchoose={choose} />{/if}
-    <Panel {model} {chosen} ondone={read} onchoose={(id) => choose([id], false)} />
-  </div>
-{/if}
+  {#snippet panel()}
+    {#if model && chosen.length}
+      <PartPanel {model} {chosen} before={shown.find(({ ended }) => ended !== null)} {onstarted} ondone={read} onchoose={(id) => choose([id], false)} />
+    {/if}
+  {/snippet}
+</Page>
 
 <style>
-  .bar {
+  .san {
     display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: var(--space-2) var(--space-3);
-    padding: var(--space-2) var(--space-4);
-    border-bottom: 1px solid var(--line);
+    flex: 1 0 auto;
+    gap: var(--space-3);
   }
-  .views {
-    display: inline-flex;
-    border: 1px solid var(--line-strong);
-    border-radius: var(--radius);
-    background: var(--surface);
+  .card {
+    --inset: var(--gutter);
+    flex: 1;
+    padding: var(--space-2) var(--inset);
+    overflow-x: auto;
   }
-  .views button {
-    min-height: 26px;
-    padding: 2px 10px;
-    border: 0;
-    background: none;
-    color: var(--text-dim);
-    cursor: pointer;
-  }
-  .views button[aria-pressed="true"] {
-    background: var(--hover);
-    color: var(--text);
-    font-weight: 500;
-  }
-  .count {
-    margin-left: auto;
-  }
-  .notice {
-    padding: var(--space-2) var(--space-4);
-  }
-  .page {
+  .broken {
     display: grid;
-    grid-template-columns: minmax(0, 1fr) 340px;
-    min-height: calc(100% - 45px);
+    width: clamp(368px, 26%, 468px);
   }
-  @media (max-width: 900px) {
-    .page {
-      display: flex;
-      flex-direction: column;
+  @media (max-width: 1100px) {
+    .san {
+      flex: none;
+      flex-direction: column-reverse;
     }
-    .count {
-      display: none;
+    .card,
+    .broken {
+      flex: none;
+      width: auto;
     }
   }
 </style>

@@ -8,6 +8,7 @@ from pathfleet.core.config import reservations, syntax
 from pathfleet.core.config.keywords import DEFAULTS, DEVICE, KEYWORDS, LUN, PROGRAMS, Place, places_of
 from pathfleet.core.config.releases import Release, release
 from pathfleet.core.config.syntax import Assignment, Section, Tree
+from pathfleet.core.facts import HIDDEN
 
 STAYS = "it stays effective in the local file of this node"
 #: Arguments of `prio weightedpath` that select paths by SCSI address, disk name or host adapter.
@@ -19,7 +20,7 @@ def why_not(place: Place, entry: Assignment, beside: Mapping[str, str], oldest: 
 
     `oldest` is the oldest multipath-tools of the cluster, if known.
     """
-    if why := _why_invalid(place, entry):
+    if (entry.keyword, entry.value) != (reservations.KEYWORD, HIDDEN) and (why := _why_invalid(place, entry)):
         return why
     if reservations.is_key(entry.keyword, entry.value):
         return f"fence_mpath needs a different key on each node; {STAYS}"

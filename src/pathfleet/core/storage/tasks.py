@@ -10,6 +10,7 @@ from typing import Annotated, ClassVar, Final, Generic, TypeVar, get_args
 from msgspec import Meta, Struct
 
 from pathfleet.core.config.effects import Setup
+from pathfleet.core.config.proposal import NodeFiles
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage.volumes import DoomedName, Group, GroupName, LogicalVolume, Size, Tag, VolumeName, Wwid
 
@@ -339,6 +340,12 @@ class ReadSetup(Task[Setup], frozen=True, tag="setup"):
     deadline_seconds = 15.0
 
 
+class ReadFiles(Task[NodeFiles], frozen=True, tag="files"):
+    """Read the node's own multipath files for an import, without reservation keys."""
+
+    deadline_seconds = 15.0
+
+
 AnyVolumeTask = (
     CreateVolume | ResizeVolume | RefreshVolume | RenameVolume | ZeroVolume | RemoveVolume | Activate | Deactivate
 )
@@ -355,10 +362,23 @@ AnyLunTask = (
     | CreateGroup
     | NoticeGroup
 )
-AnyTask = AnyGroupTask | AnyLunTask | KeepRetired | Discover | Examine | ExamineWithoutLvm | OpenMaps | ReadSetup
+AnyTask = (
+    AnyGroupTask | AnyLunTask | KeepRetired | Discover | Examine | ExamineWithoutLvm | OpenMaps | ReadSetup | ReadFiles
+)
 
 #: Tasks that change nothing, and do not wait for others.
-READING = (Holders, Openers, GroupStatus, Volumes, ActivateMap, Examine, ExamineWithoutLvm, OpenMaps, ReadSetup)
+READING = (
+    Holders,
+    Openers,
+    GroupStatus,
+    Volumes,
+    ActivateMap,
+    Examine,
+    ExamineWithoutLvm,
+    OpenMaps,
+    ReadSetup,
+    ReadFiles,
+)
 #: Tasks that remove nothing.
 GROWING = (*READING, Discover, Rescan, ResizeMap, ResizeGroupDisk, CreateVolume, ResizeVolume, RefreshVolume)
 #: Tasks that destroy data if another node uses the volume. Only root may request them: the agent's user can write the

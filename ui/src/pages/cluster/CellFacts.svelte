@@ -1,6 +1,7 @@
 <!-- The state of a LUN on a node, with its cause and its current paths. -->
 <script lang="ts">
   import FabricLink from "../../components/FabricLink.svelte";
+  import Facts from "../../components/Facts.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import { moment } from "../../lib/format";
   import { session } from "../../lib/session.svelte";
@@ -14,7 +15,7 @@
   const causes = $derived(status.causesAt(row.wwid, node));
 </script>
 
-<dl>
+<Facts>
   <dt>{texts.maps.state}</dt>
   <dd><StateWord state={cell.state} />{cell.flags.map((flag) => `, ${flag}`).join("")}</dd>
   {#if causes.length}
@@ -30,6 +31,6 @@
   {#if cell.since !== null}<dt>{texts.detail.since}</dt><dd>{moment(cell.since)}</dd>{/if}
   <dt>{texts.detail.age}</dt>
   <dd class="number">{ago ?? texts.node.never}</dd>
-</dl>
+</Facts>
 {#if cell.state === "missing" && cell.since !== null && session.may("operator")}<Accept {row} {node} />{/if}
 {#if cell["paths-total"] !== null}<LivePaths wwid={row.wwid} {node} {cell} />{/if}

@@ -1,7 +1,10 @@
 <!-- A LUN on one of all nodes: its state, its users, and the ports of each path. -->
 <script lang="ts">
+  import { untrack } from "svelte";
   import StateWord from "../../components/StateWord.svelte";
-  import type { Schema } from "../../lib/api";
+  import Table from "../../components/Table.svelte";
+  import { get, type Schema } from "../../lib/api";
+  import { Question } from "../../lib/question.svelte";
   import { link, route } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
   import { shortened } from "../fabric/model";
@@ -13,6 +16,18 @@
   const SIGNS: Record<string, string> = { usable: "✓", standby: "◦", down: "✕", unknown: "?" };
   const { node, state, flags, paths } = $derived(here);
   const named = (id: string) => names[id] ?? id.replace(/^controller:.*\/|^\w+:/, "");
+
+  /** The priorities that multipathd gives to the states of ALUA, and 80 more for a preferred port (prioritizers/alua.c). */
+  const ACCESS: Record<number, string> = { 50: "optimized", 130: "optimized", 10: "non-optimized", 90: "non-optimized" };
+  const map = new Question(() => get("/nodes/{node}/disks/multipath/{wwid}", { path: { node, wwid } }));
+  $effect(() => void (here.paths.some((path) => path.state === "usable") && untrack(map.renew)));
+
+  /** Return whether a usable path is optimized, if the node responds and the path's priority or ANA state shows that. */
+  function access({ state, initiator, target }: Here["paths"][number]): string | undefined {
+    const rows = state === "usable" && !map.why ? map.found?.["path-groups"].flatMap((group) => group.paths) : [];
+    const own = rows?.find((row) => row.state === "usable" && row.initiator === initiator && row.target === target);
+    return own && (map.found?.nvme ? Object.values(ACCESS).find((word) => word === own.checker) : ACCESS[own.priority]);
+  }
 </script>
 
 {#snippet port(part: string, id: string, name: string | null)}
@@ -27,30 +42,20 @@
   </header>
   {#if state !== "optimal" || flags.length}<p>{here.reason}</p>{/if}
   <p><span class="dim">{texts.problems.terms.users}</span> {t.users(here.users.map(({ kind, name }) => (t.userKinds[kind] ?? "") + name), Boolean(here["users-known"]))}</p>
-  {#if paths.length}
-    <table class="plain" aria-label={t.pathsOn(node)}>
-      <thead><tr>{#each t.pathHeads as head (head)}<th scope="col">{head}</th>{/each}</tr></thead>
-      <tbody>
-        {#each paths as path, place (place)}
-          <tr>
-            <td class={path.state}>
-              <span aria-hidden="true">{SIGNS[path.state] ?? "▲"}</span>{"\u00a0"}{t.pathStates[path.state] ?? path.state}{#if path.maintenance !== null}, {texts.maintenance.held}{/if}
-            </td>
-            {@render port(path["host-port"], path.initiator, path["initiator-name"])}
-            <td>{(path.switches.length ? path.switches : [path.fabric]).map(named).join(", ")}</td>
-            {@render port(path["array-port"], path.target, path["target-name"])}
-            <td>{path.controller ? named(path.controller) : "–"}</td>
-          </tr>
-        {/each}
-      </tbody>
-    </table>
-  {/if}
+  <Table label={t.pathsOn(node)} columns={t.pathHeads} rows={paths} key={(path) => paths.indexOf(path)}>
+    {#snippet row(path)}
+      <td class={path.state}>
+        <span aria-hidden="true">{SIGNS[path.state] ?? "▲"}</span>{"\u00a0"}{access(path) ?? t.pathStates[path.state] ?? path.state}{#if path.maintenance !== null}, {texts.maintenance.held}{/if}
+      </td>
+      {@render port(path["host-port"], path.initiator, path["initiator-name"])}
+      <td>{(path.switches.length ? path.switches : [path.fabric]).map(named).join(", ")}</td>
+      {@render port(path["array-port"], path.target, path["target-name"])}
+      <td>{path.controller ? named(path.controller) : "–"}</td>
+    {/snippet}
+  </Table>
 </div>
 
 <style>
-  div {
-    margin-top: var(--space-3);
-  }
   header {
     display: flex;
     align-items: center;
@@ -59,13 +64,9 @@
   h3 {
     margin-right: auto;
   }
-  table {
+  td {
     font-size: var(--text-s);
   }
-  table.plain :is(th, td) {
-    padding: 4px var(--space-2) 4px 0;
-  }
-  th,
   td:first-child {
     overflow-wrap: normal;
   }

@@ -20,7 +20,7 @@
   const rows = $derived(current.properties.filter((row) => row["in-wwid"]));
   const now = $derived(current.lun(wwid));
   const head = $derived(status.rows.get(wwid)?.head);
-  const name = $derived(status.nameOf(wwid, now?.["alias"] ?? wwid));
+  const name = $derived(status.nameOf(wwid, now?.["alias"] ?? status.rows.get(wwid)?.name ?? wwid));
   const lack = $derived(current.lack());
   let force = $state(false);
   /** The API rejected the removal: a disabled storage, which the matrix does not show, can use the LUN. */
@@ -74,7 +74,7 @@
 <p class="about">
   <span class="mono">{wwid}</span>
   {#if head}
-    <a href={link(["cluster"], { text: wwid })}><StateWord state={head["cluster-state"]} /></a>
+    <a href={link(["cluster"], { lun: wwid })}><StateWord state={head["cluster-state"]} /></a>
     <span>{[bytes(head.size), head.transport, ...head.storages].filter(Boolean).join(", ")}</span>
   {:else}
     <span class="dim">{t.unseen}</span>
@@ -88,7 +88,7 @@
 {#if now}
   <Properties title={t.title(name)} {rows} {draft} {now} {send} more={removal} />
 {:else}
-  <Notice kind="warning">{t.notAllowed}</Notice>
+  <Notice>{t.notAllowed} {#if !lack && !current.isUnmanaged}<a href={link(["configuration", "luns"], { text: wwid })}>{t.add}</a>{/if}</Notice>
   {#each Object.entries(draft.changes) as [name, value] (name)}<p>{t.typed(name, value)}</p>{/each}
 {/if}
 <Review bind:write />

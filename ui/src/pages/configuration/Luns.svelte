@@ -1,7 +1,10 @@
 <!-- The allowlist. -->
 <script lang="ts">
   import Button from "../../components/Button.svelte";
+  import Section from "../../components/Section.svelte";
   import StateWord from "../../components/StateWord.svelte";
+  import Table from "../../components/Table.svelte";
+  import { bytes } from "../../lib/format";
   import { link, route } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -15,13 +18,14 @@
   const text = $derived(route.query.get("text") ?? "");
   const finds = $derived(finder(text));
   const allowed = $derived(Object.entries(current.index?.wwids ?? {}));
-  const shown = $derived(allowed.filter(([wwid, of]) => finds(`${wwid} ${of["alias"] ?? ""} ${status.nameOf(wwid, "")}`)));
+  const shown = $derived(allowed.filter(([wwid, of]) => finds(`${wwid} ${of["alias"] ?? ""} ${status.rows.get(wwid)?.name ?? ""}`)));
   let wanted = $state.raw<{ wwid: string; alias: string } | null>(null);
 
-  const own = (of: Record<string, string>) => Object.keys(of).filter((name) => name !== "alias").length;
+  const own = (of: Record<string, string>) => Object.keys(of).filter((name) => name !== "alias").join(", ");
+  const columns = [t.name, t.state, { title: texts.detail.size, end: true }, ...[t.storages, t.own, t.wwid].map((title) => ({ title, wide: true }))];
 </script>
 
-<div class="tools">
+<div class="controls">
   <input type="search" value={route.query.get("text") ?? ""} placeholder={t.search} aria-label={t.search}
     oninput={(event) => route.set({ text: event.currentTarget.value })} />
   <Button disabled={!!lack} title={lack} onclick={() => (wanted = { wwid: "", alias: "" })}>{t.allow}</Button>
@@ -31,52 +35,25 @@
   <SeenLuns {text} may={!lack} onallow={({ wwid, alias }) => (wanted = { wwid, alias })} />
 {/if}
 
-<h2>{t.title(allowed.length)}</h2>
-<!-- svelte-ignore a11y_no_noninteractive_tabindex (it may scroll sideways) -->
-<div class="scroll" role="region" aria-label={t.list} tabindex="0">
-  <table class="plain">
-    <thead>
-      <tr><th scope="col">{t.name}</th><th scope="col">{t.state}</th><th scope="col">{t.wwid}</th><th scope="col">{t.own}</th><th scope="col">{t.storages}</th></tr>
-    </thead>
-    <tbody>
-      {#each shown as [wwid, of] (wwid)}
-        {@const head = status.rows.get(wwid)?.head}
-        <tr>
-          <th scope="row"><a href={link(["configuration", "luns", wwid])}>{head?.name ?? of["alias"] ?? t.nameless}</a>{#if head?.name && of["alias"]}{" "}({of["alias"]}){/if}</th>
-          <td>{#if head}<StateWord state={head["cluster-state"]} />{:else}<span class="dim">{t.unseen}</span>{/if}</td>
-          <td class="mono">{wwid}</td>
-          <td class="number">{own(of) || ""}</td>
-          <td>{head?.storages.join(", ") ?? ""}</td>
-        </tr>
-      {:else}
-        <tr><td colspan="5" class="dim">{allowed.length ? t.noneMatches : t.none}</td></tr>
-      {/each}
-    </tbody>
-  </table>
-</div>
+<Section title={t.list} about={texts.fabric.luns(allowed.length)}>
+  <Table label={t.list} {columns} rows={shown} key={([wwid]) => wwid} empty={allowed.length ? t.noneMatches : t.none}>
+    {#snippet row([wwid, of])}
+      {@const lun = status.rows.get(wwid)}
+      <th scope="row"><a href={link(["configuration", "luns", wwid])}>{lun?.head.name ?? of["alias"] ?? lun?.name ?? wwid}</a>{#if lun?.head.name && of["alias"]}{" "}({of["alias"]}){/if}</th>
+      <td>{#if lun}<StateWord state={lun.head["cluster-state"]} />{:else}<span class="dim">{t.unseen}</span>{/if}</td>
+      <td class="end">{bytes(lun?.head.size)}</td>
+      <td class="wide">{lun?.head.storages.join(", ") ?? ""}</td>
+      <td class="wide">{own(of)}</td>
+      <td class="mono dim wide">{wwid}</td>
+    {/snippet}
+  </Table>
+</Section>
 {#if wanted}<AllowLun bind:wanted />{/if}
 
 <style>
-  .tools {
-    display: flex;
-    gap: var(--space-2);
-  }
-  .tools input {
+  input {
     flex: 1;
     min-width: 0;
     max-width: 24rem;
-  }
-  h2 {
-    margin: var(--space-4) 0 var(--space-1);
-  }
-  .scroll {
-    overflow-x: auto;
-  }
-  th,
-  .number {
-    white-space: nowrap;
-  }
-  tbody > tr > :is(th, td) {
-    vertical-align: middle;
   }
 </style>

@@ -1,6 +1,6 @@
 <!-- The review of a change before it is saved. -->
 <script lang="ts">
-  import { untrack } from "svelte";
+  import { untrack, type Snippet } from "svelte";
   import Button from "../../components/Button.svelte";
   import Dialog from "../../components/Dialog.svelte";
   import Notice from "../../components/Notice.svelte";
@@ -11,7 +11,8 @@
   import Effects from "./Effects.svelte";
   import type { Write } from "./write";
 
-  let { write = $bindable() }: { write: Write | null } = $props();
+  /** `more`: further choices, which can preview the change `again`. */
+  let { write = $bindable(), more }: { write: Write | null; more?: Snippet<[again: () => void, busy: boolean]> } = $props();
   const t = texts.configuration.review;
   let open = $state(false);
   let preview = $state.raw<Changed | null>(null);
@@ -22,6 +23,7 @@
   /** The change was saved, but some nodes could not be watched. */
   let unwatched = $state(false);
   let noCanary = $state(false);
+  let renaming = $state(true);
   let comment = $state("");
 
   $effect(() => {
@@ -34,18 +36,24 @@
 
   function begin(asked: Write) {
     [open, preview, why, moved, unwatched, noCanary, comment] = [true, null, "", false, false, false, ""];
+    renaming = !asked.mayKeepNames;
     void send(asked, true);
+  }
+
+  function again() {
+    preview = null;
+    if (write) void send(write, true);
   }
 
   async function send(asked: Write, dry: boolean) {
     [busy, why] = [true, ""];
     try {
       // only the listed renames are confirmed
-      const listed = dry ? [] : (preview?.review.renames ?? []);
+      const listed = dry || !renaming ? [] : (preview?.review.renames ?? []);
       const renames = listed.map(({ node, wwid, before, after }) => [node, wwid, before, after].join("/"));
       const changed = await asked.send({ "dry-run": dry, "no-canary": noCanary, renames, comment: comment.trim() || null });
-      if (dry) preview = changed;
-      else await written(asked);
+      if (!dry) await written(asked);
+      else if (asked === write) preview = changed;
     } catch (error) {
       await refused(asked, error);
     } finally {
@@ -86,9 +94,11 @@
   <div class="review">
     {#if moved}<Notice kind="warning">{t.moved}</Notice>{/if}
     {#if why}<Notice kind="error" title={unwatched ? t.unwatched : t.refused}>{why}</Notice>{/if}
+    {@render more?.(again, busy)}
     {#if preview}
       {#each preview.warnings as warning, at (at)}<Notice kind="warning">{warning}</Notice>{/each}
       <Effects review={preview.review} />
+      {#if write?.mayKeepNames && preview.review.renames.length}<label><input type="checkbox" bind:checked={renaming} /> {t.renameToo}</label>{/if}
       {#if preview.diff.length}
         <p>{preview["by-proxmox"] ? t.ofProxmox : t.nodes}</p>
         <Difference lines={preview.diff} label={t.difference} />
@@ -105,7 +115,7 @@
   {#snippet actions()}
     <Button onclick={() => (open = false)}>{texts.cancel}</Button>
     <Button kind="primary" disabled={busy || !preview} onclick={() => write && send(write, false)}>
-      {busy && preview ? t.writing : preview?.review.renames.length ? t.rename : t.write}
+      {busy && preview ? t.writing : renaming && preview?.review.renames.length ? t.rename : t.write}
     </Button>
   {/snippet}
 </Dialog>

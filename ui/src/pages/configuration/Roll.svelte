@@ -39,7 +39,8 @@
   );
 </script>
 
-<section aria-label={t.title}>
+<!-- Without a configuration, only a node that still has to remove the last one is of interest. -->
+<section class="card" aria-label={t.title} hidden={current.isUnmanaged && !nodes.some(({ state }) => state === "failed" || state === "pending")}>
   <p class="head">
     <strong>{t.title}</strong>
     <code title={current.wanted ?? ""}>{current.wanted ? short(current.wanted) : t.nothing}</code>
@@ -68,19 +69,13 @@
 </section>
 
 <style>
-  section {
-    margin: var(--space-2) 0 var(--space-3);
-    border: 1px solid var(--line);
-    border-radius: var(--radius);
-    background: var(--surface);
-  }
   .head,
   li {
     display: flex;
     flex-wrap: wrap;
     align-items: center;
     gap: 2px var(--space-3);
-    padding: var(--space-1) var(--space-3);
+    padding: 6px var(--gutter);
   }
   .head label {
     margin-left: auto;
@@ -91,7 +86,7 @@
     accent-color: var(--accent);
   }
   .note {
-    padding: var(--space-1) var(--space-3);
+    padding: 6px var(--gutter);
     border-top: 1px solid var(--line);
   }
   ul {

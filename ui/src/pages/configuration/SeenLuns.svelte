@@ -2,10 +2,13 @@
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Section from "../../components/Section.svelte";
   import StateWord from "../../components/StateWord.svelte";
+  import Table from "../../components/Table.svelte";
   import { get, post, type Schema } from "../../lib/api";
   import { bytes, sharing } from "../../lib/format";
   import { Question } from "../../lib/question.svelte";
+  import { link } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { finder, natural } from "../../lib/typed";
@@ -20,8 +23,7 @@
   const scan = new Question(() => post("/cluster/multipath/rescan", { body: { "dry-run": false } }).finally(ask));
 
   type Row = { wwid: string; name: string; alias: string; array: string; size: number | null; mapped: boolean | null; nodes: string[]; holds: string[] };
-  /** The number of visible rows. The search finds the others. */
-  const DRAWN = 200;
+  const columns = [t.name, t.state, { title: texts.detail.size, end: true }, { title: texts.detail.array, wide: true }, t.where, { title: texts.storage.acts, hidden: true }];
   /** The disks of more nodes are read only on request. */
   const QUICK = 100;
   const isQuick = $derived(status.known && status.columns.size <= QUICK);
@@ -84,64 +86,26 @@
   $effect(() => void (isQuick && ask()));
 </script>
 
-<div class="head">
-  <h2>{t.seen}</h2>
-  <span>
+<Section title={t.seen}>
+  {#snippet actions()}
     <Button disabled={!may || scan.asking} onclick={scan.ask}>{scan.asking ? t.scanning : t.scan}</Button>
     <Button disabled={asking} onclick={ask}>{asking ? t.asking : t.again}</Button>
-  </span>
-</div>
-{#if scan.why}<Notice kind="error" title={t.unscanned}>{scan.why}</Notice>{/if}
-{#if about}<p class="dim">{about}</p>{/if}
-{#if status.known && !isQuick && !found && !asking}<p class="dim">{t.unasked}</p>{/if}
-{#if why}<Notice kind="error" title={t.unread}>{why}</Notice>{/if}
-{#each silent as [reason, nodes] (reason)}<Notice kind="warning" title={t.silent(nodes)}>{reason}</Notice>{/each}
-{#if found?.unreported.length}<Notice kind="warning" title={t.unreported(found.unreported)}>{t.unreportedWhy}</Notice>{/if}
-{#if rows.length}
-  <ul>
-    {#each rows.slice(0, DRAWN) as row (row.wwid)}
-      {@const head = status.rows.get(row.wwid)?.head}
-      <li>
-        {#if head}<StateWord state={head["cluster-state"]} />{:else}<span class="dim">{row.mapped === false ? t.mapless : t.mapUnknown}</span>{/if}
-        {#if row.name !== row.wwid}<strong>{row.name}</strong>{/if}
-        <span class="mono dim">{row.wwid}</span>
-        <span>{bytes(row.size)}</span>
-        {#if row.array}<span class="dim">{row.array}</span>{/if}
-        <span class="dim">{t.on(where(row.nodes))}</span>
-        {#each row.holds as held (held)}<span>{held}</span>{/each}
-        <Button disabled={!may || asking} aria-label={t.allowLong(row.name)} onclick={() => onallow(row)}>{t.allowShort}</Button>
-      </li>
-    {/each}
-  </ul>
-  {#if rows.length > DRAWN}<p class="dim">{t.more(rows.length - DRAWN)}</p>{/if}
-{/if}
-
-<style>
-  .head {
-    display: flex;
-    align-items: baseline;
-    justify-content: space-between;
-    gap: var(--space-2);
-    margin: var(--space-4) 0 var(--space-1);
-  }
-  ul {
-    list-style: none;
-    margin-top: var(--space-1);
-    border: 1px solid var(--line);
-    background: var(--surface);
-  }
-  li {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: 2px var(--space-3);
-    padding: var(--space-1) var(--space-3);
-    overflow-wrap: anywhere;
-  }
-  li + li {
-    border-top: 1px solid var(--line);
-  }
-  li > :global(button) {
-    margin-left: auto;
-  }
-</style>
+  {/snippet}
+  {#if scan.why}<Notice kind="error" title={t.unscanned}>{scan.why}</Notice>{/if}
+  {#if about}<p class="dim">{about}</p>{/if}
+  {#if status.known && !isQuick && !found && !asking}<p class="dim">{t.unasked}</p>{/if}
+  {#if why}<Notice kind="error" title={t.unread}>{why}</Notice>{/if}
+  {#each silent as [reason, nodes] (reason)}<Notice kind="warning" title={t.silent(nodes)}>{reason}</Notice>{/each}
+  {#if found?.unreported.length}<Notice kind="warning" title={t.unreported(found.unreported)}>{t.unreportedWhy}</Notice>{/if}
+  <Table label={t.seen} {columns} {rows} key={({ wwid }) => wwid} limit={20}>
+    {#snippet row(lun)}
+      {@const head = status.rows.get(lun.wwid)?.head}
+      <th scope="row" class:mono={lun.name === lun.wwid}>{#if head}<a href={link(["cluster"], { lun: lun.wwid })} title={lun.wwid}>{lun.name}</a>{:else}{lun.name}{/if}</th>
+      <td>{#if head}<StateWord state={head["cluster-state"]} />{:else}<span class="dim">{lun.mapped === false ? t.mapless : t.mapUnknown}</span>{/if}</td>
+      <td class="end">{bytes(lun.size)}</td>
+      <td class="wide">{head?.array ?? lun.array}</td>
+      <td>{[t.on(where(lun.nodes)), ...lun.holds].join("; ")}</td>
+      <td class="end"><Button disabled={!may || asking} aria-label={t.allowLong(lun.name)} onclick={() => onallow(lun)}>{t.allowShort}</Button></td>
+    {/snippet}
+  </Table>
+</Section>

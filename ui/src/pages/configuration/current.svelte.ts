@@ -16,6 +16,8 @@ class Current {
   #asked = 0;
   /** The digest that nodes must apply; null if nothing is configured. */
   wanted = $derived(this.index && !this.#empty() ? this.index["combined-digest"] : null);
+  /** Whether the cluster has no configuration. One with errors is still one. */
+  isUnmanaged = $derived(this.index !== null && this.wanted === null && !this.index.problems.length && !this.index.skipped.length);
 
   /** Read the configuration. After an error the old data stays. */
   async read(): Promise<void> {

@@ -12,6 +12,8 @@ export interface How {
 
 export interface Write {
   title: string;
+  /** Maps keep their names unless the user chooses the new ones. */
+  mayKeepNames?: boolean;
   /** Send the change. Throws ApiError. */
   send: (how: How) => Promise<Changed>;
   /** The digests of the original and the current configuration. */

@@ -16,7 +16,7 @@
   const rename = () => post("/cluster/multipath/fabric/name", { body: { component, name: name.trim() || null } });
 </script>
 
-<div>
+<div class="controls">
   {#if chosen.length > 1}
     {#if joinable}
       <FormDialog verb={t.join} send={() => post("/cluster/multipath/fabric/join", { body: { arrays: chosen } })} {ondone}><p>{t.aboutJoin}</p></FormDialog>
@@ -32,9 +32,3 @@
     {/if}
   {/if}
 </div>
-
-<style>
-  div {
-    margin-top: var(--space-2);
-  }
-</style>

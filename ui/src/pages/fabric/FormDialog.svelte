@@ -6,7 +6,15 @@
   import Notice from "../../components/Notice.svelte";
   import { texts } from "../../lib/texts";
 
-  let { verb, send, ondone, children }: { verb: string; send: () => Promise<unknown>; ondone?: () => void; children: Snippet } = $props();
+  interface Props {
+    verb: string;
+    kind?: "plain" | "primary";
+    send: () => Promise<unknown>;
+    onopen?: () => void;
+    ondone?: () => void;
+    children: Snippet;
+  }
+  let { verb, kind = "plain", send, onopen, ondone, children }: Props = $props();
   const id = $props.id();
   let open = $state(false);
   let busy = $state(false);
@@ -27,7 +35,7 @@
   }
 </script>
 
-<Button onclick={() => ([open, why] = [true, ""])}>{verb}…</Button>
+<Button {kind} onclick={() => (onopen?.(), ([open, why] = [true, ""]))}>{verb}…</Button>
 <Dialog bind:open title={verb}>
   <form {id} onsubmit={submit}>
     {@render children()}

@@ -1,31 +1,39 @@
 <!-- Whether the selected parts can be taken out now, and which LUNs lose what. -->
 <script lang="ts">
+  import { untrack } from "svelte";
   import Commands from "../../components/Commands.svelte";
   import Notice from "../../components/Notice.svelte";
   import PartSign from "../../components/PartSign.svelte";
-  import { get, type Schema } from "../../lib/api";
+  import Section from "../../components/Section.svelte";
+  import { get } from "../../lib/api";
+  import { feed } from "../../lib/feed.svelte";
   import { range } from "../../lib/format";
+  import { Question } from "../../lib/question.svelte";
   import { session } from "../../lib/session.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import InUse from "./InUse.svelte";
+  import type { Work } from "./job";
   import { ANSWERS, partOf, title, type Model } from "./model";
   import StartMaintenance from "./StartMaintenance.svelte";
 
-  type Impact = Schema["Impact"];
-  let { chosen, model, onchoose, ondone }: { chosen: string[]; model: Model; onchoose: (id: string) => void; ondone: () => void } = $props();
+  interface Props {
+    chosen: string[];
+    model: Model;
+    before: Work | undefined;
+    onchoose: (id: string) => void;
+    onstarted: (work: Work) => void;
+  }
+  let { chosen, model, before, onchoose, onstarted }: Props = $props();
   const t = texts.fabric;
-  let found = $state.raw<Impact | null>(null);
-  let why = $state("");
+  const question = new Question(() => get("/cluster/multipath/impact", { query: { component: chosen } }));
+  const why = $derived(feed.state === "lost" ? feed.why : question.why);
+  const found = $derived(why ? null : question.found);
+  const answer = $derived(why ? "cannot-tell" : found?.answer);
 
   $effect(() => {
-    void model;
-    const asking = new AbortController();
-    get("/cluster/multipath/impact", { query: { component: chosen }, signal: asking.signal }).then(
-      (answer) => ([found, why] = [answer, ""]),
-      (error: unknown) => !asking.signal.aborted && ([found, why] = [null, error instanceof Error ? error.message : String(error)]),
-    );
-    return () => asking.abort();
+    void [model, feed.state];
+    untrack(() => void question.renew());
   });
 
   const kinds = Object.keys(t.losses) as (keyof typeof t.losses)[];
@@ -35,15 +43,14 @@
   const MOST = 60;
 </script>
 
-<section>
-  <h3>{t.question(chosen.length)}</h3>
-  {#if why}<p>{why}</p>{/if}
+<Section title={t.question(chosen.length)} level={3}>
+  <div role="status">
+    {#if answer}<p class="answer {answer}"><PartSign state={ANSWERS[answer]} />{t.answers[answer]}</p>{/if}
+    <p>{why || (found ? t.reason(found.reason) : texts.loading)}</p>
+  </div>
   {#if found}
-    <p class="answer {found.answer}"><PartSign state={ANSWERS[found.answer]} />{t.answers[found.answer]}</p>
-    <p>{t.reason(found.reason)}</p>
-    {#if found.pause !== null}<p>{texts.io.pause(found.pause)}</p>{/if}
     {#each found["after-reboot"] ?? [] as each, place (place)}
-      <div class="note"><Notice kind="warning"><p>{t.reason(each.text)}</p><p><Commands text={each.remedy} /></p></Notice></div>
+      <Notice kind="warning"><p>{t.reason(each.text)}</p><p><Commands text={each.remedy} /></p></Notice>
     {/each}
     {#if found["repair-first"].length}
       <p>
@@ -58,46 +65,40 @@
         {/each}
       </p>
     {/if}
-    {#each found.affected as text (text)}<p class="note">{text}</p>{/each}
-    {#if found.users.length}
-      <details>
-        <summary>{t.users}</summary>
+    {#each found.affected as text (text)}<p>{text}</p>{/each}
+    {#each found.disks as disk, place (place)}<p>{t.disk(disk.device, disk.node, disk.users)}</p>{/each}
+    {#if found.unknown.length}<p>{t.unknown(range(found.unknown))}</p>{/if}
+    {#each found.doubts as doubt (doubt.reason)}<p>{t.doubt(range(doubt.nodes), doubt.reason)}</p>{/each}
+    {#each found["after-reboot-unknown"] as doubt (doubt.reason)}<p class="dim">{t.rebootUnknown(range(doubt.nodes), doubt.reason)}</p>{/each}
+    {#if chosen.some((id) => model.held.includes(id))}
+      <p class="dim">{texts.maintenance.hasWindow}</p>
+    {:else if session.may("operator")}
+      <div><StartMaintenance impact={found} subject={chosen.map(partName).join(", ")} {before} {onstarted} /></div>
+    {:else}
+      <p class="dim">{texts.maintenance.onlyOperator}</p>
+    {/if}
+    <details>
+      <summary>{texts.problems.details}</summary>
+      {#if found.pause !== null}<p>{texts.io.pause(found.pause)}</p>{/if}
+      {#each losses as { kind, loss }, place (place)}
+        <p><strong>{t.luns(loss.luns.length)}: {t.losses[kind]}</strong> {t.on(range(loss.nodes))}{#if loss.through.length === 1}, {t.through(partName(loss.through[0]!))}{/if}</p>
+        <p class="dim">{texts.some(loss.luns.map(name))}</p>
+      {/each}
+      {#if found.users.length}
+        <p><strong>{t.users}</strong></p>
         <ul>
-          {#each found.users as user, place (place)}<li>{t.user(user.name, user.node)} <span class="dim">{user.effect.replace("-", " ")}</span></li>{/each}
+          {#each found.users.slice(0, MOST) as user, place (place)}<li>{t.user(user.name, user.node)} <span class="dim">{user.effect.replace("-", " ")}</span></li>{/each}
+          {#if found.users.length > MOST}<li class="dim">{t.more(found.users.length - MOST)}</li>{/if}
         </ul>
-      </details>
-    {/if}
-    {#each losses as { kind, loss }, place (place)}
-      <details>
-        <summary>{t.luns(loss.luns.length)} <span class="dim">{t.losses[kind]}</span></summary>
-        <p class="dim">{t.on(range(loss.nodes))}{#if loss.through.length === 1}, {t.through(partName(loss.through[0]!))}{/if}</p>
-        <ul>
-          {#each loss.luns.slice(0, MOST) as wwid (wwid)}<li>{name(wwid)}</li>{/each}
-          {#if loss.luns.length > MOST}<li class="dim">{t.more(loss.luns.length - MOST)}</li>{/if}
-        </ul>
-      </details>
-    {/each}
-    {#if found.leaving.length && session.may("operator")}
-      {#key chosen.join()}<div class="note"><InUse {chosen} /></div>{/key}
-    {/if}
-    {#each found.disks as disk, place (place)}<p class="note">{t.disk(disk.device, disk.node, disk.users)}</p>{/each}
-    {#if found.unknown.length}<p class="note">{t.unknown(range(found.unknown))}</p>{/if}
-    {#each found.doubts as doubt (doubt.reason)}<p class="note">{t.doubt(range(doubt.nodes), doubt.reason)}</p>{/each}
-    {#each found["after-reboot-unknown"] as doubt (doubt.reason)}<p class="note dim">{t.rebootUnknown(range(doubt.nodes), doubt.reason)}</p>{/each}
-    {#if found["after-reboot"]?.length === 0 && !found["after-reboot-unknown"].length}<p class="note dim">{t.allReturn}</p>{/if}
-    {#each found.limits as limit (limit)}<p class="note dim"><Commands text={limit} /></p>{/each}
-    {#if session.may("operator") && !chosen.some((id) => model.held.includes(id))}
-      <div class="note"><StartMaintenance impact={found} subject={chosen.map(partName).join(", ")} {ondone} /></div>
-    {/if}
+      {/if}
+      {#if found["after-reboot"]?.length === 0 && !found["after-reboot-unknown"].length}<p>{t.allReturn}</p>{/if}
+      {#each found.limits as limit (limit)}<p class="dim"><Commands text={limit} /></p>{/each}
+    </details>
+    {#if found.leaving.length && session.may("operator")}<div><InUse {chosen} /></div>{/if}
   {/if}
-</section>
+</Section>
 
 <style>
-  section {
-    margin-top: var(--space-3);
-    padding-top: var(--space-2);
-    border-top: 1px solid var(--line);
-  }
   .answer {
     display: flex;
     align-items: center;
@@ -122,20 +123,13 @@
   .cannot-tell {
     color: var(--unknown);
   }
-  .note {
+  details p {
     margin-top: var(--space-2);
   }
-  details {
-    margin-top: var(--space-1);
-    border-top: 1px solid var(--line);
-  }
   summary {
-    padding: 4px 0;
     cursor: pointer;
   }
   ul {
-    padding: 0 0 var(--space-2) var(--space-3);
-    font-size: var(--text-s);
     list-style: none;
   }
 </style>

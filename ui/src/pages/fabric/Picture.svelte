@@ -80,13 +80,12 @@
   .picture {
     position: relative;
     display: grid;
-    grid-template-columns: minmax(220px, 290px) minmax(126px, 170px) minmax(220px, 290px);
+    grid-template-columns: minmax(220px, 30%) minmax(126px, 18%) minmax(220px, 30%);
     grid-template-rows: 1fr auto;
     justify-content: space-between;
     align-self: start;
     gap: 0 40px;
-    max-width: 1240px;
-    padding: var(--space-3) var(--space-6) var(--space-6);
+    padding-block: var(--space-1) var(--space-2);
   }
   section {
     display: flex;
@@ -130,7 +129,6 @@
     .picture {
       display: block;
       align-self: stretch;
-      padding: var(--space-3);
     }
     section {
       margin-bottom: var(--space-4);

@@ -7,35 +7,43 @@
   import { texts } from "../../lib/texts";
   import FormDialog from "./FormDialog.svelte";
   import Hours from "./Hours.svelte";
+  import { isSafe, type Work } from "./job";
 
-  let { impact, subject, ondone }: { impact: Schema["Impact"]; subject: string; ondone: () => void } = $props();
+  /** `before`: the window of the previous part, whose reason is offered again. */
+  let { impact, subject, before, onstarted }: { impact: Schema["Impact"]; subject: string; before: Work | undefined; onstarted: (work: Work) => void } = $props();
   const t = texts.maintenance;
   let hours = $state(2);
   let reason = $state("");
   let force = $state(false);
-  const safe = $derived(impact.answer === "yes" || impact.answer === "without-spare");
+  const safe = $derived(isSafe(impact));
   let noGuests = $state(false);
   const hasNode = $derived(impact.components.some((each) => each.startsWith("node:")));
-  const body = $derived({ components: impact.components, seconds: Math.round(hours * 3600), force: false, "no-guests": false, "dry-run": false });
-  const send = () => post("/cluster/multipath/maintenance", { body: { ...body, reason, force: force && !safe, "no-guests": noGuests } });
-  const preview = $derived(post("/cluster/multipath/maintenance", { body: { ...body, reason: "preview", "dry-run": true } }).catch(() => null));
+  /** A text, so that a new answer for the same parts needs no new preview. */
+  const ids = $derived(impact.components.join("|"));
+  const body = $derived({ components: ids.split("|"), seconds: Math.round((hours || 1) * 3600), force: false, "no-guests": noGuests, "dry-run": false });
+  const send = async () => onstarted(await post("/cluster/multipath/maintenance", { body: { ...body, reason, force: force && !safe } }));
+  const preview = () => post("/cluster/multipath/maintenance", { body: { ...body, reason: "preview", "dry-run": true } });
 </script>
 
-<FormDialog verb={t.start} {send} {ondone}>
+<FormDialog verb={t.start} kind={safe ? "primary" : "plain"} onopen={() => ([force, reason] = [false, reason || (before?.reason ?? "")])} {send}>
   <p><strong>{subject}</strong></p>
   <p>{t.about}</p>
   <Hours bind:hours />
   <Field label={t.reason}>
     {#snippet children(control)}<input {...control} bind:value={reason} maxlength="200" autocomplete="off" required />{/snippet}
   </Field>
-  {#await preview then found}
-    {#if found?.ports.length}
+  {#await preview()}
+    <p class="dim">{texts.loading}</p>
+  {:then found}
+    {#if found.ports.length}
       <details>
         <summary>{t.covers(found.ports.length)}</summary>
         {found.ports.join(", ")}
       </details>
     {/if}
-    {#each found?.warnings ?? [] as text (text)}<Notice kind="warning"><Commands {text} /></Notice>{/each}
+    {#each found.warnings as text (text)}<Notice kind="warning"><Commands {text} /></Notice>{/each}
+  {:catch error}
+    <Notice kind="warning" title={t.unchecked}>{error.message}</Notice>
   {/await}
   {#if hasNode}<label><input type="checkbox" bind:checked={noGuests} /> {t.noGuests}</label>{/if}
   {#if !safe}

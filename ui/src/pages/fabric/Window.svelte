@@ -1,86 +1,115 @@
-<!-- An open maintenance window with the paths that are not back. -->
+<!-- A maintenance window at its step, by the judgment of `pathfleet maintenance wait`. -->
 <script lang="ts">
+  import { untrack } from "svelte";
+  import Button from "../../components/Button.svelte";
   import Commands from "../../components/Commands.svelte";
   import Notice from "../../components/Notice.svelte";
-  import { post, type Schema } from "../../lib/api";
+  import Section from "../../components/Section.svelte";
+  import { get } from "../../lib/api";
+  import { feed } from "../../lib/feed.svelte";
   import { moment } from "../../lib/format";
+  import { Question } from "../../lib/question.svelte";
+  import { route } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
   import { texts } from "../../lib/texts";
-  import FormDialog from "./FormDialog.svelte";
-  import Hours from "./Hours.svelte";
+  import EndMaintenance from "./EndMaintenance.svelte";
+  import { isSafe, nextParts, stepOf, type Work } from "./job";
+  import { title, type Model } from "./model";
+  import Steps from "./Steps.svelte";
 
-  let { work, ondone }: { work: Schema["MaintenanceWindow"]; ondone: () => void } = $props();
+  interface Props {
+    work: Work;
+    windows: Work[];
+    model: Model;
+    /** Why the windows cannot be read now. */
+    unread: string;
+    /** The user has just started it. */
+    isNew: boolean;
+    ondone: () => void;
+    ondismiss: () => void;
+  }
+  let { work, windows, model, unread, isNew, ondone, ondismiss }: Props = $props();
   const t = texts.maintenance;
-  let hours = $state(1);
-  let force = $state(false);
-  const progress = $derived(t.progress(work["paths-back"], work.paths));
+  const NEXT_SHOWN = 4;
+  const question = new Question(() => get("/cluster/multipath/maintenance/progress", { query: { window: work.id } }));
+  /** The spare can fail between the start and the work. */
+  const impact = new Question(() => get("/cluster/multipath/impact", { query: { component: work.components } }));
+  const doubt = $derived(feed.state === "lost" ? feed.why : unread || question.why);
+  const found = $derived(doubt ? null : question.found);
+  const latest = $derived(found?.window ?? work);
+  const step = $derived(found && stepOf(found));
+  const isOpen = $derived(latest.ended === null);
+  /** The server does not keep these beyond the end. */
+  let unverified = $state.raw<readonly string[]>([]);
+  let line = $state<HTMLElement>();
   // a link without paths can be missing too, and then the bar must not be full
-  const bar = $derived(Math.min(work["paths-back"], work.missing.length ? work.paths * 0.95 : work.paths));
-  const remark = $derived(work.missing.length ? t.unseen : work["was-down"] ? "" : t.notDown);
-  const extend = () => post("/cluster/multipath/maintenance/extend", { body: { id: work.id, seconds: hours * 3600 } });
-  const end = () => post("/cluster/multipath/maintenance/end", { body: { id: work.id, force } as Schema["EndedWindow"] });
+  const bar = $derived(Math.min(latest["paths-back"], latest.missing.length ? latest.paths * 0.95 : latest.paths));
+
+  const sentence = $derived.by(() => {
+    if (!found) return doubt ? t.unknown(doubt) : texts.loading;
+    if (!isOpen) return found.why === null ? t.ended(Boolean(latest["was-down"])) : t.endedBadly(found.why);
+    if (step === "work") return impact.why ? t.unsafe(impact.why) : !impact.found ? texts.loading : isSafe(impact.found) ? t.notDown : t.unsafe(impact.found.reason);
+    return found.why === null ? t.back(unverified.length > 0) : t.waiting(found.why);
+  });
+
+  $effect(() => {
+    void [work, feed.state];
+    untrack(() => void question.renew());
+  });
+  $effect(() => {
+    void [model, feed.state];
+    if (step === "work") untrack(() => void impact.renew());
+  });
+  $effect(() => void (isOpen && (unverified = latest.unverified ?? [])));
+  $effect(() => void (isNew && line?.focus()));
+
+  async function changed() {
+    ondone();
+    await question.renew();
+    line?.focus();
+  }
 </script>
 
-<section class={work.state} aria-label={t.of(work.subject)}>
-  <p>
-    <strong>{t.of(work.subject)}</strong>
-    {work.reason} <span class="dim">{t.by(work.author, moment(work.until), work.state === "overdue")}</span>
-  </p>
-  <label><progress value={bar} max={work.paths || 1}></progress> {progress}</label>
-  {#if remark}<span class="dim">{remark}</span>{/if}
-  {#if session.may("operator")}
-    <FormDialog verb={t.extend} send={extend} {ondone}><Hours bind:hours /></FormDialog>
-    <FormDialog verb={t.end} send={end} {ondone}>
-      <p>{progress}. {t.aboutEnd}</p>
-      {#if work.unverified?.length}<Notice kind="warning">{t.unverified(work.unverified)}</Notice>{/if}
-      {#each work.warnings as text (text)}<Notice kind="warning"><Commands {text} /></Notice>{/each}
-      {#if !work["was-down"]}
-        <Notice kind="warning">{t.aboutNotDown}</Notice>
-        <label><input type="checkbox" required /> {t.confirmNotDown}</label>
-      {/if}
-      <label><input type="checkbox" bind:checked={force} /> {t.forceEnd}</label>
-    </FormDialog>
+<Section title={t.of(work.subject)} about={t.by(work.reason, work.author, moment(latest.ended ?? latest.until), latest.state)}>
+  <Steps at={step} />
+  <div class="controls">
+    <p class="sentence" role="status" tabindex="-1" bind:this={line}>{sentence}</p>
+    {#if !isOpen}
+      {#each step === "next" ? nextParts(work, windows, model).slice(0, NEXT_SHOWN) : [] as part, at (part.id)}
+        <Button kind={at ? "plain" : "primary"} onclick={() => route.set({ part: part.id })}>{t.next(title(part, model.parts))}</Button>
+      {/each}
+      <Button onclick={ondismiss}>{texts.start.dismiss}</Button>
+    {:else if session.may("operator")}
+      <EndMaintenance work={latest} warnings={work.warnings} isDue={step === "end"} ondone={changed} />
+    {/if}
+  </div>
+  {#if found && isOpen}
+    <label class="controls number"><progress value={bar} max={latest.paths || 1}></progress> {t.progress(latest["paths-back"], latest.paths)}</label>
+    {#if latest.missing.length}
+      <details>
+        <summary>{t.missing}</summary>
+        {#each latest.missing as missing, place (place)}<p>{missing.text}</p>{/each}
+      </details>
+    {/if}
   {/if}
-  {#if work.missing.length}
-    <details>
-      <summary>{t.missing}</summary>
-      <ul>
-        {#each work.missing as each, place (place)}<li>{each.text}</li>{/each}
-      </ul>
-    </details>
-  {/if}
-</section>
+  {#if latest.state === "overdue"}<Notice kind="warning">{t.overdue}</Notice>{/if}
+  {#if unverified.length}<Notice kind="warning">{t.unverified(unverified)}</Notice>{/if}
+  {#each work.warnings as text (text)}<Notice kind="warning"><Commands {text} /></Notice>{/each}
+</Section>
 
 <style>
-  section {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: var(--space-1) var(--space-3);
-    padding: var(--space-2) var(--space-4);
-    border-bottom: 1px solid var(--line);
-    background: var(--accent-soft);
+  .sentence {
+    flex: 1 1 20rem;
+    font-size: var(--text-l);
+  }
+  p {
     overflow-wrap: anywhere;
   }
-  .overdue {
-    background: var(--degraded-soft);
-  }
-  section > p {
-    flex: 1 1 20rem;
-  }
-  strong {
-    display: block;
-  }
   progress {
+    flex: 0 1 20rem;
     accent-color: var(--accent);
-  }
-  details {
-    width: 100%;
   }
   summary {
     cursor: pointer;
-  }
-  ul {
-    list-style: none;
   }
 </style>

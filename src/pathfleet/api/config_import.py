@@ -1,0 +1,67 @@
+"""Import the multipath files of a node, as `pathfleet config import` does there."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from msgspec.structs import asdict, replace
+
+from pathfleet.api.config_change import Change, carried_out
+from pathfleet.api.operation import Call, operation
+from pathfleet.api.tasks import Executors
+from pathfleet.cluster import config_import
+from pathfleet.cluster.access import Role
+from pathfleet.cluster.config_effects import Changed
+from pathfleet.cluster.config_plan import Plan
+from pathfleet.core.config.proposal import Left, NodeFiles
+from pathfleet.core.storage.tasks import ReadFiles
+from pathfleet.errors import Conflict, Malformed, PathfleetError, Refused
+
+
+class NewImport(Change, frozen=True, rename="kebab", kw_only=True, forbid_unknown_fields=True):
+    """The files of a `node`, `without` some LUNs. `digest` is the combined one.
+
+    `previewed`: the `combined-digest` of a dry run. If the import would have another result: 409.
+    """
+
+    node: str
+    without: tuple[str, ...] = ()
+    previewed: str | None = None
+
+
+class ImportedFiles(Changed, frozen=True, rename="kebab"):
+    """An import with its effects. `left` has what cannot be imported."""
+
+    left: tuple[Left, ...] = ()
+
+
+@operation("POST", "/cluster/multipath/import", needs=Role.ADMIN, summary="Import the files of a node", tag="config")
+async def import_files(call: Call, body: NewImport) -> ImportedFiles:
+    """Import multipath.conf, conf.d, wwids and bindings. The files and existing settings of the cluster stay."""
+    made = await config_import.plan(call.service.store, await _files(Executors(call), body.node), without=body.without)
+
+    async def checked() -> Plan:
+        if made.plan.before.combined_digest != body.digest:
+            raise Conflict("the configuration has changed since you read it; preview the import again")
+        if body.previewed not in (None, made.plan.after.combined_digest):
+            raise Conflict(f"the files of {body.node} have changed since the preview; preview the import again")
+        return made.plan
+
+    changed = await carried_out(call, checked(), body)
+    if body.dry_run:  # without the advice to import first
+        seen = changed.review
+        changed = replace(changed, warnings=(*made.plan.warnings, *map(str, seen.replaced), *seen.warnings))
+    return ImportedFiles(**asdict(changed), left=made.left)
+
+
+async def _files(nodes: Executors, node: str) -> NodeFiles:
+    try:
+        files = await nodes.do(node, ReadFiles())
+    except Malformed as error:  # up to release 0.4, there is no such task
+        raise Refused(f"{node} cannot send its files; upgrade it, or run `pathfleet config import` there") from error
+    with suppress(PathfleetError):  # without multipathd, only the files count
+        files = config_import.with_policy(files, (await nodes.effective(node)).text)
+    return files
+
+
+OPERATIONS = (import_files,)

@@ -1,0 +1,50 @@
+<!-- What is broken. A click selects its part. -->
+<script lang="ts">
+  import CauseText from "../../components/CauseText.svelte";
+  import Harm from "../../components/problems/Harm.svelte";
+  import Section from "../../components/Section.svelte";
+  import { feed } from "../../lib/feed.svelte";
+  import { range } from "../../lib/format";
+  import { status } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import { partOf, type Model } from "./model";
+
+  let { model, onchoose }: { model: Model; onchoose: (id: string) => void } = $props();
+  const t = texts.fabric;
+  const silent = $derived(model.fabric.unknown);
+  const { connections, "host-ports": near, "array-ports": far } = $derived(model.fabric);
+</script>
+
+<Section title={t.causes(status.causes.length, !silent.length && feed.state === "live")}>
+  <p class="dim">{t.count(status.columns.size, near.length + far.length, connections.length)}</p>
+  {#if status.causes.length}<Harm />{/if}
+  {#each status.causes as cause (cause.id)}
+    <div>
+      {#if model.parts.has(partOf(cause))}
+        <button type="button" onclick={() => onchoose(partOf(cause))}><CauseText {cause} titled /></button>
+      {:else}
+        <CauseText {cause} titled />
+      {/if}
+    </div>
+  {/each}
+  {#if silent.length}<p class="dim">{t.silent(range(silent))}</p>{/if}
+</Section>
+
+<style>
+  div {
+    padding-top: var(--space-2);
+    border-top: 1px solid var(--line);
+    overflow-wrap: anywhere;
+  }
+  button {
+    width: 100%;
+    padding: 0;
+    border: 0;
+    background: none;
+    text-align: left;
+    cursor: pointer;
+  }
+  button:hover :global(strong) {
+    text-decoration: underline;
+  }
+</style>

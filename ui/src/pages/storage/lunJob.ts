@@ -1,0 +1,16 @@
+/** Opens the dialog that grows or retires a LUN. */
+import { mount, unmount } from "svelte";
+import type { Kind } from "./lun";
+import LunWork from "./LunWork.svelte";
+
+export const ROLES = { grow: "operator", retire: "admin" } as const;
+
+/** The dialog belongs to no panel, because that of a retired LUN closes before the user has read the last step. */
+export function lunJob(kind: Kind, wwid: string, name: string): void {
+  let isOpen = true;
+  function onclose() {
+    if (isOpen) queueMicrotask(() => void unmount(dialog));
+    isOpen = false;
+  }
+  const dialog = mount(LunWork, { target: document.querySelector("main")!, props: { kind, wwid, name, onclose } });
+}
