@@ -25,7 +25,7 @@ async def test_a_switch_and_then_a_host_port_fail(page: Page, demo: Running) -> 
     await expect(page.get_by_role("gridcell", name="3/4")).to_have_count(0, timeout=SOON_MS)
     await page.get_by_role("button", name="Dismiss").click()
     await page.get_by_role("link", name="Fabric").click()
-    await expect(page.get_by_label("Selected parts")).to_contain_text("Switch 1 of fabric A is down", timeout=SOON_MS)
+    await expect(page.get_by_label("What is broken")).to_contain_text("Switch 1 of fabric A is down", timeout=SOON_MS)
     await save(page, "fabric", 420)
     await page.get_by_role("link", name="Lab").click()
     await panel.get_by_text("Host ports").click()

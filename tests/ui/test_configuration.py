@@ -99,7 +99,7 @@ async def test_nodes_that_leave_out_the_same_settings_share_a_line(here: Site, p
 async def test_drift_is_shown_by_node_and_keyword_with_errors_of_other_nodes(here: Site, page: Page) -> None:
     await as_admin(page, here, "drift")
     rows = page.get_by_role("region", name="Drift by node and keyword").get_by_role("row")
-    drifted = rows.filter(has=page.get_by_role("rowheader", name="pve1"))
+    drifted = rows.filter(has=page.get_by_role("rowheader", name="pve1")).first
     await expect(drifted).to_contain_text("drifted")
     await expect(drifted.get_by_role("cell").filter(has_text="no_path_retry")).to_be_visible()
     await expect(drifted).to_contain_text("24")
@@ -208,7 +208,7 @@ async def test_typed_values_survive_a_change_of_the_page(here: Site, page: Page)
 
 async def test_luns_with_a_map_can_be_added_to_the_allowlist(here: Site, page: Page) -> None:
     await as_admin(page, here, "luns")
-    seen = page.get_by_role("listitem").filter(has_text="vm-prod-03")
+    seen = page.get_by_role("row").filter(has_text="vm-prod-03")
     await expect(seen).to_contain_text("on all nodes")
     await picture(page, "configuration-luns")
     await accessible(page)
@@ -222,15 +222,15 @@ async def test_luns_with_a_map_can_be_added_to_the_allowlist(here: Site, page: P
     await expect(page.get_by_role("region", name="Changes of the nodes' files")).to_contain_text(f"+/{scene.wwid(8)}/")
     await save(page)
     assert (await stored(here)).wwids[scene.wwid(8)] == {"alias": "vm-prod-03"}
-    await expect(page.get_by_role("row").filter(has_text="vm-prod-03")).to_be_visible()
+    await expect(page.get_by_role("table", name="Allowed LUNs")).to_contain_text("vm-prod-03")
 
 
 async def test_unused_luns_without_a_map_are_listed_first(here: Site, page: Page) -> None:
     await as_admin(page, here, "luns")
-    new = page.get_by_role("listitem").filter(has_text=NEW)
+    new = page.get_by_role("table", name="Not in the configuration").get_by_role("row").filter(has_text=NEW)
     for text in ("no map", "2 TiB", "NETAPP LUN C-Mode", "on pve1"):
         await expect(new).to_contain_text(text)
-    rows = page.get_by_role("main").get_by_role("list").last.get_by_role("listitem")
+    rows = page.get_by_role("table", name="Not in the configuration").locator("tbody tr")
     await expect(rows.first).to_contain_text(NEW)
     await expect(rows.nth(1)).to_contain_text("HP LOGICAL <b>")
     await expect(rows.nth(1)).to_contain_text("holds sda1, /boot on pve1")
@@ -325,8 +325,8 @@ async def test_a_search_without_a_result_shows_a_message_and_keeps_the_counts(he
     await as_admin(page, here, "luns")
     await page.get_by_role("searchbox", name="Name or WWID").fill("nowhere")
     await expect(page.get_by_text("No LUN matches the search.")).to_have_count(2)
-    await expect(page.get_by_role("heading", name="8 LUNs are allowed")).to_be_visible()
-    for wrong in (EVERY, "No LUN is allowed."):
+    await expect(page.get_by_role("region", name="Allowed LUNs")).to_contain_text("8 LUNs")
+    for wrong in (EVERY, "The configuration has no LUN."):
         await expect(page.get_by_text(wrong)).to_have_count(0)
 
 
@@ -344,7 +344,7 @@ async def test_a_failed_first_read_shows_only_its_error(here: Site, page: Page) 
 async def test_a_lun_with_an_unknown_map_is_not_shown_as_unmapped(here: Site, page: Page) -> None:
     await set_luns(page, luns=[seen_lun(NEW, map=None)])
     await as_admin(page, here, "luns")
-    row = page.get_by_role("listitem").filter(has_text=NEW)
+    row = page.get_by_role("row").filter(has_text=NEW)
     await expect(row).to_contain_text("map unknown")
     await expect(row).not_to_contain_text("no map")
 
@@ -354,8 +354,8 @@ async def test_a_long_list_is_shortened_and_searchable(here: Site, page: Page) -
     await set_luns(page, luns=[seen_lun(wwid) for wwid in wwids])
     await as_admin(page, here, "luns")
     # four have a map
-    await expect(page.get_by_text("804 more LUNs are hidden")).to_be_visible()
-    await expect(page.get_by_role("main").get_by_role("list").last.get_by_role("listitem")).to_have_count(200)
+    await expect(page.get_by_text("20 of 1004 rows")).to_be_visible()
+    await expect(page.get_by_role("table", name="Not in the configuration").locator("tbody tr")).to_have_count(20)
     await page.get_by_role("searchbox", name="Name or WWID").fill(f" /dev/disk/by-id/wwn-0x{wwids[-1][1:].upper()}")
     await expect(page.get_by_role("button", name=f"Allow {wwids[-1]}")).to_be_visible()
 

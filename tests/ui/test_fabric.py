@@ -28,14 +28,14 @@ async def broken() -> AsyncIterator[Site]:
 async def test_a_switch_that_is_down_makes_the_other_one_indispensable(broken: Site, page: Page) -> None:
     await signed_in(page, broken, "#/fabric")
     panel = page.get_by_label("Selected parts")
-    await expect(panel).to_contain_text("Switch 1 of fabric A is down")
+    await expect(page.get_by_label("What is broken")).to_contain_text("Switch 1 of fabric A is down")
     await picture(page, "fabric")
     await page.get_by_role("button", name="Switch 2 of fabric B, healthy").click()
     await expect(panel).to_contain_text("LUNs would lose their last path")
     await panel.get_by_role("button", name="Switch 1 of fabric A").click()
     await expect(panel).to_contain_text("12 LUNs on 4 nodes run on half their paths")
     await page.keyboard.press("Escape")
-    await expect(panel.get_by_role("heading", name="What is broken")).to_be_visible()
+    await expect(page.get_by_role("heading", name="What is broken")).to_be_visible()
 
 
 async def test_ports_of_a_silent_node_do_not_look_healthy(page: Page) -> None:

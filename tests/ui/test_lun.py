@@ -56,7 +56,7 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
         await expect(rows).to_contain_text([path["target"][-6:] for path in node["paths"]])
         await expect(rows.filter(has_text="down").filter(has_text="A/1")).to_have_count(2)
     await expect(panel.get_by_role("group", name="pve1")).to_contain_text("In use by no guest")
-    await expect(panel.get_by_role("button", name="Set name")).to_have_count(0)
+    await expect(panel.get_by_role("button", name=re.compile("Set name|Grow|Retire"))).to_have_count(0)
     await picture(page, "lun")
     await accessible_in_both_themes(page)
 
@@ -93,5 +93,5 @@ async def test_a_name_appears_in_the_matrix_and_changes_no_configuration(here: S
     assert await here.data("/cluster/multipath") == before
     await page.goto(f"{here.url}/#/cluster?text=ledger")
     await expect(page.locator("tbody .name")).to_have_text(["ledger"])
-    await page.goto(f"{here.url}/#/configuration")
+    await page.goto(f"{here.url}/#/configuration?by-hand=1")
     await expect(page.get_by_role("button", name="Allow ledger")).to_be_visible()

@@ -14,7 +14,7 @@ from pathfleet.core.report import examination, node
 from pathfleet.core.report.examination import Examination, marks
 from pathfleet.core.wire import stamp
 from tests.api.site import site
-from tests.core.fabric.san import stored
+from tests.core.fabric.san import Fault, stored
 from tests.fakes import MemoryStore
 from tests.ui.conftest import accessible, signed_in
 
@@ -106,3 +106,38 @@ async def test_the_end_of_a_window_says_that_the_mode_of_ha_stays_on(page, monke
         await submit(page, "Start maintenance", Reason="kernel")
         await page.get_by_role("button", name="End maintenance…").click()
         await expect(page.get_by_role("dialog").locator("code")).to_have_text("pathfleet maintenance end 1")
+        await page.get_by_role("button", name="Cancel").click()
+        await submit(page, "End maintenance", "End although it has not been down")
+        await page.reload()
+        await expect(page.get_by_label("Maintenance of pve2")).to_contain_text("never seen down")
+        await expect(page.get_by_label("Maintenance of pve2").locator("code")).to_have_text(
+            "pathfleet maintenance end 1"
+        )
+
+
+async def test_a_forced_end_leads_to_no_next_part_and_force_is_asked_each_time(page):
+    async with site(name="pve1", memory=await stored(Fault("break", "switch-a"))) as served:
+        await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.OPERATOR])
+        await submit(page, "Start maintenance", Reason="repair")
+        await submit(page, "End maintenance", "End now")
+        await expect(page.get_by_label("Maintenance of switch 1")).to_contain_text("ended with paths missing")
+        await expect(page.get_by_role("button", name="Check next")).to_have_count(0)
+        await page.get_by_role("button", name="Switch 2 of fabric B, healthy").click()
+        for _ in range(2):
+            await page.get_by_role("button", name="Start maintenance…").click()
+            await expect(page.get_by_label("Start although it is not safe")).not_to_be_checked()
+            await page.get_by_label("Start although it is not safe").check()
+            await page.get_by_role("button", name="Cancel").click()
+
+
+async def test_an_auditor_sees_an_expired_window_and_no_step_without_an_answer(page):
+    async with site(name="pve1", memory=await stored()) as served, served.connected(Role.OPERATOR) as operator:
+        await signed_in(page, served, "#/fabric")
+        body = {"components": ["switch:B/2"], "seconds": 1, "reason": "firmware"}
+        assert (await operator.post("/cluster/multipath/maintenance", json=body)).status_code == 200
+        window = page.get_by_label("Maintenance of switch 2")
+        await expect(window).to_contain_text(re.compile("92 of 92 paths.*has expired", re.DOTALL))
+        await expect(window.get_by_role("button")).to_have_count(0)
+        await page.route("**/multipath/maintenance**", lambda route: route.abort())
+        await expect(window).to_contain_text("Cannot tell whether the paths work")
+        await expect(window.locator("progress, [aria-current]")).to_have_count(0)

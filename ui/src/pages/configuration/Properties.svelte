@@ -67,13 +67,13 @@
 <style>
   .bar {
     position: sticky;
-    bottom: 0;
+    bottom: calc(-1 * var(--space-3));
     display: flex;
     flex-wrap: wrap;
     align-items: center;
     gap: var(--space-2);
     padding: var(--space-2) 0;
     border-top: 1px solid var(--line);
-    background: var(--page);
+    background: var(--surface);
   }
 </style>

@@ -1,0 +1,148 @@
+"""Whole jobs against the lab, by keyboard: a maintenance, an import, and work on a LUN."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import sys
+from pathlib import Path
+
+from playwright.async_api import Locator, Page, expect
+
+from tests.core.fabric.san import topology
+from tests.ui.conftest import accessible, accessible_in_both_themes, picture
+from tests.ui.test_lab import SOON_MS, Running, all_are, demo
+
+__all__ = ["demo"]
+
+
+async def run(directory: Path, command: str) -> str:
+    """Return the output of a successful command on the first host of the demo."""
+    environment = os.environ | {"PATHFLEET_CONFIG": str(directory / "lab/pve1.toml")}
+    process = await asyncio.create_subprocess_exec(
+        sys.executable, "-m", "pathfleet", *command.split(), env=environment, stdout=asyncio.subprocess.PIPE
+    )
+    output, _ = await process.communicate()
+    assert process.returncode == 0, output
+    return output.decode()
+
+
+async def press(where: Page | Locator, name: str) -> None:
+    button = where.get_by_role("button", name=name, exact=True)
+    await expect(button).to_be_enabled()
+    await button.press("Enter")
+
+
+async def visit(page: Page, demo: Running, address: str) -> None:
+    await page.goto(demo.link)
+    await all_are(page, "optimal")
+    await page.evaluate("address => { location.hash = address }", address)
+
+
+async def test_two_switches_take_their_turns(page: Page, demo: Running, tmp_path: Path) -> None:
+    await visit(page, demo, "#/fabric")
+    panel, step, dialog = (
+        page.get_by_label("Selected parts"),
+        page.locator("[aria-current=step]"),
+        page.get_by_role("dialog"),
+    )
+    await page.get_by_label("Can a part go now?").press("ArrowDown")
+    await expect(panel.get_by_role("status")).to_contain_text("Yes")
+    await picture(page, "job-check")
+    await press(panel, "Start maintenance…")
+    await dialog.get_by_label("Reason").fill("firmware")
+    await accessible(page)
+    await page.keyboard.press("Enter")
+    await expect(page.get_by_text("Do the work, and watch")).to_be_focused()
+
+    await run(tmp_path, "lab break switch-a")
+    await expect(step).to_have_text("Paths return", timeout=SOON_MS)
+    await page.reload()
+    await expect(step).to_have_text("Paths return")
+    await picture(page, "job-down")
+    await accessible_in_both_themes(page)
+    await press(page, "End maintenance…")
+    await press(dialog, "End maintenance")
+    await expect(dialog.get_by_role("alert")).to_contain_text("cannot end the maintenance")
+    await page.keyboard.press("Escape")
+
+    await run(tmp_path, "lab mend switch-a")
+    await expect(page.get_by_text("but for less than 30 s")).to_be_visible(timeout=SOON_MS)
+    await expect(step).to_have_text("End", timeout=SOON_MS)
+    await press(page, "End maintenance…")
+    await press(dialog, "End maintenance")
+    await expect(page.get_by_text("Ended. The paths")).to_be_focused()
+    await page.reload()
+    await press(page, "Check next: Switch 2 of fabric B")
+    await expect(panel.get_by_role("status")).to_contain_text("Yes")
+    await picture(page, "job-next")
+
+    await run(tmp_path, "maintenance start switch:B/2 --for 1h --reason second --yes")
+    await expect(page.get_by_label("Maintenance of switch 2")).to_contain_text("Do the work, and watch")
+    await run(tmp_path, "lab break switch-a")
+    await expect(page.get_by_label("Maintenance of switch 2")).to_contain_text("not safe", timeout=SOON_MS)
+
+
+async def test_an_import_writes_what_it_previewed_and_the_command_would(
+    page: Page, demo: Running, tmp_path: Path
+) -> None:
+    await visit(page, demo, "#/configuration")
+    await expect(page.get_by_role("heading", name="Not managed yet")).to_be_visible()
+    await expect(page.get_by_text(re.compile("allowed|applied on")).filter(visible=True)).to_have_count(0)
+    await picture(page, "job-unmanaged")
+    await accessible(page)
+    dialog = page.get_by_role("dialog")
+    await press(page, "Import…")
+    await expect(dialog).to_contain_text('no_path_retry "12"')
+    (file,) = await asyncio.to_thread(lambda: [*tmp_path.glob("lab/**/pve1/**/etc/multipath.conf")])
+    more = b'# caf\xe9\ndefaults {\n polling_interval 7\n reservation_key 0xabc123\n}\nblacklist {\n wwid "\xe9"\n}\n'
+    file.write_bytes(file.read_bytes() + more)
+    await press(dialog, "Save and roll out")
+    await expect(dialog.get_by_role("alert")).to_contain_text("have changed since the preview")
+    await page.keyboard.press("Escape")
+    await press(page, "Import…")
+    await expect(dialog).to_contain_text("needs a different key on each node")
+    await expect(dialog).to_contain_text("characters that are not text")
+    await expect(dialog).not_to_contain_text("abc123")
+    await picture(page, "job-import")
+    await accessible(page)
+    await press(dialog, "Save and roll out")
+    await expect(page.get_by_role("table", name="Allowed LUNs")).to_contain_text("vm-prod")
+    await expect(page.get_by_text("Not managed yet")).to_have_count(0)
+    await picture(page, "job-imported")
+    assert "nothing to import" in await run(tmp_path, "config import --dry-run")
+
+
+async def test_a_lun_grows_and_retires_from_its_panel(page: Page, demo: Running, tmp_path: Path) -> None:
+    wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "backup1")
+    await visit(page, demo, f"#/cluster?lun={wwid}")
+    panel, dialog = page.get_by_role("complementary"), page.get_by_role("dialog")
+    for access in ("optimized", "non-optimized"):
+        await expect(panel.get_by_label("Paths on pve1").get_by_role("cell", name=access, exact=True)).to_have_count(2)
+    await page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    await press(panel, "Copy")
+    await expect(panel).to_contain_text("Copied")
+    assert await page.evaluate("navigator.clipboard.readText()") == wwid
+    await picture(page, "job-lun")
+    await accessible(page)
+
+    await run(tmp_path, "lab break backup1 20T --fault resize")
+    await press(panel, "Grow…")
+    await press(dialog, "Grow on all nodes")
+    await expect(dialog).to_contain_text("The LUN has 20 TiB")
+    await page.keyboard.press("Escape")
+    await expect(panel.get_by_role("button", name="Grow…")).to_be_focused()
+
+    await press(panel, "Retire…")
+    await expect(dialog).to_contain_text("Not possible now")
+    await dialog.get_by_role("textbox").fill(wwid)
+    await expect(dialog.get_by_role("button", name="Retire on all nodes")).to_be_disabled()
+    await accessible(page)
+    await page.keyboard.press("Escape")
+    await run(tmp_path, "lab break backup1 --fault unused")
+    await press(panel, "Retire…")
+    await dialog.get_by_role("textbox").fill(wwid)
+    await press(dialog, "Retire on all nodes")
+    await expect(page.locator("aside")).to_have_count(0, timeout=SOON_MS)
+    await expect(dialog).to_contain_text("Unmap it on the array now.")
