@@ -104,6 +104,8 @@ async def test_an_import_writes_what_it_previewed_and_the_command_would(
     await press(page, "Import…")
     await expect(dialog).to_contain_text("needs a different key on each node")
     await expect(dialog).to_contain_text("characters that are not text")
+    await expect(dialog).to_contain_text("polling_interval in defaults changes from 5 to 7")
+    await expect(dialog).to_contain_text("pve3, pve4: gets a map")
     await expect(dialog).not_to_contain_text("abc123")
     await picture(page, "job-import")
     await accessible(page)
@@ -119,7 +121,7 @@ async def test_a_lun_grows_and_retires_from_its_panel(page: Page, demo: Running,
     await visit(page, demo, f"#/cluster?lun={wwid}")
     panel, dialog = page.get_by_role("complementary"), page.get_by_role("dialog")
     for access in ("optimized", "non-optimized"):
-        await expect(panel.get_by_label("Paths on pve1").get_by_role("cell", name=access, exact=True)).to_have_count(2)
+        await expect(panel.get_by_label("Paths on pve2").get_by_role("cell", name=access, exact=True)).to_have_count(2)
     await page.context.grant_permissions(["clipboard-read", "clipboard-write"])
     await press(panel, "Copy")
     await expect(panel).to_contain_text("Copied")

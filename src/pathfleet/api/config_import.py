@@ -9,10 +9,12 @@ from msgspec.structs import asdict, replace
 from pathfleet.api.config_change import Change, carried_out
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
-from pathfleet.cluster import config_import
+from pathfleet.cluster import config, config_import, drift
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.config_effects import Changed
 from pathfleet.cluster.config_plan import Plan
+from pathfleet.core import typed
+from pathfleet.core.config.drift import Difference
 from pathfleet.core.config.proposal import Left, NodeFiles
 from pathfleet.core.storage.tasks import ReadFiles
 from pathfleet.errors import Conflict, Malformed, PathfleetError, Refused
@@ -30,15 +32,20 @@ class NewImport(Change, frozen=True, rename="kebab", kw_only=True, forbid_unknow
 
 
 class ImportedFiles(Changed, frozen=True, rename="kebab"):
-    """An import with its effects. `left` has what cannot be imported."""
+    """An import with its effects. `left` has what cannot be imported.
+
+    `effective`: in a dry run, by node the effective values that change, or why they are unknown.
+    """
 
     left: tuple[Left, ...] = ()
+    effective: dict[str, list[Difference] | str] = {}
 
 
 @operation("POST", "/cluster/multipath/import", needs=Role.ADMIN, summary="Import the files of a node", tag="config")
 async def import_files(call: Call, body: NewImport) -> ImportedFiles:
     """Import multipath.conf, conf.d, wwids and bindings. The files and existing settings of the cluster stay."""
-    made = await config_import.plan(call.service.store, await _files(Executors(call), body.node), without=body.without)
+    store, nodes = call.service.store, Executors(call)
+    made = await config_import.plan(store, await _files(nodes, body.node), without=body.without)
 
     async def checked() -> Plan:
         if made.plan.before.combined_digest != body.digest:
@@ -47,11 +54,13 @@ async def import_files(call: Call, body: NewImport) -> ImportedFiles:
             raise Conflict(f"the files of {body.node} have changed since the preview; preview the import again")
         return made.plan
 
-    changed = await carried_out(call, checked(), body)
-    if body.dry_run:  # without the advice to import first
-        seen = changed.review
-        changed = replace(changed, warnings=(*made.plan.warnings, *map(str, seen.replaced), *seen.warnings))
-    return ImportedFiles(**asdict(changed), left=made.left)
+    found = ImportedFiles(**asdict(await carried_out(call, checked(), body)), left=made.left)
+    if not body.dry_run:
+        return found
+    names = typed.in_order({body.node, *(await store.members()).nodes, *await config.published(store)})
+    effective = await drift.compare(made.plan.after, names, nodes.effective)
+    # other changes also warn that an import should come first
+    return replace(found, effective=effective, warnings=(*made.plan.warnings, *found.review.warnings))
 
 
 async def _files(nodes: Executors, node: str) -> NodeFiles:
@@ -59,7 +68,7 @@ async def _files(nodes: Executors, node: str) -> NodeFiles:
         files = await nodes.do(node, ReadFiles())
     except Malformed as error:  # up to release 0.4, there is no such task
         raise Refused(f"{node} cannot send its files; upgrade it, or run `pathfleet config import` there") from error
-    with suppress(PathfleetError):  # without multipathd, only the files count
+    with suppress(PathfleetError):  # the preview tells that the effective values are unknown
         files = config_import.with_policy(files, (await nodes.effective(node)).text)
     return files
 

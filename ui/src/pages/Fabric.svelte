@@ -114,6 +114,9 @@
     padding: var(--space-2) var(--inset);
     overflow-x: auto;
   }
+  .card > :global(.picture) {
+    min-height: min(100%, 44rem);
+  }
   .broken {
     display: grid;
     width: clamp(368px, 26%, 468px);

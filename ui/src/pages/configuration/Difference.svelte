@@ -13,7 +13,7 @@
 
 <style>
   .difference {
-    max-height: 24rem;
+    max-height: min(24rem, 32vh);
     padding: var(--space-2);
     overflow: auto;
     border: 1px solid var(--line);

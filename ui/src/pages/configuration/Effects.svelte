@@ -1,12 +1,13 @@
 <!-- The effects of a change on each node. -->
 <script lang="ts">
   import Notice from "../../components/Notice.svelte";
+  import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import type { Changed } from "./current.svelte";
 
   let { review }: { review: Changed["review"] } = $props();
   const t = texts.configuration.review;
-  const everywhere = $derived(new Set(review.effects.flatMap(({ nodes }) => nodes)).size);
+  const everywhere = $derived(new Set([...status.columns.keys(), ...review.effects.flatMap(({ nodes }) => nodes)]).size);
   const reasons = $derived([...new Set(Object.values(review.unknown))]);
   const silent = (why: string) => Object.keys(review.unknown).filter((node) => review.unknown[node] === why).join(", ");
   const where = (nodes: string[]) => (everywhere > 1 && nodes.length === everywhere && !reasons.length ? t.everywhere : nodes.join(", "));

@@ -3,6 +3,7 @@
   import Button from "../../components/Button.svelte";
   import Section from "../../components/Section.svelte";
   import { post, type Schema } from "../../lib/api";
+  import { range, sharing } from "../../lib/format";
   import { link, route } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -24,6 +25,14 @@
   let lonely = $state.raw<Record<string, string>>({});
   let without = $state.raw<string[]>([]);
   let comparing = $state(false);
+  const effective = $derived(
+    sharing(
+      Object.entries(preview?.effective ?? {}).map(([name, found]) => [
+        name,
+        typeof found === "string" ? t.unknown(found) : found.map((value) => t.change(value.section, value.keyword, value.effective, value.wanted)).join("; ") || t.same,
+      ]),
+    ),
+  );
 
   function begin() {
     const [digest, source] = [current.index?.["combined-digest"] ?? "", node];
@@ -73,6 +82,7 @@
 {/if}
 <Review bind:write>
   {#snippet more(again, busy)}
+    {#each effective as [text, nodes] (text)}<p><b>{range(nodes)}</b>: {text}</p>{/each}
     {#each Object.entries(lonely) as [wwid, only] (wwid)}
       <label>
         <input type="checkbox" disabled={busy} onchange={(event) => (leaveOut(wwid, event.currentTarget.checked), again())} />

@@ -51,6 +51,9 @@
 {#if wanted}<AllowLun bind:wanted />{/if}
 
 <style>
+  th {
+    overflow-wrap: anywhere;
+  }
   input {
     flex: 1;
     min-width: 0;

@@ -109,3 +109,10 @@
     {/snippet}
   </Table>
 </Section>
+
+<style>
+  th {
+    min-width: 6rem;
+    overflow-wrap: anywhere;
+  }
+</style>
