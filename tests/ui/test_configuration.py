@@ -464,7 +464,7 @@ async def test_it_works_on_a_phone_with_the_dark_theme(here: Site, page: Page) -
     await as_admin(page, here, "luns")
     for part in ("luns", "defaults", "overrides", f"luns/{scene.wwid(0)}"):
         await page.goto(f"{here.url}/#/configuration/{part}")
-        await expect(page.get_by_role("heading", name="Configuration")).to_be_visible()
+        await expect(page.get_by_role("heading", name="Configuration", exact=True)).to_be_visible()
         if part == "overrides":
             await page.get_by_role("textbox", name="Overrides").wait_for()
         wide = await page.evaluate(

@@ -102,7 +102,7 @@ async def test_the_table_answers_for_every_part(broken: Site, page: Page) -> Non
 @pytest.mark.parametrize("at", ["#/fabric", "#/fabric?part=switch:B/2", "#/fabric?view=table"])
 async def test_it_is_accessible(broken: Site, page: Page, at: str) -> None:
     await signed_in(page, broken, at)
-    await expect(page.get_by_text("Fabric B", exact=True).first).to_be_visible()
+    await expect(page.get_by_role("button", name="Fabric B").first).to_be_visible()
     await accessible_in_both_themes(page)
 
 

@@ -48,7 +48,7 @@ async def test_two_switches_take_their_turns(page: Page, demo: Running, tmp_path
         page.get_by_role("dialog"),
     )
     await page.get_by_label("Can a part go now?").press("ArrowDown")
-    await expect(panel.get_by_role("status")).to_contain_text("Yes")
+    await expect(panel.get_by_role("status")).to_contain_text("Yes. Until it is back, all I/O runs through")
     await picture(page, "job-check")
     await press(panel, "Start maintenance…")
     await dialog.get_by_label("Reason").fill("firmware")

@@ -73,7 +73,7 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
     await page.route("**/multipath/lun?*", refuse)
     await page.get_by_role("link", name="Show on all nodes").press("Enter")
     await expect(panel.get_by_role("alert")).to_contain_text("no view")
-    await expect(panel.get_by_text("None of this LUN")).to_have_count(0)
+    await expect(panel.get_by_text("Problems of this LUN")).to_have_count(0)
     await page.goto(f"{here.url}/#/cluster?lun=36gone")
     await expect(page.get_by_text("The LUN 36gone of this link is not known.")).to_be_visible()
 

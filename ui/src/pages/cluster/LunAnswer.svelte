@@ -21,7 +21,7 @@
   const nodes = $derived(found.nodes.toSorted((a, b) => RANK[a.state] - RANK[b.state] || b.flags.length - a.flags.length));
 </script>
 
-<Section title={texts.problems.title} level={3}>
+<Section title={t.problems} level={3}>
   <Harm harm={found.harm} {problems}><LiveList {problems} label={t.problems} /></Harm>
   {#if !found.problems.length}<p>{found.unknown.length || found.unexamined.length ? t.noneKnown : t.noProblems}</p>{/if}
   {#each found.unknown as text (text)}<Notice kind="warning">{texts.fabric.reason(text.replace(/\.$/, ""))}</Notice>{/each}

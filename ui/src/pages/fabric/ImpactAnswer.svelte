@@ -30,6 +30,7 @@
   const why = $derived(feed.state === "lost" ? feed.why : question.why);
   const found = $derived(why ? null : question.found);
   const answer = $derived(why ? "cannot-tell" : found?.answer);
+  const cautions = $derived(found?.cautions ?? []);
 
   $effect(() => {
     void [model, feed.state];
@@ -44,11 +45,12 @@
 </script>
 
 <Section title={t.question(chosen.length)} level={3}>
-  <div role="status">
-    {#if answer}<p class="answer {answer}"><PartSign state={ANSWERS[answer]} />{t.answers[answer]}</p>{/if}
-    <p>{why || (found ? t.reason(found.reason) : texts.loading)}</p>
-  </div>
+  <p class="answer {answer}" role="status">
+    {#if answer}<PartSign state={answer === "without-spare" ? "up" : ANSWERS[answer]} />{/if}
+    {why ? t.cannotTell(why) : found ? found.summary || t.answers[found.answer] : texts.loading}
+  </p>
   {#if found}
+    {#each found.summary ? cautions : [t.reason(found.reason), ...found.affected, ...found.limits] as text, at (at)}<p><Commands {text} /></p>{/each}
     {#each found["after-reboot"] ?? [] as each, place (place)}
       <Notice kind="warning"><p>{t.reason(each.text)}</p><p><Commands text={each.remedy} /></p></Notice>
     {/each}
@@ -65,10 +67,6 @@
         {/each}
       </p>
     {/if}
-    {#each found.affected as text (text)}<p>{text}</p>{/each}
-    {#each found.disks as disk, place (place)}<p>{t.disk(disk.device, disk.node, disk.users)}</p>{/each}
-    {#if found.unknown.length}<p>{t.unknown(range(found.unknown))}</p>{/if}
-    {#each found.doubts as doubt (doubt.reason)}<p>{t.doubt(range(doubt.nodes), doubt.reason)}</p>{/each}
     {#each found["after-reboot-unknown"] as doubt (doubt.reason)}<p class="dim">{t.rebootUnknown(range(doubt.nodes), doubt.reason)}</p>{/each}
     {#if chosen.some((id) => model.held.includes(id))}
       <p class="dim">{texts.maintenance.hasWindow}</p>
@@ -79,6 +77,8 @@
     {/if}
     <details>
       <summary>{texts.problems.details}</summary>
+      <p><strong>{t.answers[found.answer]}.</strong> {t.reason(found.reason)}</p>
+      {#each found.affected.filter((text) => !cautions.includes(text)) as text (text)}<p>{text}</p>{/each}
       {#if found.pause !== null}<p>{texts.io.pause(found.pause)}</p>{/if}
       {#each losses as { kind, loss }, place (place)}
         <p><strong>{t.luns(loss.luns.length)}: {t.losses[kind]}</strong> {t.on(range(loss.nodes))}{#if loss.through.length === 1}, {t.through(partName(loss.through[0]!))}{/if}</p>
@@ -92,7 +92,6 @@
         </ul>
       {/if}
       {#if found["after-reboot"]?.length === 0 && !found["after-reboot-unknown"].length}<p>{t.allReturn}</p>{/if}
-      {#each found.limits as limit (limit)}<p class="dim"><Commands text={limit} /></p>{/each}
     </details>
     {#if found.leaving.length && session.may("operator")}<div><InUse {chosen} /></div>{/if}
   {/if}
@@ -101,27 +100,23 @@
 <style>
   .answer {
     display: flex;
-    align-items: center;
+    align-items: baseline;
     gap: var(--space-2);
-    margin: 4px 0 2px;
-    font-size: 1.25rem;
+    padding: var(--space-2) var(--space-3);
+    border-radius: var(--radius);
+    background: var(--hover);
+    font-size: var(--text-l);
     font-weight: 600;
   }
   .answer :global(svg) {
-    width: 18px;
-    height: 18px;
+    flex: none;
   }
-  .yes {
-    color: var(--optimal);
-  }
+  .yes,
   .without-spare {
-    color: var(--degraded);
+    background: var(--optimal-soft);
   }
   .no {
-    color: var(--failed);
-  }
-  .cannot-tell {
-    color: var(--unknown);
+    background: var(--failed-soft);
   }
   details p {
     margin-top: var(--space-2);

@@ -47,7 +47,7 @@
   {/await}
   {#if hasNode}<label><input type="checkbox" bind:checked={noGuests} /> {t.noGuests}</label>{/if}
   {#if !safe}
-    <Notice kind="error">{texts.fabric.reason(impact.reason)} {impact.affected.join(" ")}</Notice>
+    <Notice kind="error">{impact.summary || texts.fabric.reason(impact.reason)} {impact.cautions?.join(" ")}</Notice>
     <label><input type="checkbox" bind:checked={force} required /> {t.forceStart}</label>
   {/if}
 </FormDialog>
