@@ -9,6 +9,7 @@ import pytest
 
 from pathfleet.capture.anonymize import Anonymizer
 from pathfleet.capture.audit import Audited
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.lab import san_file
 from pathfleet.lab.faults import inflict
 from tests.capture.hosts import audit_of, captured, cells, codes, of_lab
@@ -51,7 +52,7 @@ def test_a_port_that_all_nodes_lost_is_information():
     texts, live = after("target")
     found = audit_of(**texts)
     assert (found.result, losses(found)) == ("healthy", [("target-ports-lost", "info", ("n1", "n2"))])
-    assert live.causes[0].ports[0] in found.problems[0].seen
+    assert port_name(live.causes[0].ports[0]) in found.problems[0].seen
 
 
 def test_a_host_port_without_link_that_had_targets_is_down():

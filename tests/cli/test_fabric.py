@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from pathfleet.core.fabric.notes import port_name
 from tests.cli.test_causes import SWITCH, Cluster
 
 
@@ -14,7 +15,7 @@ async def test_a_letter_is_used_by_all_commands(tmp_path):
     assert "Switch 1 of fabric B is down" in (await cluster.ask("causes")).out
     first, second = json.loads((await cluster.ask("fabric", "list", "-o", "json")).out)["fabrics"]
     assert (first["id"], first["state"], second["state"]) == ("fabric:A", "up", "down")
-    assert f"Fabric A is {first['known-as'][0]}" in (await cluster.ask("impact", "switch:A/2")).out
+    assert f"Fabric A is {port_name(first['known-as'][0])}" in (await cluster.ask("impact", "switch:A/2")).out
 
 
 @pytest.mark.parametrize(

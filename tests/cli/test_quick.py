@@ -275,6 +275,8 @@ async def same(demo, command, *, reads_maps=False):
         quick = await run_beside(*command.split())
         is_quick = len(demo.direct) == reads_maps
         found[:] = is_quick, quick, await run_beside(*command.split(), api_socket="/nowhere")
+        if command.startswith("maps"):  # only an agent knows the labels
+            quick.out = re.sub(r'"label": ".*"', '"label": null', quick.out)
         return is_quick and ageless(quick) == ageless(found[2])
 
     try:

@@ -19,6 +19,7 @@ from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.core.doctor.rules import BY_CODE
 from pathfleet.core.fabric import edits, notes
 from pathfleet.core.fabric.lookup import find_lun
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.lun_status import is_of_other_protocol, lun_status
 from pathfleet.core.report import node, report, users
 from pathfleet.errors import BadRequest, NotFound
@@ -242,13 +243,13 @@ async def _commands(demo):
         await output(f"name set {paths[0]['array-port']} top")
         await asyncio.sleep(40)
         for line in "impact", "fabric list":
-            assert f"top ({paths[0]['target']})" in " ".join((await output(line)).split())
+            assert f"top ({port_name(paths[0]['target'])})" in " ".join((await output(line)).split())
         for line, code in (
             (f"impact {controller}", 1),
             (f"maintenance start {controller} --for 1h --reason x --dry-run", 0),
         ):
             text = await output(line, code)
-            assert {port: port in text.replace("\n", "") for port in own} == own
+            assert {port: port_name(port) in text.replace("\n", "") for port in own} == own
             assert max(map(len, text.splitlines())) <= 80
 
 

@@ -11,6 +11,7 @@ import pytest
 from playwright.async_api import Page, Route, expect
 
 from pathfleet.cluster.access import Role
+from pathfleet.core.fabric.notes import port_name
 from tests.api.site import Site, site
 from tests.core.fabric.san import Fault, San, stored, topology
 from tests.fakes import MemoryStore
@@ -53,7 +54,7 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
     for node in answer["nodes"]:
         rows = panel.get_by_role("table", name=f"Paths on {node['node']}").locator("tbody tr")
         await expect(rows).to_contain_text([path["state"] for path in node["paths"]])
-        await expect(rows).to_contain_text([path["target"][-6:] for path in node["paths"]])
+        await expect(rows).to_contain_text([port_name(path["target"])[-8:] for path in node["paths"]])
         await expect(rows.filter(has_text="down").filter(has_text="A/1")).to_have_count(2)
     await expect(panel.get_by_role("group", name="pve1")).to_contain_text("In use by no guest")
     await expect(panel.get_by_role("button", name=re.compile("Set name|Grow|Retire"))).to_have_count(0)

@@ -81,6 +81,9 @@ class Node(node.Node):
         """Return the requests that failed or took more than a second."""
         return [json.loads(line) for line in self.run(f"grep disk {LOG} || true").splitlines()]
 
+    def label(self, wwid):
+        return self.until(f"status {wwid}")["label"]
+
     def cause_ids(self):
         return {each["id"] for each in self.until("causes")["causes"]}
 

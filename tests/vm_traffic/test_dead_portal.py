@@ -18,7 +18,7 @@ def test_the_window_of_a_dead_portal_ends_only_after_the_repair(node, option):
         code, printed = node.text(f"{end} 15s 2>&1")
         assert code == 2
         for service, wwid in WWID.items():
-            assert f"{target.PORTALS[A]}:{service} for {wwid}" in printed.partition("is still open")[2]
+            assert f"{target.PORTALS[A]}:{service} for {node.label(wwid)}" in printed.partition("is still open")[2]
         node.repair()
         assert node.text(f"{end} 4min")[0] == 0
         assert node.text("status")[1].count(" 2/2") == len(WWID)

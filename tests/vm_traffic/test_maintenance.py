@@ -62,7 +62,7 @@ def test_the_script_stops_if_one_path_does_not_return(node):
         node.disturb("delay 0ms loss 0%", (A, ISCSI))
         code, log = result(node)
         assert (code, "B" in node.run("ls /run/work").split(), node.io_errors()) == (2, False, [])
-        assert f":{NVME} for {WWID[NVME]}" in log.partition("is still open")[2]
+        assert f":{NVME} for {node.label(WWID[NVME])}" in log.partition("is still open")[2]
         assert node.impact("fabric:B")["answer"] == "no"
     finally:
         node.text("maintenance end --force")

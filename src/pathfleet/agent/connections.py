@@ -18,9 +18,10 @@ from pathfleet.core.fabric import observation
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Portals, Session, Unmapped
 from pathfleet.core.fabric.outage_log import Log
-from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target
+from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target, fits, numbers_text
 from pathfleet.core.paths.health import Facts, Verdict, usable
-from pathfleet.core.paths.maps import device_names
+from pathfleet.core.paths.maps import Map, device_names
+from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.paths.ports import Port
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.reuse import Reused
@@ -110,6 +111,7 @@ class Connections:
         self._log = Log(int(clock()))
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
+        self._numbers: Mapping[str, int | None] = {}
         self._known, self._written = Known(), Memory()
         self._kept: object = None
         self._load()
@@ -236,8 +238,18 @@ class Connections:
             failing, now = found.failing(), int(self._clock())
             self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)
+            self._add_numbers(found.luns, verdicts or (), facts)
             self._made_of = made_of
         return self._content
+
+    def _add_numbers(self, wwids: Iterable[str], verdicts: Iterable[Verdict], facts: Facts) -> None:
+        """Add the LUN numbers to the content, if it has room. A LUN without paths keeps its last one."""
+        numbers = {wwid: self._numbers.get(wwid) for wwid in wwids}
+        for map_ in (verdict.map for verdict in verdicts if verdict.map.uuid in numbers):
+            numbers[map_.uuid] = _number(map_, facts.ports, numbers[map_.uuid])
+        self._numbers = numbers
+        if (text := numbers_text(numbers)) and fits(more := {**self._content, "numbers": text}, VALUE_LIMIT):
+            self._content = more
 
     def _observe(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports, complete: bool) -> Observation:
         portals, before, read = self._portals(), self._known, self._devices
@@ -309,3 +321,18 @@ class Connections:
         self._known, self._losses = observation.remembered(self._written), dict(self._written.losses)
         self._log = replace(self._log, entries=self._written.outages)
         self._devices = _Devices(unmapped=self._written.unmapped)
+
+
+def _number(map_: Map, ports: Mapping[str, Port], last: int | None) -> int | None:
+    """Return the LUN number or the ID of a namespace. The `last` one stays while any path has it."""
+    if isinstance(map_, Namespace):
+        return map_.nsid or last
+    numbers = []
+    for group in map_.path_groups:
+        for path in group.paths:
+            port = ports.get(path.dev)
+            if port and port.hctl and (text := port.hctl.rpartition(":")[2]).isdecimal():
+                if int(text) == last:
+                    return last
+                numbers.append(int(text))
+    return min(numbers, default=last)

@@ -171,7 +171,9 @@ async def current_maps(call: Call, query: CurrentQuery) -> Answer:
             found = await service.read_maps()
     except TimeoutError:
         raise CannotTell(f"reading the maps takes more than {_PROBE_SECONDS:g} s") from None
-    return replace(found, maps=[named_map(row, service.node, service.live.notes) for row in found.maps])
+    return replace(
+        found, maps=[named_map(row, service.node, service.live.notes, service.live.labels) for row in found.maps]
+    )
 
 
 def _followed(live: Live) -> Live:

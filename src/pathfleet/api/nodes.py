@@ -12,6 +12,7 @@ from pathfleet.cluster import luns
 from pathfleet.cluster.access import NODE, Role
 from pathfleet.cluster.luns import LunsSeen
 from pathfleet.core import typed
+from pathfleet.core.fabric.lookup import by_label
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix.matrix import NodeRow
 from pathfleet.core.path_names import named_map
@@ -58,7 +59,7 @@ async def maps(call: Call, node: str) -> list[MapRow]:
     is_own = node == call.service.node
     found = own_maps(call) if is_own else await forwarded(call, node, ("disks", "multipath"), list[MapRow])
     found = found if is_own else [*map(with_known_commands, found)]
-    return [named_map(row, node, call.service.live.notes) for row in found]
+    return [named_map(row, node, call.service.live.notes, call.service.live.labels) for row in found]
 
 
 @operation(
@@ -69,17 +70,18 @@ async def maps(call: Call, node: str) -> list[MapRow]:
     tag="nodes",
 )
 async def one_map(call: Call, node: str, wwid: str) -> MapRow:
-    """Return the map with this WWID, alias or given name."""
-    notes = call.service.live.notes
+    """Return the map with this WWID, alias, given name or label."""
+    notes, labels = call.service.live.notes, call.service.live.labels
     if node != call.service.node:
         row = await forwarded(call, node, ("disks", "multipath", wwid), MapRow)
-        return named_map(with_known_commands(row), node, notes)
+        return named_map(with_known_commands(row), node, notes, labels)
     found = _readable(call, call.service.maps().maps)
     names = [(row.wwid, name) for row in found for name in (row.alias, row.device, notes.lun_name(row.wwid))]
     meant = typed.lun(wwid, names)
+    meant = meant if meant in dict(names) else by_label(wwid, labels) or meant
     for row in found:
         if row.wwid == meant:
-            return named_map(row, node, notes)
+            return named_map(row, node, notes, labels)
     own_maps(call)  # namespaces are known without multipathd, but an absent map is not
     hint = typed.lun_hint(wwid, names)
     raise NotFound(f"node {node} has no map {wwid!r}{hint}; GET /nodes/{node}/disks/multipath lists all maps")

@@ -45,7 +45,7 @@ def _parts(problem: Problem, status: Status) -> Iterator[Problem]:
         return
     for cells in problem.cells:
         wanted = frozenset(cells.luns)
-        luns = {lun.wwid: lun.alias or lun.wwid for lun in status.luns if lun.wwid in wanted}
+        luns = {lun.wwid: lun.label for lun in status.luns if lun.wwid in wanted}
         seen = f"{cells.reason}. LUNs: {listed(luns.values())}"
         yield replace(
             problem,
@@ -53,6 +53,7 @@ def _parts(problem: Problem, status: Status) -> Iterator[Problem]:
             kind="cluster" if cells.nodes[1:] else "node",
             subject="cluster" if cells.nodes[1:] else cells.nodes[0],
             alias=None,
+            label=None,
             nodes=cells.nodes,
             title=title(problem.code, [*luns.values()], cells.nodes),
             seen=seen,

@@ -17,7 +17,7 @@ from pathfleet.cli import impact, render
 from pathfleet.cli.bundle import FILE, captures_of, refuse_unwritable, source_options
 from pathfleet.cli.grid import grid
 from pathfleet.cli.problem_lines import problem_lines
-from pathfleet.cli.remarks import name_of, number, tally
+from pathfleet.cli.remarks import number, tally
 from pathfleet.cli.render import Line
 from pathfleet.core.words import listed
 
@@ -150,7 +150,7 @@ def _changes(found: Audit, most: int | None) -> Iterator[Line]:
     if found.changes is None:
         return
     yield [("changes:" if found.changes else "nothing changed in what both captures show", "bold")]
-    names = {lun.wwid: name_of(lun) for lun in found.luns}
+    names = {lun.wwid: lun.label for lun in found.luns}
     for each in found.changes[:most]:
         luns = f" of {listed(names.get(wwid, wwid) for wwid in each.luns)}" if each.luns else ""
         yield from _indented(f"{listed(each.nodes)}: {each.what}{luns}: {each.before} -> {each.after}", ("  - ", ""))

@@ -6,10 +6,11 @@ import asyncio
 from collections.abc import Collection, Iterator
 
 from pathfleet.cli import render
+from pathfleet.cli.cells import port_cell
 from pathfleet.cluster import live
 from pathfleet.core import typed
 from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.fabric.notes import Notes, labeled
+from pathfleet.core.fabric.notes import Notes, port_name
 from pathfleet.core.fabric.report import FabricReport, connections_of
 from pathfleet.core.words import listed
 from pathfleet.errors import NotFound
@@ -61,11 +62,11 @@ def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) ->
     for each in connections_of(found):
         near, far = each.initiator, each.target
         rows.append((
-            labeled(near.name, notes.initiator_name(node, near.name)),
+            port_cell(near.name, notes.initiator_name(node, near.name)),
             near.link or "?", "direct" if near.direct else _word(near.switch),
-            near.fabric or "-", near.adapter or "-",
-            labeled(far.name, notes.target_name(far.name)),
-            far.node or "-", _word(far.group), _word(far.switch), each.session,
+            port_cell(near.fabric or "-"), near.adapter or "-",
+            port_cell(far.name, notes.target_name(far.name)),
+            port_cell(far.node or "-"), _word(far.group), _word(far.switch), each.session,
             f"{each.luns_usable}/{each.luns}" if is_current else "?",
         ))  # fmt: skip
     heads = (
@@ -93,7 +94,7 @@ def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) ->
 def _further(found: FabricReport) -> Iterator[str]:
     for port in found.initiators:
         if port.parent:
-            yield f"{port.name} is a virtual port of {port.parent}"
+            yield f"{port_name(port.name)} is a virtual port of {port_name(port.parent)}"
         if port.physical:
             yield f"{port.name} uses " + ", ".join(f"{each.name} (link {each.link or '?'})" for each in port.physical)
         if port.among is not None:
@@ -103,7 +104,7 @@ def _further(found: FabricReport) -> Iterator[str]:
     for disk in found.bare:
         near, far, _ = found.nexuses[disk.over]
         users = ", ".join(disk.users) or "an unknown program"
-        ports = f"{found.initiators[near].name} to {found.targets[far].name}"
+        ports = f"{port_name(found.initiators[near].name)} to {port_name(found.targets[far].name)}"
         yield f"{disk.device} ({ports}) is used without a map by {users}"
     for each in found.omitted:
         yield f"not listed: {each.count} ({each.reason})"

@@ -104,7 +104,7 @@ def _of_code(rows: list[_Row]) -> Iterator[Line]:
     for finding, problem in rows[:_SUBJECTS]:
         kind = "LUN" if finding.kind == "lun" else finding.kind
         subject = "" if finding.subject == finding.kind else f" {finding.subject}"
-        subject += f" ({name})" if (name := finding.name or finding.alias) else ""
+        subject += f" ({name})" if (name := finding.label or finding.name or finding.alias) else ""
         yield [(f"  {problem.short_id if problem else '-':3}  ", "bold"), (f"{kind}{subject}: {finding.seen}", "")]
         if problem and problem.note:
             yield [("  note     ", "dim"), (problem.note, "")]

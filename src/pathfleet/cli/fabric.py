@@ -9,6 +9,7 @@ from collections.abc import Callable
 import click
 
 from pathfleet.cli import causes, local, render
+from pathfleet.cli.cells import port_cell
 from pathfleet.cli.impact import complete_component, warn_unknown
 from pathfleet.cluster import fabric_notes, live
 from pathfleet.core.fabric import edits
@@ -129,9 +130,11 @@ def change(ctx: click.Context, edit: Callable[[Graph], Notes]) -> Fabric:
 
 
 def _print(found: FabricDocument) -> None:
-    known = {each.id: filter(None, (found.names.get(each.id), *each.known_as)) for each in found.fabrics}
+    known = {
+        each.id: filter(None, (found.names.get(each.id), *map(port_cell, each.known_as))) for each in found.fabrics
+    }
     rows = [(each.id, each.state, ", ".join(known[each.id]) or "-") for each in found.fabrics]
-    rows += [(each.id, each.state, each.name) for each in found.arrays]
+    rows += [(each.id, each.state, port_cell(each.name)) for each in found.arrays]
     for each in found.controllers:
         if others := [labeled(other, found.names.get(other)) for other in each.joined]:
             rows.append((each.id, each.state, ", ".join(others)))

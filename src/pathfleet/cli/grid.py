@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from pathfleet.cli import render
 from pathfleet.cli.alike import Nodes, lun_groups, node_groups
-from pathfleet.cli.remarks import counted, name_of, number
+from pathfleet.cli.remarks import counted, number
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core.matrix.matrix import WORST_FIRST, Document, Lun, NodeRow, State
 from pathfleet.core.paths.nvme import is_namespace
@@ -93,27 +93,28 @@ def _width(lines: Sequence[Line]) -> int:
 
 def _names(rows: Sequence[tuple[Lun, ...]], width: int | None) -> list[str]:
     """Return the name of each row. A LUN has its WWID too if another LUN has the same name."""
-    times = Counter(name_of(row[0]) for row in rows)
-    names = [_name(row, is_unique=times[name_of(row[0])] == 1) for row in rows]
+    own = [row[0].known_as if width is None else row[0].label for row in rows]  # scripts read the column
+    times = Counter(own)
+    names = [_name(row, name, is_unique=times[name] == 1) for row, name in zip(rows, own, strict=True)]
     return names if width is None else [_cut(name) for name in names]
 
 
 def _cut(name: str) -> str:
-    """Return a name that fits its column. The WWIDs of namespaces are longer, and many differ only at their end."""
+    """Return a name that fits its column. Labels and the WWIDs of namespaces can differ only at their end."""
     if (
         name.startswith("nvme.subsystem:") and name.isascii() and len(name) > _NAME_COLUMNS
     ):  # an NQN ends with its name
         return render.cut(name, _TAIL) + render.cut(name[_TAIL - _NAME_COLUMNS :], _NAME_COLUMNS - _TAIL)
-    if is_namespace(name) and name.isascii() and len(name) > _NAME_COLUMNS:
+    if (is_namespace(name) or "#" in name or "~" in name) and name.isascii() and len(name) > _NAME_COLUMNS:
         return render.cut(name, _NAME_COLUMNS - _TAIL) + render.cut(name[-_TAIL:], _TAIL)
     return render.cut(name, _NAME_COLUMNS)
 
 
-def _name(row: tuple[Lun, ...], *, is_unique: bool) -> str:
+def _name(row: tuple[Lun, ...], name: str, *, is_unique: bool) -> str:
     lun = row[0]
     if len(row) > 1:
         return number(len(row), "LUN") + (f" of {lun.array}" if lun.array else "")
-    return name_of(lun) if is_unique else f"{name_of(lun)} ({lun.wwid})"
+    return name if is_unique else f"{name} ({lun.wwid})"
 
 
 def _head(name: str, lun: Lun) -> Line:

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Final
 
 from pathfleet.api.ask import Asker
 from pathfleet.cli import render
+from pathfleet.cli.cells import port_cell
 from pathfleet.cli.problem_lines import labeled, problem_lines, unexamined_lines
 from pathfleet.cli.remarks import number
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core import typed
-from pathfleet.core.fabric import notes
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.lun_status import LunOnNode, LunStatus
 from pathfleet.core.matrix.matrix import State
@@ -97,7 +97,7 @@ def _print_guests(found: FoundGuests, *, details: bool) -> None:
 
 
 def _print(found: LunStatus, *, everything: bool, details: bool) -> None:
-    width, rest = render.terminal_width(), f"pathfleet status --all {argument(found.label, 'LUN')}"
+    width, rest = render.terminal_width(), f"pathfleet status --all {argument(found.known_as, 'LUN')}"
     problems = (*found.problems, *found.advice)
     lines = [*_head(found, width)]
     lines += problem_lines(problems, found.harm, width, details=details, rest=None if everything else rest)
@@ -134,10 +134,11 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     yield from _text(f"{found.label}: {told if found.nodes else 'unknown, on no node'}", width, f"bold {style}")
     facts = (
         found.label != found.wwid and found.wwid,
-        found.name and found.alias and f"alias {found.alias}",
+        found.alias not in (None, found.label) and f"alias {found.alias}",
         found.size and render.size(found.size),
         found.transport,
         found.array,
+        found.number is not None and f"number {found.number}",
         found.storages and f"storage {listed(found.storages)}",
     )
     yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)
@@ -184,8 +185,8 @@ def _print_paths(nodes: Sequence[LunOnNode], names: Mapping[str, str]) -> None:
         {
             "NODE": node.node,
             "STATE": each.state,
-            "HOST PORT": notes.labeled(each.initiator, each.initiator_name),
-            "TARGET": notes.labeled(portal_of(each.target), each.target_name),
+            "HOST PORT": port_cell(each.initiator, each.initiator_name),
+            "TARGET": port_cell(portal_of(each.target), each.target_name),
             "FABRIC": short(each.fabric),
             "SWITCH": ">".join(map(short, each.switches)),
             "CONTROLLER": short(each.controller),

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from pathfleet.api.own_agent import OwnAgent, sources_mark
 from pathfleet.cli import local, render
+from pathfleet.cli.cells import lun_cell, port_cell
 from pathfleet.core import typed
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths import glossary
@@ -81,7 +82,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     Reads multipathd and the kernel now, and needs no root. Only an agent knows whether a path leads to another LUN.
 
     `below-expected` compares with the paths that this node had. `paths-expected` in the cluster configuration
-    counts only in `pathfleet status` and `pathfleet node`. Given names appear while the agent runs.
+    counts only in `pathfleet status` and `pathfleet node`. Given names and labels appear while the agent runs.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
@@ -132,6 +133,8 @@ def _named(found: Answer, name: str, current: Settings) -> MapRow:
     if name not in (each for _, each in names) and typed.lun(name, names) not in dict(names):
         given = given or _given_names(current)
         names += [(row.wwid, given.get(row.wwid)) for row in found.maps]
+        if typed.lun(name, names) not in dict(names):
+            names += [(row.wwid, row.label) for row in found.maps]
     # a map can lack its WWID, so the name itself comes first
     for wanted in (name, typed.lun(name, names)):
         for row in found.maps:
@@ -195,7 +198,7 @@ def print_maps(found: Answer) -> None:
             (
                 row.health.value,
                 _paths(row),
-                row.name or row.alias or "-",
+                lun_cell(row.wwid, row.label, row.name, row.alias) or "-",
                 row.wwid or "?",
                 render.size(row.size),
                 row.transport or "?",
@@ -208,7 +211,8 @@ def print_maps(found: Answer) -> None:
 
 def print_map(row: MapRow, node: str | None = None) -> None:
     """Print one map with its path groups, its paths, and what to do. `node`: another node that has it."""
-    render.say(f"{row.name or row.alias or row.wwid}: {row.health.value}, {_paths(row)} paths usable")
+    name = lun_cell(row.wwid, row.label, row.name, row.alias) or row.wwid
+    render.say(f"{name}: {row.health.value}, {_paths(row)} paths usable")
     facts = (
         row.name and row.alias,
         row.wwid,
@@ -236,10 +240,8 @@ def print_map(row: MapRow, node: str | None = None) -> None:
 
 
 def _cell(path: PathRow, field: str) -> str:
-    from pathfleet.core.fabric.notes import labeled
-
     name = {"initiator": path.initiator_name, "target": path.target_name}.get(field)
-    return labeled(getattr(path, field) or "?", name)
+    return port_cell(getattr(path, field) or "?", name)
 
 
 def _advice(row: MapRow) -> Iterable[str]:

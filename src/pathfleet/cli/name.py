@@ -44,7 +44,7 @@ def set_(ctx: click.Context, part: str, text: str) -> None:
     PART is `cluster`, a LUN or NVMe namespace, or a fabric, switch, array, controller, adapter or port from
     `pathfleet impact`. If a part and a LUN have the same name, write `lun:` before that of the LUN.
 
-    The name of a LUN renames no device and changes no node. Commands that change a LUN need its WWID or alias.
+    The name of a LUN renames no device and changes no node. Commands that change a LUN do not accept it: use the WWID.
     """
     _print(_change(ctx, lambda graph, luns: edits.named(graph, part, text, luns)))
 

@@ -14,6 +14,7 @@ from pathfleet import library
 from pathfleet.api.ask import Asker
 from pathfleet.cli import connections, local, render
 from pathfleet.cli.causes import lines as cause_lines
+from pathfleet.cli.cells import lun_cell, port_cell
 from pathfleet.cli.client import Client
 from pathfleet.cli.maps import print_map, print_maps, warn_unchecked
 from pathfleet.cli.problem_lines import problem_lines
@@ -21,7 +22,7 @@ from pathfleet.cli.remarks import daemon_of, number, short
 from pathfleet.cluster.node_known import NodeKnown, ReportedMap, known_of
 from pathfleet.core import typed
 from pathfleet.core.fabric.document import CauseEntry
-from pathfleet.core.fabric.notes import Notes, labeled
+from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.report import ReportedConnection
 from pathfleet.core.matrix.matrix import NodeRow, State
 from pathfleet.core.path_names import named_map
@@ -108,7 +109,8 @@ async def _found(current: Settings, name: str, known: NodeKnown, trouble: str | 
     name = typed.node(name, (current.node, *known.nodes))
     if name == current.node:
         answer = known.marked(await library.maps_of(current, known.paths_expected))
-        answer = replace(answer, maps=[named_map(row, name, known.notes) for row in answer.maps])
+        labels = {row.wwid: row.label for row in known.reported if row.label}
+        answer = replace(answer, maps=[named_map(row, name, known.notes, labels) for row in answer.maps])
         if known.row is None and answer.answer not in ("maps", "no-maps"):
             raise StoreError(f"{trouble or _NO_REPORT}; and its maps cannot be read: {answer.reason}")
         return NodeAnswer(known.row, "multipathd", trouble, answer, known.without(answer), causes=known.causes)
@@ -203,7 +205,7 @@ def _print_reported(maps: list[ReportedMap], node: NodeRow | None) -> None:
         (
             row.state.value,
             "-" if row.paths_total is None else f"{row.paths_active}/{row.paths_total}",
-            row.name or row.alias or "-",
+            lun_cell(row.wwid, row.label, row.name, row.alias) or "-",
             row.wwid,
             render.size(row.size),
             row.transport or "?",
@@ -219,9 +221,9 @@ def _print_failed(connections: list[ReportedConnection], node: str, notes: Notes
     if connections:
         rows = [
             (
-                labeled(each.initiator.name, notes.initiator_name(node, each.initiator.name)),
+                port_cell(each.initiator.name, notes.initiator_name(node, each.initiator.name)),
                 each.initiator.link or "?",
-                labeled(each.target.name, notes.target_name(each.target.name)),
+                port_cell(each.target.name, notes.target_name(each.target.name)),
                 each.session,
                 f"{each.luns_usable}/{each.luns}",
             )

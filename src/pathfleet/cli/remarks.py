@@ -16,7 +16,7 @@ ONLINE = {True: "online", False: "offline", None: "unknown"}
 
 def name_of(lun: Lun) -> str:
     """Return the given name of a LUN, or its alias, or its WWID."""
-    return lun.label
+    return lun.known_as
 
 
 def counted(names: Iterable[str], what: str) -> str:

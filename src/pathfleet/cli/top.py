@@ -11,10 +11,11 @@ from collections.abc import Callable, Iterator
 import click
 
 from pathfleet.cli import local, render
+from pathfleet.cli.cells import lun_cell, port_cell
 from pathfleet.cli.client import Client
 from pathfleet.cli.impact import complete_component
 from pathfleet.cli.render import Line
-from pathfleet.core.traffic.document import INTERVAL, ClusterIo, Pace, Series
+from pathfleet.core.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, Series
 from pathfleet.core.traffic.rates import Rates
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import listed
@@ -94,12 +95,19 @@ def _ports(found: ClusterIo) -> list[Line]:
     return render.table(("PORT", *_RATES, "PACE", "ERRORS IN 10 MIN"), rows, render.terminal_width())
 
 
+def _name(lun: LunIo) -> str:
+    return lun_cell(lun.wwid, lun.label, lun.given_name, lun.name) or lun.name
+
+
 def _paths(found: ClusterIo) -> list[Line]:
     rows = []
     paths = ((lun, path) for lun in found.luns for path in lun.paths)
     for lun, path in sorted(paths, key=lambda each: _urgency(each[1].pace, each[1].rates)):
-        ports = path.initiator_name or path.initiator, path.target_name or path.target
-        names = ((name or "-", "") for name in (lun.node, lun.given_name or lun.name, path.device, *ports))
+        ports = (
+            path.initiator_name or port_cell(path.initiator or ""),
+            path.target_name or port_cell(path.target or ""),
+        )
+        names = ((name or "-", "") for name in (lun.node, _name(lun), path.device, *ports))
         rows.append([*names, *_figures(path.rates), _pace(path.pace) if path.usable else ("not usable", "red")])
     return render.table(("NODE", "LUN", "PATH", "HOST PORT", "TARGET", *_RATES, "PACE"), rows, render.terminal_width())
 
@@ -111,7 +119,7 @@ def _stalls(found: ClusterIo) -> list[Line]:
         one = _time("pauses", stall.pause) if stall.has_spare else "no spare path"
         all_ = "waits indefinitely" if stall.queues else _time("fails after", stall.fails_after)
         timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
-        nodes.setdefault((lun.given_name or lun.name, one, all_, timers), []).append(lun.node)
+        nodes.setdefault((_name(lun), one, all_, timers), []).append(lun.node)
     luns: dict[tuple[tuple[str, ...], ...], list[str]] = {}
     for (name, *stalls), on in sorted(nodes.items()):
         luns.setdefault((tuple(in_order(on)), tuple(stalls)), []).append(name)

@@ -6,11 +6,12 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
-from pathfleet.cluster import config, luns, old_releases
+from pathfleet.cluster import config, live, luns, old_releases
 from pathfleet.cluster.config_plan import Plan
 from pathfleet.cluster.luns import Ask, LunsSeen
 from pathfleet.core import typed
 from pathfleet.core.config import configuration
+from pathfleet.core.fabric.lookup import refuse_label
 from pathfleet.errors import BadRequest
 from pathfleet.store import Store
 
@@ -36,6 +37,8 @@ async def plan_addition(
     seen = await luns.seen(store, ask)
     wwid = await _wwid(store, seen, name)
     having = _having(seen, wwid)
+    if not having and wwid == name:
+        refuse_label(name, (await live.look(store)).labels)
     given, note = dict(properties), None
     if having and "nodes" not in given:
         nodes, note = await _expected(store, seen, having)

@@ -28,14 +28,13 @@ def _windows(view: View) -> Iterator[str]:
 
 def _luns(view: View, only: str | None) -> Iterator[str]:
     noticed = view.noticed
-    labels = noticed.aliases | view.fabric.stored_notes.lun_names
     cells = [
         (node, wwid, cell)
         for node, of_node in noticed.cells.items()
         for wwid, cell in of_node.items()
         if only in (None, wwid)
     ]
-    if lacking := [(node, labels.get(wwid, wwid)) for node, wwid, cell in cells if _lacks_paths(cell)]:
+    if lacking := [(node, view.matrix.labels.get(wwid, wwid)) for node, wwid, cell in cells if _lacks_paths(cell)]:
         nodes, luns = (some(in_order({*each})) for each in zip(*lacking, strict=True))
         yield f"paths are down for {luns} on {nodes}"
     # each change names the nodes that are offline itself

@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack
 
 from msgspec.structs import replace
 
-from pathfleet.cluster import namespaces, old_releases, proxmox, rollout_state
+from pathfleet.cluster import live, namespaces, old_releases, proxmox, rollout_state
 from pathfleet.cluster.config_plan import Current, Plan, Published, examined
 from pathfleet.cluster.config_record import recorded
 from pathfleet.core.config import configuration, renames
@@ -20,10 +20,12 @@ from pathfleet.core.config import proxmox as proxmox_files
 from pathfleet.core.config.configuration import FILE, OVERRIDES_FILE
 from pathfleet.core.config.record import Files
 from pathfleet.core.config.renames import Rename
+from pathfleet.core.fabric.lookup import refuse_label
 from pathfleet.core.report import node
 from pathfleet.core.report import proxmox as proxmox_report
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.typed import UnknownLun
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed
 from pathfleet.store import File, Store
 from pathfleet.store.large import extras, values_with
@@ -59,7 +61,12 @@ async def plan(store: Store, edit: Edit, *, digest: str | None = None) -> Plan:
     """
     before = await read(store)
     _refuse_stale(FILE, before.digest, digest)
-    return await _examined(store, before, _edited(before, before.overrides, edit))
+    try:
+        after = _edited(before, before.overrides, edit)
+    except UnknownLun as error:
+        refuse_label(error.text, (await live.look(store)).labels)
+        raise
+    return await _examined(store, before, after)
 
 
 def _edited(before: Current, overrides: str, edit: Edit) -> Current:

@@ -225,7 +225,9 @@ def _run(examined: Examined, rules: Iterable[Rule]) -> tuple[list[tuple[Rule, Ma
 
 
 def _findings(found: Iterable[tuple[Rule, Match]], examined: Examined) -> list[tuple[Finding, Match]]:
-    findings = ((rule.finding(match, examined.aliases(), examined.notes), match) for rule, match in found)
+    findings = (
+        (rule.finding(match, examined.aliases(), examined.notes, examined.labels), match) for rule, match in found
+    )
     return sorted(findings, key=lambda each: _place(each[0]))
 
 

@@ -11,10 +11,12 @@ from typing import Final
 from pathfleet.cluster.live import Live
 from pathfleet.core.fabric import notes
 from pathfleet.core.fabric.graph import Graph, members
+from pathfleet.core.fabric.lookup import refuse_label
 from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.typed import UnknownLun
 from pathfleet.errors import Busy, Malformed, PathfleetError
 from pathfleet.store import Store, change_file
 
@@ -37,7 +39,11 @@ async def change(store: Store, fabric: Fabric, edit: Callable[[Graph], Notes] = 
                 raise Busy("ids cannot change while a maintenance window is open: see `pathfleet maintenance list`")
         return notes.encode(after)
 
-    await change_file(store, notes.FILE, changed)
+    try:
+        await change_file(store, notes.FILE, changed)
+    except UnknownLun as error:
+        refuse_label(error.text, fabric.labels)
+        raise
 
 
 def _ids(stored: Notes) -> object:

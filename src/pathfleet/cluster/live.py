@@ -112,6 +112,11 @@ class Live:
         return self._view.files
 
     @property
+    def labels(self) -> Mapping[str, str]:
+        """What texts call the LUNs, by WWID. A node without the view of the cluster has none."""
+        return self._view.matrix.labels if self._has_view else {}
+
+    @property
     def notes(self) -> Notes:
         """The stored notes about the SAN."""
         return self._view.fabric.stored_notes

@@ -18,7 +18,7 @@ from pathfleet.cluster.nodes import asked
 from pathfleet.core import typed
 from pathfleet.core.config.properties import check_wwid
 from pathfleet.core.fabric import notes
-from pathfleet.core.fabric.lookup import find_lun
+from pathfleet.core.fabric.lookup import find_lun, label_hint
 from pathfleet.core.facts import Disk
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.reason import shortened
@@ -256,10 +256,11 @@ async def hint(store: Store, name: str) -> str:
     known = await known_names(store)
     if name in dict(known):
         return ""
-    given = (await live.look(store)).notes.lun_names
+    view = (await live.look(store)).view
+    given = view.fabric.stored_notes.lun_names
     if (wwid := typed.lun(name, given.items())) in given:
         return f" (a given name does not work for changes; did you mean {wwid}?)"
-    return typed.lun_hint(name, known)
+    return label_hint(name, view.matrix.labels) or typed.lun_hint(name, known)
 
 
 async def known_names(store: Store) -> list[tuple[str, str | None]]:

@@ -26,6 +26,7 @@ class ReportedMap(Cell, frozen=True, kw_only=True, rename="kebab"):
     transport: str | None
     name: str | None = None
     own_reason: str | None = None
+    label: str | None = None
 
 
 class NodeKnown(Struct, frozen=True, rename="kebab"):
@@ -70,6 +71,7 @@ def known_of(found: Live, name: str, own: str) -> NodeKnown:
             wwid=lun.wwid,
             alias=lun.alias,
             name=lun.name,
+            label=lun.label,
             size=lun.size,
             transport=lun.transport,
             own_reason=own_reason(cell, lun.wwid, found.columns[name], found.expectations),

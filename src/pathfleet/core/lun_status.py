@@ -17,7 +17,7 @@ from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Problem, Unchecked
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric import users
-from pathfleet.core.fabric.lookup import find_lun
+from pathfleet.core.fabric.lookup import by_label, find_lun
 from pathfleet.core.fabric.lun_paths import LunPath
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State, age
@@ -139,6 +139,13 @@ def _wwid(view: View, name: str) -> str:
                 {"LUN": f"storage {name} has several LUNs: {listed(map(view.fabric.names.lun, below), 8)}"}
             )
         return below[0]
+    if wwid := by_label(name, view.matrix.labels):
+        from pathfleet.core.guests.located import Whereabouts  # noqa: PLC0415 - only labels need it
+
+        guests = Whereabouts(view.matrix.columns, view.fabric.stopped).everywhere()
+        if any(guest.is_called(name) for guest in guests):
+            raise NotFound(f"{name.strip()} is a guest; the LUN with that label is {wwid}")
+        return wwid
     return find_lun(name, known, notes, by_piece=True) or name
 
 
@@ -151,8 +158,7 @@ def _not_found(view: View, name: str) -> str:
     with suppress(NotFound):
         view.fabric.named(text)
         return f"{text} is a part of the SAN, not a LUN: `pathfleet impact {shlex.quote(text)}` shows what needs it"
-    known, given = view.known_luns(), view.fabric.stored_notes.lun_names
-    hint = typed.lun_hint(text, [*known, *((wwid, given[wwid]) for wwid, _ in known if wwid in given)])
+    hint = typed.lun_hint(text, [*view.known_luns(), *view.matrix.labels.items()])
     silent = listed(typed.in_order(node for node, each in columns.items() if each.doubt or each.gap))
     doubts = silent and f"the LUNs of {silent} are not all known", view.fabric.trouble
     parts = (

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TypeVar
 
 from msgspec.structs import replace
@@ -19,8 +20,10 @@ def named_path(path: P, node: str, notes: Notes) -> P:
     return replace(path, initiator_name=near, target_name=far) if near or far else path
 
 
-def named_map(row: MapRow, node: str, notes: Notes) -> MapRow:
+def named_map(row: MapRow, node: str, notes: Notes, labels: Mapping[str, str] = {}) -> MapRow:
     """Return a map of a node with the names of its LUN and its ports."""
+    if (label := labels.get(row.wwid)) not in (None, row.wwid, row.alias):
+        row = replace(row, label=label)
     if not notes.names:
         return row
     groups = [replace(each, paths=[named_path(path, node, notes) for path in each.paths]) for each in row.path_groups]

@@ -16,7 +16,7 @@ from functools import lru_cache
 from heapq import nlargest
 from typing import Final
 
-from pathfleet.errors import BadRequest, BadValue
+from pathfleet.errors import BadRequest, BadValue, NotFound
 
 #: A WWID with a name of its LUN. A LUN with several names has several pairs.
 LunNames = Iterable[tuple[str, str | None]]
@@ -31,6 +31,14 @@ _PORTAL: Final = re.compile(r"(?:\[([^\]]+)\]|([^:,]+))(?::([0-9]+))?(?:,-?[0-9]
 _DIGITS: Final = re.compile(r"([0-9]{1,18})")
 #: difflib needs a second for some thousand WWIDs, so it gets only this number of them.
 _COMPARED: Final = 50
+
+
+class UnknownLun(NotFound):
+    """No LUN has the name `text`. A caller that knows the labels can add a hint."""
+
+    def __init__(self, message: str, text: str = "") -> None:
+        super().__init__(message)
+        self.text = text
 
 
 def lun(text: str, known: LunNames, *, parameter: str = "wwid") -> str:

@@ -150,6 +150,9 @@ class View:
         self._changes += self.matrix.name(self.fabric.stored_notes.lun_names)
         self.fabric.plan(files.get(windows.FILE))
         self._changes += self.matrix.expect(self.files.take(files))
+        of_lvm = (storage for storage in self.files.storages.storages.values() if storage.kind == "lvm")
+        storage_of = {storage.vgname: storage.id for storage in of_lvm if storage.vgname and not storage.disabled}
+        self._changes += self.matrix.describe(self.fabric.stored_notes, storage_of)
         self.fabric.last_users = self.files.last_users
         if digest not in ("", self.files.digest):
             self._rolls_until = now + ROLLOUT_SECONDS
@@ -172,6 +175,7 @@ class View:
             changes += self.matrix.expect(expected)
         is_lost = bool(self.source.troubles) or not self.source.quorate
         self.fabric.forgotten, self.fabric.expectations = gone, self.matrix.expectations
+        self.fabric.labels = self.matrix.labels
         of_san = {node: each for node, each in columns.items() if node not in gone} if gone else columns
         began, ended = self.fabric.follow(of_san, now, is_first=not self.source.is_complete, is_store_lost=is_lost)
         changes += [CausesChange(began, ended)] if began or ended else []
@@ -271,6 +275,7 @@ class View:
             blocking=self.fabric.blocking,
             notes=self.fabric.stored_notes,
             runs=files.runs,
+            lun_labels=self.matrix.labels,
         )
 
     def problems(self, now: float) -> tuple[Problem, ...]:

@@ -9,6 +9,7 @@ from pathfleet.core.fabric import document, watch
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.graph import build
 from pathfleet.core.fabric.naming import Names
+from pathfleet.core.fabric.notes import port_name
 from tests.core.fabric.san import Fault, San, topology
 
 
@@ -85,7 +86,7 @@ def causes(name: str, *faults: Fault) -> tuple[CauseEntry, ...]:
 )
 def test_one_break_is_one_cause_with_its_effect(fault: Fault, severity: str, title: str, effect: str) -> None:
     (cause,) = causes("demo", fault)
-    text = cause.title.replace(cause.ports[0], "PORT") if "PORT" in title else cause.title
+    text = cause.title.replace(port_name(cause.ports[0]), "PORT") if "PORT" in title else cause.title
     assert (cause.severity, text, cause.effect) == (severity, title, effect)
     assert cause.remedy
 

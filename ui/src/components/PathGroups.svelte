@@ -1,6 +1,7 @@
 <!-- The path groups of a map, with the meaning of each path state and the steps to repair it. -->
 <script lang="ts">
   import type { Schema } from "../lib/api";
+  import { portName } from "../lib/names";
   import { texts } from "../lib/texts";
   import { ALL_MEASURES, MEASURES } from "../lib/traffic.svelte";
 
@@ -27,7 +28,7 @@
 </script>
 
 {#snippet port(id: string | null, name: string | null)}
-  {#if name}{name}<br /><span class="dim">{id}</span>{:else}{id}{/if}
+  {#if name}{name}<br /><span class="dim">{portName(id ?? "")}</span>{:else}{portName(id ?? "")}{/if}
 {/snippet}
 
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (it may scroll sideways) -->

@@ -76,7 +76,7 @@ export class Row {
   }
 
   get name(): string {
-    return this.head.name || this.head.alias || this.wwid;
+    return this.head.label;
   }
 
   /** The flags of the LUN, each with its number of nodes. */
@@ -161,9 +161,10 @@ class Status {
   readonly #fresh = new Set<Cells>();
   #expiry: ReturnType<typeof setTimeout> | undefined;
 
-  /** Return the name that an admin gave to a LUN, or else `otherwise`. */
-  nameOf(wwid: string, otherwise: string): string {
-    return this.rows.get(wwid)?.head.name ?? otherwise;
+  /** Return the label of a LUN, or `otherwise` if it has only its WWID. */
+  nameOf(wwid: string, otherwise = wwid): string {
+    const label = this.rows.get(wwid)?.name ?? wwid;
+    return label === wwid ? otherwise : label;
   }
 
   causeOf(problem: Problem): Cause | undefined {
@@ -262,6 +263,8 @@ class Status {
     const head: LunHead = {
       wwid,
       alias: null,
+      label: wwid,
+      number: null,
       name: null,
       "cluster-state": "unknown",
       size: null,

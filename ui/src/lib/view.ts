@@ -86,7 +86,7 @@ function searched({ rows, columns }: Selection, text: string): { nodes: string[]
 }
 
 function about({ head }: Row): string {
-  return [head.name ?? "", head.alias ?? "", head.wwid, head.array ?? "", ...head.storages].join(" ").toLowerCase();
+  return [head.label, head.alias ?? "", head.wwid, head.array ?? "", ...head.storages].join(" ").toLowerCase();
 }
 
 /** Return rows sorted by state. Rows in `before` keep their order, and new ones follow. */

@@ -27,7 +27,7 @@
           <th scope="row">
             {#if alike.length > 1}
               <details><summary>{texts.report.more(row.name, alike.length - 1)}</summary>{alike.map(({ name }) => name).join(", ")}</details>
-            {:else}{row.head.name ?? row.head.alias ?? ""} <code>{row.wwid}</code>{/if}
+            {:else}{row.name === row.wwid ? "" : row.name} <code>{row.wwid}</code>{/if}
           </th>
           {#each groups as group}
             {@const found = group.cell(row)}

@@ -29,7 +29,7 @@
   const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? "" : "s"}`;
   const nodes = (names: string[]) => (names.length > 1 && names.length === status.columns.size ? "all" : names.join(", "));
   const luns = (wwids: string[]) =>
-    wwids.length > 6 ? counted(wwids.length, "LUN") : wwids.map((wwid) => status.rows.get(wwid)?.name ?? wwid).join(", ");
+    wwids.length > 6 ? counted(wwids.length, "LUN") : wwids.map((wwid) => status.nameOf(wwid)).join(", ");
   const utc = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 </script>
 

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from pathfleet.core import proxmox_rules, sections, typed
 from pathfleet.core.config.properties import check, check_together, check_typed, check_wwid, settable, unknown
 from pathfleet.core.sections import Problem, Section, Sections
-from pathfleet.errors import BadValue, NotFound
+from pathfleet.errors import BadValue
 
 #: The names of the files in the store.
 FILE = "multipath.cfg"
@@ -199,7 +199,8 @@ def _with_lun(text: str, name: str) -> tuple[Sections, str]:
     found, wwid = _read(text), parse(text).wwid_of(name)
     if found.find(_WWID, wwid) is None:
         hint = typed.lun_hint(name, parse(text).names)
-        raise NotFound(f"no LUN in the configuration has the WWID or alias {name[:127]!r}{hint}; add the LUN first")
+        message = f"no LUN in the configuration has the WWID or alias {name[:127]!r}{hint}; add the LUN first"
+        raise typed.UnknownLun(message, name)
     return found, wwid
 
 

@@ -148,7 +148,6 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
         yield f"a maintenance window waits for paths of {listed(nodes)}"
     if nodes := _without_link(luns, examined, san):
         yield f"a port of {listed(nodes)} has no link; if that is intended, run `pathfleet baseline accept` there"
-    names = examined.labels
     for node, wwids in luns.items():
         column = examined.columns.get(node)
         if column is None or column.doubt or column.by_proxmox:
@@ -156,7 +155,7 @@ def _obstacles(problem: Problem, luns: Places, examined: Examined, san: Fabric) 
             return
         for wwid in sorted(wwids):
             if why := _kept(column, wwid, examined):
-                yield why.format(lun=f"LUN {names.get(wwid, wwid)}", node=node)
+                yield why.format(lun=f"LUN {examined.label(wwid)}", node=node)
     for other in examined.causes if rule_of(problem.code).accepted != "controller" else ():
         if other.id != problem.cause and _overlap(luns, _removed(other, examined, san)):
             yield f"these LUNs also lack paths for another cause: {other.title}"
@@ -182,15 +181,13 @@ def _kept(column: Column, wwid: str, examined: Examined) -> str | None:
 
 
 def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
-    names, alike = examined.labels, dict[tuple[int, int, tuple[str, ...]], list[str]]()
+    alike = dict[tuple[int, int, tuple[str, ...]], list[str]]()
     for node in in_order(luns):
         column, counted = examined.columns[node], dict[tuple[int, int], list[str]]()
         for wwid in sorted(luns[node]):
             map_ = column.maps.get(wwid)
             paths = (map_.paths_total, column.details[wwid].expected) if map_ else (0, 0)
-            counted.setdefault(paths, []).append(
-                examined.notes.lun_name(wwid) or column.name_of(wwid) or names.get(wwid, wwid)
-            )
+            counted.setdefault(paths, []).append(examined.label(wwid))
         for paths, of in counted.items():
             alike.setdefault((*paths, tuple(in_order(of))), []).append(node)
     steps = []

@@ -246,7 +246,9 @@ class Rule(Struct, frozen=True):
         """Return the remedy of a match: its own, or else that of the rule."""
         return match.steps or (verbatim(match.remedy) if match.remedy else step(self.remedy),)
 
-    def finding(self, match: Match, aliases: Mapping[str, str], notes: Notes = NO_NOTES) -> Finding:
+    def finding(
+        self, match: Match, aliases: Mapping[str, str], notes: Notes = NO_NOTES, labels: Mapping[str, str] = {}
+    ) -> Finding:
         """Return the finding of a match."""
         alias = aliases.get(match.subject) if match.kind == "lun" else None
         return Finding(
@@ -260,6 +262,7 @@ class Rule(Struct, frozen=True):
             match.remedy or worded(self.steps(match), match.placeholders),
             alias and shortened(alias, 128),
             advice=self.is_advice or match.is_advice,
+            label=labels.get(match.subject) if match.kind == "lun" else None,
             name=notes.lun_name(match.subject) if match.kind == "lun" else None,
         )
 

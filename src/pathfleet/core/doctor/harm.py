@@ -239,9 +239,7 @@ def _sentence(kind: str, luns: Mapping[str, _Luns], examined: Examined) -> str:
     if len(sets) > 1:
         which = f"{'up to ' * (len(sizes) > 1)}{count(max(sizes), 'LUN')} each"
     else:
-        which = (
-            f"LUN {shortened(examined.labels.get(first, first), 100)}" if sizes == {1} else count(max(sizes), "LUN")
-        )
+        which = f"LUN {shortened(examined.label(first), 100)}" if sizes == {1} else count(max(sizes), "LUN")
     if kind in ("last", "fewer", "half"):
         which = "" if is_all else f" to {which}"
     return f"{_nodes(luns)} {words.format(which)}"

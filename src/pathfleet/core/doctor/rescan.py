@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.problems.examined import Examined
 from pathfleet.core.problems.remedy import Steps, step, verbatim
 from pathfleet.core.typed import in_order
@@ -19,7 +20,8 @@ def steps(nodes: Iterable[str], examined: Examined) -> Steps:
     """Return the steps that scan for the missing paths of these nodes. SCSI hosts have other numbers on each."""
     first, *others = in_order(nodes)
     hosts, ports = examined.unscanned[first].hosts, examined.unscanned[first].ports
-    where = f"to {listed(port[:100] for port in ports)}" if ports else f"of SCSI {listed(hosts)}"
+    named = (port_name(port[:100], examined.notes.target_name(port)).replace("`", "'") for port in ports)
+    where = f"to {listed(named)}" if ports else f"of SCSI {listed(hosts)}"
     works = verbatim(f"On {first}, other LUNs work over further connections {where}.")
     if not examined.is_audit:
         return works, step(WITH_AGENT)

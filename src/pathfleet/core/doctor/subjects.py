@@ -5,7 +5,9 @@ from __future__ import annotations
 from pathfleet.core import typed
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.mutes import is_of_luns
+from pathfleet.core.fabric.lookup import label_hint
 from pathfleet.core.problems.examined import code_of
+from pathfleet.errors import BadRequest
 
 
 def meant(text: str, code: str, examined: Examined) -> tuple[str, str | None]:
@@ -28,5 +30,7 @@ def meant(text: str, code: str, examined: Examined) -> tuple[str, str | None]:
     wwid = typed.lun(text, luns, parameter="subject")
     if any(wwid == each for each, _ in luns):
         return wwid, None
+    if hint := label_hint(text, examined.labels):
+        raise BadRequest({"subject": f"cannot mute {text!r}{hint}"})
     hint = typed.hint(text, names) or typed.lun_hint(text, luns)
     return text, f"the cluster has no node, LUN, storage or cause {text!r} now{hint}"

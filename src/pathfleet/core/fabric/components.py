@@ -12,7 +12,7 @@ from pathfleet.core.fabric.graph import Graph, Part, members
 from pathfleet.core.fabric.impact import Answer
 from pathfleet.core.fabric.membership import DIRECT
 from pathfleet.core.fabric.naming import PORTS_NAMED, Names, place_of, ports_of
-from pathfleet.core.fabric.notes import OnDemandOffer
+from pathfleet.core.fabric.notes import OnDemandOffer, port_name
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import listed
@@ -133,7 +133,7 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
             for part in by_kind.get("switch", ())
         ),
         tuple(
-            ArrayEntry(part.id, states.of(part), names.array(part.name), _joined(part, graph))
+            ArrayEntry(part.id, states.of(part), names.array(part.name, str), _joined(part, graph))
             for part in by_kind.get("array", ())
         ),
         tuple(
@@ -161,7 +161,7 @@ def listing(graph: Graph, causes: Iterable[Cause], names: Names) -> Iterator[tup
             letters = ",".join(each.name for each in fabrics if each.through & part.through)
             told = known_as(part, graph) if part.kind == "fabric" else [place_of(part, graph)]
             model = names.arrays.get(part.name) if part.kind == "array" else None
-            others = ", ".join(filter(None, (names.own.get(part.id), model, *told)))
+            others = ", ".join(filter(None, (names.own.get(part.id), model, *map(port_name, told))))
             if ports := ports_of(part, graph, names):
                 others = "; ".join(filter(None, (others, f"ports: {listed(ports, PORTS_NAMED)}")))
             yield part.kind, part.id, state, letters or "-", others or "-"

@@ -223,9 +223,9 @@ def _urgency(found: Affected) -> tuple[int, bool, bool, int]:
     return severity, "standby" not in found.left, "last" not in found.left, -len(found.luns)
 
 
-def _whereabouts(part: Part, graph: Graph) -> str:
+def _whereabouts(part: Part, graph: Graph, names: Names) -> str:
     """Return sentences about both ends of the cable of an initiator port."""
-    place, far = place_of(part, graph), plugged_into(part, graph)
+    place, far = place_of(part, graph), plugged_into(part, graph, names.for_remedy())
     return (place and f" The port is {place}.") + (far and f" Its cable leads to {far}.")
 
 
@@ -245,7 +245,8 @@ def _entry(cause: Cause, found: Affected, seen: Seen, graph: Graph, names: Names
         _severity(found),
         texts.title(cause, graph, names),
         effect,
-        texts.remedy(cause, seen.causes, graph, names) + (_whereabouts(cause.part, graph) if cause.part else ""),
+        texts.remedy(cause, seen.causes, graph, names)
+        + (_whereabouts(cause.part, graph, names) if cause.part else ""),
         int(since) if since is not None else None,
         texts.ports(cause.part, graph),
         found.nodes,

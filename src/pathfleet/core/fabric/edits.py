@@ -134,8 +134,8 @@ def _named(graph: Graph, component: str, luns: Sequence[tuple[str, str | None]])
         if wwid := find_lun(component, luns, graph.notes, by_piece=True):
             return LUN + wwid
         if hint := typed.lun_hint(component.removeprefix(LUN), luns):
-            raise NotFound(f"the cluster has no part or LUN {component[:127]!r}{hint}") from None
-        raise NotFound(f"{error}, and `pathfleet status --all` all LUNs") from None
+            raise typed.UnknownLun(f"the cluster has no part or LUN {component[:127]!r}{hint}", component) from None
+        raise typed.UnknownLun(f"{error}, and `pathfleet status --all` all LUNs", component) from None
 
 
 def _owner(graph: Graph, component: str) -> str:

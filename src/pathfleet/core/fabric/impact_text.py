@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathfleet.core.answers import Advised, Sentence
 from pathfleet.core.fabric.impact import Impact
 from pathfleet.core.fabric.naming import PORTS_NAMED, Names, disk_use
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.words import count, listed, plural
 
@@ -89,7 +90,7 @@ def _grounds(found: Impact, san: Fabric, now: float) -> Iterator[Sentence]:
     yield from (Sentence(f"unknown: on {listed(doubt.nodes)}, {doubt.reason}", "magenta") for doubt in found.doubts)
     parts = (san.parts[name] for name in found.components if name in san.parts)
     fabrics = {
-        f"Fabric {names.fabric(part.of or part.name)} is {listed(known)}."
+        f"Fabric {names.fabric(part.of or part.name)} is {listed(map(port_name, known))}."
         for part in parts
         if (known := san.known_as(part))
     }

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from pathfleet.core import typed
 from pathfleet.core.fabric.components import known_as
 from pathfleet.core.fabric.graph import Graph, Part, controller_id
+from pathfleet.core.fabric.naming import Names
 from pathfleet.core.fabric.notes import LUN, Notes, labeled
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.words import listed
@@ -46,10 +47,46 @@ def find(graph: Graph, name: str, nodes: Collection[str] = (), listing: str = "p
     raise NotFound(f"the SAN has no part {name!r}{hint}: `{listing}` lists all parts")
 
 
-def find_lun(text: str, known: typed.LunNames, notes: Notes, *, by_piece: bool = False) -> str | None:
+def find_array(graph: Graph, text: str, names: Names) -> Part | None:
+    """Return the array that texts show by this model, else None. Raises NotFound for several."""
+    wanted = re.sub(r"\Aarray[: ]", "", typed.part_key(" ".join(text.split())))
+    found = [
+        part
+        for part in graph.parts.values()
+        if part.kind == "array"
+        and wanted in map(typed.part_key, (names.array(part.name), names.arrays.get(part.name, part.name)))
+    ]
+    if found[1:]:
+        raise NotFound(f"{text!r} names {len(found)} arrays: use one of {', '.join(part.id for part in found)}")
+    return found[0] if found else None
+
+
+def by_label(text: str, labels: Mapping[str, str]) -> str | None:
+    """Return the WWID of the only LUN with this label, else None. No command that changes something may use it."""
+    wanted = text.strip().casefold().removeprefix(LUN).removeprefix("lun ")
+    found = [wwid for wwid, label in labels.items() if label.casefold() == wanted]
+    return found[0] if len(found) == 1 else None
+
+
+def label_hint(text: str, labels: Mapping[str, str]) -> str:
+    """Return the WWID as a hint if a command that changes something was given a label, else nothing."""
+    wwid = by_label(text, labels)
+    return f" (that name does not work for changes; did you mean {wwid}?)" if wwid and wwid != text else ""
+
+
+def refuse_label(text: str, labels: Mapping[str, str]) -> None:
+    """Raise NotFound if a name that a command has not found is a label."""
+    if hint := label_hint(text, labels):
+        raise NotFound(f"cannot use {text!r}{hint}") from None
+
+
+def find_lun(
+    text: str, known: typed.LunNames, notes: Notes, *, by_piece: bool = False, labels: Mapping[str, str] = {}
+) -> str | None:
     """Return the WWID of the LUN with this WWID, alias or given name, else None. Raises BadRequest for several.
 
     `by_piece`: also try it as a piece of a WWID, in which `…` stands for what a table left out.
+    `labels`: also try these, as `by_label` does.
     """
     pairs, given = [*known], notes.lun_names
     wwids = {wwid for wwid, _ in pairs}
@@ -58,6 +95,8 @@ def find_lun(text: str, known: typed.LunNames, notes: Notes, *, by_piece: bool =
     for spelling in (text, name.removeprefix(LUN), *(each.removeprefix(LUN) for each in notes.owners(name))):
         if (found := typed.lun(spelling, pairs, parameter="LUN")) in wwids:
             return found
+    if labeled_lun := by_label(text, labels):
+        return labeled_lun
     start, *rest = re.split("…|~", name.removeprefix(LUN).lower(), maxsplit=1)
     end = "".join(rest)
     if not by_piece or len(start + end) < _PIECE:

@@ -22,6 +22,7 @@ from pathfleet.core.fabric.graph import Graph, LunGroup, Outage, Part, members, 
 from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import needing
 from pathfleet.core.fabric.naming import UNPLACED, Names, part_name
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.report import DOWN, GONE, NO_ROOM, UNNAMED, UNTOLD, UP, portal_of
 from pathfleet.core.fabric.windows import LONGEST_DAYS, Ends, Window
 from pathfleet.core.paths.health import Flag
@@ -405,7 +406,7 @@ class Maintenance:
 
     def _lacking(self, ends: Ends, names: Names) -> MissingPaths:
         node, near, far = ends
-        text = f"{node} lacks the connection from {names.host_port(node, near)} to {self._far_end(far, names)}"
+        text = f"{node} lacks the connection from {names.host_port(node, near)} to {self._far_end(far)}"
         return MissingPaths(node, text, near, far)
 
     def _was_down(self, name: str, placed: _Placed, silent: set[str], hosts: Mapping[str, Host]) -> bool:
@@ -525,9 +526,9 @@ class Maintenance:
             text = f"{node} has fewer paths than expected for {_some(lacks, names)}" if lacks else ""
             yield total, MissingPaths(node, text, paths=sum(lacks.values()))
 
-    def _far_end(self, portal: str, names: Names) -> str:
+    def _far_end(self, portal: str) -> str:
         """Return a target port in words. Its id has only one of the targets at a portal, maybe not that of the LUN."""
-        return names.own.get(f"array-port:{self._graph.notes.ports.get(portal, portal)}", portal)
+        return port_name(portal, self._graph.notes.target_name(portal))
 
     def _is_given_up(self, bit: int) -> bool:
         if not bit or (found := self._graph.first_of(bit)).session != GONE:
@@ -553,7 +554,7 @@ class Maintenance:
             bare[group.node].update(group.luns)
         for ((node, near, far), bit), luns in lost.items():
             if node not in silent:
-                ends = f"from {names.host_port(node, near)} to {self._far_end(far, names)}"
+                ends = f"from {names.host_port(node, near)} to {self._far_end(far)}"
                 text = f"{node} lacks the path {ends} for {_some(luns, names)}"
                 if any(each.untried & bit and each.luns[0] in luns for each in self._graph.groups_near(bit)):
                     text += ", because it has not logged in since its restart"

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric.graph import Graph, Part, UsedDisk, members
-from pathfleet.core.fabric.notes import LUN, labeled
+from pathfleet.core.fabric.notes import LUN, labeled, port_name
 from pathfleet.core.fabric.parts import DIRECT_CABLES
 from pathfleet.core.fabric.report import NAMESPACES, NO_ROOM, UNNAMED, UNREADABLE, portal_of
 from pathfleet.core.report.users import Users
@@ -47,13 +48,17 @@ class Names(Struct, frozen=True):
     #: Whether a node has a map of a LUN.
     has_map: Callable[[str, str], bool] = lambda _node, _wwid: True
 
+    def for_remedy(self) -> Names:
+        """Return the names without backticks, because outputs show what stands between these as a command."""
+        return replace(self, own={part: name.replace("`", "'") for part, name in self.own.items()})
+
     def host_port(self, node: str, port: str) -> str:
         """Return the name of an initiator port."""
-        return self.own.get(f"host-port:{node}/{port}", port)
+        return port_name(port, self.own.get(f"host-port:{node}/{port}"))
 
     def array_port(self, port: str) -> str:
         """Return the name of a target port."""
-        return self.own.get(f"array-port:{port}", port)
+        return port_name(port, self.own.get(f"array-port:{port}"))
 
     def fabric(self, letter: str | None) -> str:
         """Return the name of a fabric."""
@@ -85,14 +90,14 @@ class Names(Struct, frozen=True):
             [*sorted(name for name in named.values() if name), *sorted(w for w, name in named.items() if not name)]
         )
 
-    def array(self, array: str) -> str:
-        """Return the name of an array; the id too where two arrays share the name."""
+    def array(self, array: str, written: Callable[[str], str] = port_name) -> str:
+        """Return the name of an array; the id too where two arrays share the name. `written` formats the id."""
         if own := self.own.get(f"array:{array}"):
             return own
         name = self.arrays.get(array)
         if name is None:
-            return array
-        return f"{name} ({array})" if [*self.arrays.values()].count(name) > 1 else name
+            return written(array)
+        return f"{name} ({written(array)})" if [*self.arrays.values()].count(name) > 1 else name
 
 
 _PARTS = {
@@ -119,7 +124,8 @@ def part_name(part: Part, graph: Graph, names: Names, *, with_node: bool = True)
     if part.id == DIRECT_CABLES:
         return "the direct cables"
     array = {"array-port": graph.array_of.get(part.name), "controller": part.of}.get(part.kind, part.name)
-    name = _BETWEEN[part.kind].join(names.ends(part)) if part.kind in _BETWEEN else names.own.get(part.id, part.name)
+    own = port_name(part.name, names.own.get(part.id))
+    name = _BETWEEN[part.kind].join(names.ends(part)) if part.kind in _BETWEEN else own
     of = names.fabric(part.of) if part.kind in ("switch", "switch-link") else part.of
     return _PARTS[part.kind].format(
         name=name, of=of, on=f" on {of}" if with_node else "", array=names.array(array or "")
@@ -131,7 +137,11 @@ def place_of(part: Part, graph: Graph) -> str:
     if part.kind != "host-port":
         return ""
     port = graph.initiators[part.of or "", part.name]
-    devices = (port.host, port.parent and f"NPIV on {port.parent}", *(each.name for each in port.physical or ()))
+    devices = (
+        port.host,
+        port.parent and f"NPIV on {port_name(port.parent)}",
+        *(each.name for each in port.physical or ()),
+    )
     return ", ".join(
         filter(None, (*devices, port.slot and f"slot {port.slot}", port.adapter and f"PCI {port.adapter}"))
     )
@@ -148,23 +158,23 @@ def ports_of(part: Part, graph: Graph, names: Names) -> list[str]:
         if part.kind == "switch" and str(graph.initiators[each.node, each.initiator].switch) == part.name:
             near.add((each.node, each.initiator))
     return [
-        *(labeled(portal_of(port), names.own.get(f"array-port:{port}")) for port in in_order(far)),
+        *(labeled(port_name(portal_of(port)), names.own.get(f"array-port:{port}")) for port in in_order(far)),
         *(
-            f"{labeled(port, names.own.get(f'host-port:{node}/{port}'))} on {node}"
+            f"{labeled(port_name(port), names.own.get(f'host-port:{node}/{port}'))} on {node}"
             for node, port in sorted(near, key=lambda each: (natural(each[0]), each[1]))
         ),
     ]
 
 
-def plugged_into(part: Part, graph: Graph) -> str:
+def plugged_into(part: Part, graph: Graph, names: Names | None = None) -> str:
     """Return the fabric of an initiator port with its WWN or network and its switch. Other parts have none."""
     if part.kind != "host-port":
         return ""
     port, letter = graph.initiators[part.of or "", part.name], graph.fabric_of[f"{part.of}/{part.name}"]
     if f"fabric:{letter}" == DIRECT_CABLES:
         return ""
-    switch = "" if port.switch is None else f"switch {port.switch} of "
-    return f"{switch}fabric {letter}" + (f" ({port.fabric})" if port.fabric else "")
+    far = graph.parts.get(f"switch:{letter}/{port.switch}") or graph.parts[f"fabric:{letter}"]
+    return part_name(far, graph, names or Names(str, {})) + (f" ({port_name(port.fabric)})" if port.fabric else "")
 
 
 def gap_name(reason: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import unicodedata
 from collections.abc import Iterable, Mapping
 from typing import Final
@@ -20,6 +21,7 @@ CLUSTER: Final = "cluster"
 #: The key of a LUN among the `names` is its WWID after this. Release 0.3 keeps such keys as those of absent parts.
 LUN: Final = "lun:"
 NAME_LIMIT: Final = 64
+_WWN: Final = re.compile(r"0x[0-9a-f]{16}")
 
 
 class Notes(Struct, frozen=True):
@@ -96,6 +98,11 @@ class OnDemandOffer(Struct, frozen=True, rename="kebab"):
     storages: tuple[str, ...]
     text: str
     at_risk: tuple[str, ...] = ()
+
+
+def port_name(port: str, given: str | None = None) -> str:
+    """Return what texts call a port: the name that an admin gave, or its address. A WWN has colons, as on a switch."""
+    return given or (bytes.fromhex(port[2:]).hex(":") if _WWN.fullmatch(port) else port)
 
 
 def labeled(part: str, name: str | None) -> str:

@@ -12,7 +12,7 @@ from pathfleet.core.fabric.host import Host
 from pathfleet.core.fabric.impact import needing
 from pathfleet.core.fabric.maintenance import MaintenanceWindow
 from pathfleet.core.fabric.naming import Names, part_name
-from pathfleet.core.fabric.notes import labeled
+from pathfleet.core.fabric.notes import labeled, port_name
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import first_few, listed
 
@@ -34,7 +34,7 @@ def ports(parts: Sequence[Part], graph: Graph, names: Names) -> tuple[str, ...]:
         own={
             **names.own,
             **{
-                each.id: labeled(each.name, names.own[each.id])
+                each.id: labeled(port_name(each.name), names.own[each.id])
                 for each in found
                 if each.kind in kinds and each.id in names.own
             },

@@ -8,9 +8,10 @@ of their WWIDs. Readers take a letter that they do not know for a failed path.
 from __future__ import annotations
 
 import hashlib
+import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import groupby
+from itertools import chain, groupby
 from typing import Annotated, Final
 
 import msgspec
@@ -56,6 +57,7 @@ OUTAGES, DISKS = 128, 256
 #: Stands for the profile of LUNs that found no room.
 _CUT = -1
 _ENVELOPE_BYTES = 32
+_RUN: Final = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
 
 #: A connection: the names of its initiator port and of its target port.
 Pair = tuple[str, str]
@@ -174,7 +176,7 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     its I/O waits when it drops. `last`: the last profiles of LUNs that cannot be read now, each with their marks.
 
     `stalled`: connections on which I/O stands still. `waiting`: the marks of its LUNs. `silent`: connections whose
-    disks answer no command.
+    disks answer no command. `numbers`: the LUN numbers, as `numbers_text` writes them.
     """
 
     time: Time
@@ -197,6 +199,7 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     stalled: tuple[_Place, ...] = ()
     waiting: str = ""
     silent: tuple[_Place, ...] = ()
+    numbers: str = ""
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
@@ -243,6 +246,24 @@ def content(
         if not kept or fits(body, limit):
             return body
         kept = kept[: len(kept) * 3 // 4]
+
+
+def numbers_text(numbers: Mapping[str, int | None]) -> str:
+    """Return the numbers of LUNs in the order of their WWIDs, such as `0-11,,7`. An unknown one is empty."""
+    runs: list[list[int]] = []
+    for _, number in sorted(numbers.items()):
+        if number is not None and runs and runs[-1][-1:] == [number - 1]:
+            runs[-1][1:] = [number]
+        else:
+            runs.append([] if number is None else [number])
+    return ",".join("-".join(map(str, run)) for run in runs).rstrip(",")
+
+
+def numbers_of(report: FabricReport, wwids: Iterable[str]) -> Iterator[tuple[str, int]]:
+    """Yield each LUN whose number is known; `wwids` are those that `of` is the digest of."""
+    runs = map(_RUN.fullmatch, report.numbers.split(","))
+    numbers = chain.from_iterable(range(int(run[1]), int(run[2] or run[1]) + 1) if run else [-1] for run in runs)
+    return ((wwid, number) for wwid, number in zip(wwids, numbers, strict=False) if number >= 0)
 
 
 def fits(body: Content, limit: int) -> bool:

@@ -20,7 +20,7 @@ from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, Used
 from pathfleet.core.fabric.host import Host, silence
 from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
 from pathfleet.core.fabric.last_known import LastKnown
-from pathfleet.core.fabric.lookup import find, find_lun
+from pathfleet.core.fabric.lookup import find, find_array, find_lun
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
 from pathfleet.core.fabric.naming import UNPLACED, Names, disk_use, part_name, ports_of
@@ -86,6 +86,8 @@ class Fabric:
         self.stopped: Stopped | None = None
         #: Where files expect LUNs.
         self.expectations: Expectations = {}
+        #: What texts call the LUNs, by WWID.
+        self.labels: Mapping[str, str] = {}
         self._placed: tuple[Window, ...] = ()
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
@@ -189,7 +191,7 @@ class Fabric:
         """The open maintenance windows with their progress."""
         if all(each.ended is not None for each in self._placed):
             return Planned()
-        key = self._maintenance, self.unknown, (hosts := self._hosts)
+        key = self._maintenance, self.unknown, (hosts := self._hosts), self.labels
         if key != self._planned[0]:
             found = self._maintenance.planned(self.names, self._columns, self.unknown, hosts)
             self._planned = key, replace(found, nodes=found.nodes - self._silent().cut_off())
@@ -314,7 +316,7 @@ class Fabric:
         seen, now = self._seen or Seen(), self._lost_at or self.pinned_at or now
         by_time = watch.is_settled(seen, self._graph, now), any(cause.slowness for cause in seen.causes) and now
         # `follow` replaces the maintenance together with the graph and the causes
-        key = self._maintenance, self._columns, self._notes, by_time, self.stopped
+        key = self._maintenance, self._columns, self._notes, by_time, self.stopped, self.labels
         if key != self._causes[0]:
             self._causes = key, self._worded(seen, now)
         return self._causes[1]
@@ -472,6 +474,8 @@ class Fabric:
         try:
             return find(self._graph, name, self._columns, self.parts_command)
         except NotFound:
+            if array := find_array(self._graph, name, self.names):
+                return [array]
             if self._is_lun(name):
                 raise NotFound(
                     f"{name.strip()} is a LUN, not a part of the SAN: `pathfleet status {shlex.quote(name.strip())}`"
@@ -487,7 +491,7 @@ class Fabric:
     def _is_lun(self, name: str) -> bool:
         luns = {(wwid, each.name_of(wwid)) for each in self._columns.values() for wwid in (*each.maps, *each.had)}
         with suppress(BadRequest):  # several
-            return find_lun(name, luns, self._notes) is not None
+            return find_lun(name, luns, self._notes, labels=self.labels) is not None
         return True
 
     def paths(self, wwid: str) -> dict[str, tuple[LunPath, ...]]:
@@ -556,8 +560,7 @@ class Fabric:
         return node in self._columns and wwid in self._columns[node].maps
 
     def _name_of(self, wwid: str) -> str | None:
-        names = (column.name_of(wwid) for column in self._columns.values())
-        return next((name for name in names if name), None)
+        return label if (label := self.labels.get(wwid)) != wwid else None
 
 
 _FORMER_KEPT = 100

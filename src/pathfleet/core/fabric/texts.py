@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from msgspec.structs import replace
-
 from pathfleet.core.fabric import slow, untried
 from pathfleet.core.fabric.causes import LOGIN, Cause, awaiting_failover
 from pathfleet.core.fabric.effects import Affected, Left, affected
 from pathfleet.core.fabric.graph import Graph, Part, members, union
 from pathfleet.core.fabric.naming import Names, disk_use, gap_name, part_name
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.parts import AT_ARRAY, AT_NODE, DIRECT_CABLES
 from pathfleet.core.fabric.report import GONE, UNREADABLE, portal_of
 from pathfleet.core.pasting import argument
@@ -117,7 +116,7 @@ def _of_login(cause: Cause, graph: Graph, names: Names) -> str:
     node = graph.first_of(cause.through).node
     works = union(group.usable for group in graph.groups_near(cause.through))
     targets = dict.fromkeys(graph.connections[number].target for number in members(cause.through))
-    where = f" to {listed(names.own.get(f'array-port:{each}', portal_of(each)) for each in targets)}"
+    where = f" to {listed(port_name(portal_of(port), names.own.get(f'array-port:{port}')) for port in targets)}"
     array = graph.parts[f"array:{graph.array_of[next(iter(targets))]}"]
     if cause.through == array.through & graph.of_node(node):
         where = f" to array {names.array(array.name)}"
@@ -260,7 +259,7 @@ def remedy(cause: Cause, causes: Iterable[Cause], graph: Graph | None = None, na
     """Return the steps to repair one of these causes. Without a graph, they are those for Fibre Channel."""
     part, medium = cause.part, _medium(cause, graph) if graph else "fc"
     has_agents, causes = names is None or names.has_agents, [*causes]
-    names = names and replace(names, own={})  # outputs format a remedy, so it has no text that a user typed
+    names = names and names.for_remedy()
     if cause.kind == LOGIN and graph:
         node = graph.first_of(cause.through).node
         return untried.remedy(node, graph.left_out[node])

@@ -10,10 +10,12 @@ from typing import ClassVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import LunFacts, lun_facts, meeting
 from pathfleet.core.matrix.expectation import Expectations
+from pathfleet.core.matrix.labels import Clues, basis, clues_of, labels
 from pathfleet.core.matrix.matrix import (
     Cell,
     Document,
@@ -91,6 +93,7 @@ class _Touched(Struct):
     cells: dict[str, dict[str, Cell | None]]
     rows: set[str]
     nodes: list[NodeChange]
+    has_clues: bool = False
 
 
 class Matrix:
@@ -105,6 +108,12 @@ class Matrix:
         self._twins: dict[str, set[str]] = {}
         self._expectations: Expectations = {}
         self._names: Mapping[str, str] = {}
+        self._described: tuple[Notes, Mapping[str, str]] = NO_NOTES, {}
+        self._clues: Mapping[str, Clues] = {}
+        #: The LUNs in trouble that keep earlier clues, so that an outage does not change their labels.
+        self._held: frozenset[str] = frozenset()
+        #: What texts call each LUN, by WWID. A change replaces the mapping.
+        self.labels: Mapping[str, str] = {}
         #: The LUNs that have an alias on some nodes, and their WWID as the name on others. No row shows that.
         self.partly_named: set[str] = set()
 
@@ -125,6 +134,8 @@ class Matrix:
         other._rows = {wwid: replace(row, cells=dict(row.cells)) for wwid, row in self._rows.items()}
         other._aliases = {alias: {*luns} for alias, luns in self._aliases.items()}
         other._twins, other._names = dict(self._twins), self._names
+        other._described, other._clues, other._held = self._described, self._clues, self._held
+        other.labels = self.labels
         other.partly_named = {*self.partly_named}
         return other
 
@@ -143,6 +154,7 @@ class Matrix:
                 touched.nodes.append(NodeChange(node, None))
                 self._fill(node, {}, touched)
                 del self._cells[node]
+                touched.has_clues = True
         return self._settled(touched)
 
     def expect(self, expectations: Expectations) -> list[Change]:
@@ -158,6 +170,11 @@ class Matrix:
         """Set the names that admins gave to LUNs, by WWID."""
         old, self._names = self._names, names
         return self._settled(_Touched({}, {wwid for wwid, _ in old.items() ^ names.items()} & self._rows.keys(), []))
+
+    def describe(self, notes: Notes, storage_of: Mapping[str, str]) -> list[Change]:
+        """Set what labels need of the cluster's files: the names of arrays, and the storage of each volume group."""
+        old, self._described = self._described, (notes, storage_of)
+        return self._settled(_Touched({}, set(), [], has_clues=old != self._described))
 
     def known(self) -> list[tuple[str, str | None]]:
         """Return each LUN with each name that its maps have."""
@@ -178,6 +195,7 @@ class Matrix:
     def _place(self, column: Column, touched: _Touched) -> None:
         node, old = column.node, self._columns.get(column.node)
         self._columns[node] = column
+        touched.has_clues |= old is None or basis(old) != basis(column)
         if old is None or _timeless(node_head(old)) != _timeless(node_head(column)):
             touched.nodes.append(NodeChange(node, node_head(column)))
         if old is None or not _is_refresh(old, column) or (old.misled, old.stalled) != (column.misled, column.stalled):
@@ -225,7 +243,31 @@ class Matrix:
         said = {wwid: self._told(wwid) for wwid in sorted(touched.rows)}
         for wwid in self._realiased(said) - said.keys():
             said[wwid] = self._told(wwid)
-        return [change for wwid, each in said.items() if (change := self._reheaded(wwid, each))]
+        before = {wwid: self._rows[wwid].head for wwid in said}
+        for wwid, facts in said.items():
+            touched.has_clues |= self._rehead(wwid, facts)
+        if touched.has_clues:
+            before |= {wwid: old for wwid, old in self._relabel().items() if wwid not in before}
+        heads = {wwid: row.head if (row := self._rows.get(wwid)) else None for wwid in before}
+        return [LunChange(wwid, new) for wwid, new in heads.items() if new != before[wwid]]
+
+    def _relabel(self) -> dict[str, LunHead]:
+        """Label all rows, because each label depends on the others. Return the former heads of those that changed."""
+        heads = [row.head for row in self._rows.values() if row.head]
+        found = clues_of(heads, self._columns.values(), *self._described)
+        troubled = {old.wwid for old in heads if old.cluster_state is not State.OPTIMAL} & self._clues.keys()
+        # a node writes its numbers and its LUNs one after the other, and in between they do not fit
+        for wwid, last in self._clues.items():
+            if last.numbers and wwid in found and not found[wwid].numbers:
+                found[wwid] = replace(found[wwid], array=last.array, numbers=last.numbers)
+        clues = self._clues = found | {wwid: found[wwid].or_else(self._clues[wwid]) for wwid in troubled}
+        self._held = frozenset(wwid for wwid in troubled if clues[wwid] != found[wwid])
+        self.labels, former = labels(heads, clues), {}
+        for old in heads:
+            label, number = self.labels[old.wwid], clues[old.wwid].number
+            if (label, number) != (old.label, old.number):
+                former[old.wwid], self._rows[old.wwid].head = old, replace(old, label=label, number=number)
+        return former
 
     def _told(self, wwid: str) -> LunFacts:
         row = self._rows.setdefault(wwid, _Row({}))
@@ -257,16 +299,24 @@ class Matrix:
                 del self._aliases[alias]
         return rows
 
-    def _reheaded(self, wwid: str, said: LunFacts) -> LunChange | None:
+    def _rehead(self, wwid: str, said: LunFacts) -> bool:
+        """Update or remove a row. Return whether that can change labels."""
         row, expected = self._rows[wwid], self._expectations.get(wwid)
         (self.partly_named.add if said.is_partly_named else self.partly_named.discard)(wwid)
         if not row.cells and not (expected and expected.anywhere):
             del self._rows[wwid]
-            return LunChange(wwid, None) if row.head else None
+            return row.head is not None
         before = row.head
         name = self._names.get(wwid)
         row.head = head(wwid, row.cells.values(), said, expected, nodes=self._columns, aliases=self._twins, name=name)
-        return LunChange(wwid, row.head) if row.head != before else None
+        if before is None or _naming(before) != _naming(row.head):
+            return True
+        row.head = replace(row.head, label=before.label, number=before.number)
+        return wwid in self._held and row.head.cluster_state is State.OPTIMAL
+
+
+def _naming(head: LunHead) -> object:
+    return head.name, head.alias, head.array, head.storages
 
 
 def _timeless(head: NodeHead) -> NodeHead:

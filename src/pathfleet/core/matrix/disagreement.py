@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from typing import TypeVar
@@ -20,6 +21,8 @@ V = TypeVar("V", int, str)
 #: The WWIDs of each alias on any node, without those that have no node in common with another one.
 Aliases = Mapping[str, Collection[str]]
 
+#: A name that multipathd made up says nothing, and can differ between nodes.
+FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
 _NODES_SHOWN = 4
 
 

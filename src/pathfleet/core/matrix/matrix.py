@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
-from msgspec.structs import asdict
+from msgspec.structs import asdict, force_setattr
 
 from pathfleet._released import names_of
 from pathfleet.core.config.applied import Applied
@@ -61,15 +61,18 @@ class AgedCell(Cell, frozen=True, gc=False, rename="kebab"):
 
 
 class _Named(Struct, frozen=True, kw_only=True):
-    """A field by keyword, so that those of subclasses keep their positions."""
+    """Fields by keyword, so that those of subclasses keep their positions."""
 
     name: str | None = None
+    label: str = ""
+    number: int | None = None
 
 
 class LunHead(_Named, frozen=True, rename="kebab"):
     """A row without its cells. `size` is in bytes, `array` is vendor and product, `storages` use the LUN.
 
-    `name`: what an admin called it. No device has that name.
+    `name`: what an admin called it. No device has that name. `label`: what texts call it. That can change, and
+    only commands that read accept it. `number`: its LUN number or namespace ID, null if unknown or nodes differ.
     """
 
     wwid: str
@@ -81,9 +84,14 @@ class LunHead(_Named, frozen=True, rename="kebab"):
     warnings: tuple[str, ...] = ()
     array: str | None = None
 
+    def __post_init__(self) -> None:
+        """Fill in the label that earlier releases do not send."""
+        if not self.label:
+            force_setattr(self, "label", self.known_as)
+
     @property
-    def label(self) -> str:
-        """What texts call the LUN."""
+    def known_as(self) -> str:
+        """The name for printed commands and the columns in a pipe, which does not depend on the LUN's use."""
         return self.name or self.alias or self.wwid
 
 
@@ -231,7 +239,7 @@ def document(rows: Iterable[tuple[LunHead, Mapping[str, Cell]]], columns: Mappin
     for head, row in rows:  # most have the same cells as the one before
         luns.append(Lun(**asdict(head), nodes=luns[-1].nodes.copy()) if row == last else lun(head, row, ages, made))
         last = row
-    luns.sort(key=lambda lun: (health.rank(lun.cluster_state), lun.label, lun.wwid))
+    luns.sort(key=lambda lun: (health.rank(lun.cluster_state), lun.known_as, lun.wwid))
     return Document(luns, [NodeRow(**asdict(node_head(columns[name])), age=ages[name]) for name in in_order(columns)])
 
 

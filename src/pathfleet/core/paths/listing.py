@@ -77,7 +77,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
 
     `paths_expected` is null unless the map has fewer paths than expected. `nvme` is null unless it is an NVMe
     namespace whose paths the kernel handles itself. `other_lun`: the node found that a path leads to another LUN.
-    `name`: what an admin called the LUN.
+    `name`: what an admin called the LUN. `label`: that of its row in the matrix, if known and not its WWID or alias.
     """
 
     wwid: str
@@ -98,6 +98,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     nvme: NvmeRow | None = None
     other_lun: bool = False
     name: str | None = None
+    label: str | None = None
 
 
 class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):

@@ -153,6 +153,8 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     notes: Notes = NO_NOTES
     #: The work of several steps that has begun and is not finished.
     runs: tuple[Run, ...] = ()
+    #: The labels of the matrix. A node that examines itself has none.
+    lun_labels: Mapping[str, str] = {}
 
     @property
     def is_audit(self) -> bool:
@@ -363,9 +365,13 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
 
     @cached_property
     def labels(self) -> Mapping[str, str]:
-        """What texts call LUNs, by WWID: the name that an admin gave, or else the alias."""
-        given = self.notes.lun_names
-        return self.aliases() | given if given else self.aliases()
+        """What texts call LUNs, by WWID."""
+        made = {wwid: label for wwid, label in self.lun_labels.items() if label != wwid}
+        return self.aliases() | made | self.notes.lun_names
+
+    def label(self, wwid: str) -> str:
+        """Return what texts call a LUN."""
+        return self.labels.get(wwid, wwid)
 
     @cached_property
     def _aliases(self) -> dict[str, str]:

@@ -29,13 +29,14 @@ class _Advised(Struct, frozen=True, kw_only=True):
 
     advice: bool = False
     name: str | None = None
+    label: str | None = None
 
 
 class Finding(_Advised, frozen=True, rename="kebab"):
     """A problem with its evidence, meaning and remedy. `subject`: a node, WWID, storage, cause or `cluster`.
 
     `alias`: the name of the LUN, if all nodes use the same one. `advice`: it is a risk or a fault of the set-up,
-    and sends no alert. `name`: what an admin called the LUN.
+    and sends no alert. `name`: what an admin called the LUN. `label`: what texts call it, unless its WWID.
     """
 
     code: str

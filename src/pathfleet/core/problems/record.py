@@ -149,7 +149,7 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
     def problem(self, *, in_doctor: bool = False) -> Problem:
         """Return it in words, still without a short id. The doctor shows a severity above the ceiling of its rule."""
         match, cause, is_audit = self.whole, self.cause, self.examined.is_audit
-        finding = self.rule.finding(match, self.examined.aliases(), self.examined.notes)
+        finding = self.rule.finding(match, self.examined.aliases(), self.examined.notes, self.examined.labels)
         severity, plugin = self.verdict
         in_words = {"NODE": "each of these nodes"} if match.nodes[1:] else {}
         finding = replace(
@@ -186,7 +186,7 @@ class ProblemRecord(Struct, frozen=True, dict=True):  # cached_property needs `d
 
     def _title(self, seen: str) -> str:
         luns = {cell.wwid for cell in self.whole.broken}.union(self.whole.luns)
-        names = [self.examined.labels.get(wwid, wwid) for wwid in luns]
+        names = [self.examined.label(wwid) for wwid in luns]
         return self.rule.titled(names, self.whole.nodes or ["All nodes"], self.whole.subject, seen)
 
     def _detail(self) -> str:

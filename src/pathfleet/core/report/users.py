@@ -61,6 +61,13 @@ def guest(kind: str, number: str | None, name: str | None) -> str:
     return f"{kind} {number} ({name})" if number and name else f"{kind} {number or name}"
 
 
+def guest_word(title: str) -> str:
+    """Return the shortest form of what `guest` returns, such as `erp` or `VM104`."""
+    kind, _, rest = title.partition(" ")
+    number, _, name = rest.partition(" (")
+    return name.removesuffix(")") or kind + number if number.isdecimal() else rest or title
+
+
 def rank(kind: str) -> int:
     """Return the place of a kind in a list of users. The kinds of later releases come last."""
     return KINDS.index(kind) if kind in KINDS else len(KINDS)

@@ -47,6 +47,7 @@ class LunIo(Struct, frozen=True, rename="kebab"):
     paths: tuple[PathIo, ...]
     stall: Stall
     given_name: str | None = None
+    label: str | None = None
 
 
 class ConnectionIo(Struct, frozen=True):

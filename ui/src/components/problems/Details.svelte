@@ -10,7 +10,7 @@
 
   let { problem, printed, children }: { problem: Problem; printed: boolean; children: Snippet } = $props();
   const t = texts.problems.terms;
-  const nameOf = (wwid: string) => status.rows.get(wwid)?.name ?? wwid;
+  const nameOf = (wwid: string) => status.nameOf(wwid);
   const nodeLink = (node: string) => link(["nodes", node]);
   /** The matrix lacks a LUN that has no map on any node. */
   const lunLink = (wwid: string) => (status.rows.has(wwid) ? link(["cluster"], { text: wwid, lun: wwid }) : link(["configuration", "luns"], { text: wwid }));

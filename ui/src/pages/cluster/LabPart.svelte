@@ -26,7 +26,7 @@
   const verb = $derived(plain ? (texts.lab.verbs[plain.name] ?? plain.name) : "");
   const plainly = $derived(faults.find((each) => each.fault === plain?.name));
   /** The name in the matrix. */
-  const alias = $derived(status.nameOf(wwid, status.rows.get(wwid)?.head.alias ?? "") || (wwid && `…${wwid.slice(-6)}`));
+  const alias = $derived(status.nameOf(wwid, "") || (wwid && `…${wwid.slice(-6)}`));
   const others = $derived(possible.filter((each) => each !== plain || each.value));
 
   function choose(fault: string) {

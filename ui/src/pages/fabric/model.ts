@@ -1,6 +1,7 @@
 /** The fabric as the page draws it: parts, who is connected through them, and rows for what fares alike. */
 import type { Schema } from "../../lib/api";
 import type { Cause, Column, Row } from "../../lib/status.svelte";
+import { portName } from "../../lib/names";
 import { texts } from "../../lib/texts";
 import { natural } from "../../lib/typed";
 
@@ -171,7 +172,7 @@ export function title(part: Part, parts: ReadonlyMap<string, Part>): string {
 /** Return the end of a port's name; of an iSCSI or NVMe port, its address. */
 export function shortened(name: string): string {
   const address = name.replace(/^.*@(?=.*:\d+$)/, "");
-  return /^0x[0-9a-f]{16}$/.test(address) ? `…${address.slice(-6)}` : address;
+  return /^0x[0-9a-f]{16}$/.test(address) ? `…${portName(address).slice(-8)}` : address;
 }
 
 function parts(fabric: Fabric, nodes: string[], healths: ReadonlyMap<string, Health>): ReadonlyMap<string, Part> {
@@ -184,7 +185,7 @@ function parts(fabric: Fabric, nodes: string[], healths: ReadonlyMap<string, Hea
     ...fabric.switches.map((each) => ({ ...each, kind: "switch" as const, name: String(each.domain) })),
     ...fabric["array-ports"].map((port) => ({ ...port, kind: "array-port" as const })),
     ...fabric.controllers.map((each) => ({ ...each, kind: "controller" as const, name: String(each.group) })),
-    ...fabric.arrays.map((each) => ({ ...each, kind: "array" as const })),
+    ...fabric.arrays.map((each) => ({ ...each, kind: "array" as const, name: portName(each.name) })),
   ];
   return new Map(all.map((part) => [part.id, { ...part, name: fabric.names[part.id] ?? part.name }]));
 }

@@ -1,6 +1,7 @@
 <!-- The I/O of a node at its own ports and at those of the arrays. -->
 <script lang="ts">
   import Spark from "../../components/Spark.svelte";
+  import { portName } from "../../lib/names";
   import { link } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
   import { ALL_MEASURES, type Traffic } from "../../lib/traffic.svelte";
@@ -23,7 +24,7 @@
       <tbody>
         {#each ports as { id, name, series, pace, errors } (id)}
           <tr>
-            <td><a href={link(["fabric"], { part: id })}>{name ?? id}</a></td>
+            <td><a href={link(["fabric"], { part: id })}>{portName(id, name)}</a></td>
             {#each ALL_MEASURES as measure (measure)}<td><Spark {series} {measure} {among} /></td>{/each}
             <td class:bad={pace !== "even" && pace !== "not-measured"}>{t.paces[pace]}</td>
             <td>{t.growth(errors)}</td>

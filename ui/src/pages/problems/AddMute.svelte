@@ -31,7 +31,7 @@
   /** What the mute can cover, the narrowest first. Each cause is muted alone. */
   const scopes = $derived.by(() => {
     const { kind, subject, nodes, cells } = problem;
-    const alias = problem.name ?? problem.alias;
+    const alias = problem.label;
     if (kind === "cause" || (kind === "cluster" && !cells.length)) return [{ subject, label: t.only(alias ?? subject) }];
     const own = kind === "cluster" ? [] : [{ subject, label: t.only(alias ?? subject) }];
     const ofNode = nodes.length === 1 && nodes[0] !== subject ? [{ subject: nodes[0]!, label: t.onNode(nodes[0]!) }] : [];

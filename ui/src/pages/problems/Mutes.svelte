@@ -19,7 +19,7 @@
   const may = $derived(session.may("operator"));
   const mutes = $derived(stored.found?.filter(({ until }) => until * 1000 > clock.now));
   const unmuted = $derived(status.all.filter(({ mute }) => !mute));
-  const where = ({ subject }: Mute) => (subject === null ? t.scope(null) : (status.rows.get(subject)?.name ?? subject));
+  const where = ({ subject }: Mute) => (subject === null ? t.scope(null) : status.nameOf(subject));
 
   $effect(() => {
     void status.all;

@@ -63,7 +63,7 @@ def _of_luns(examined: Examined, outcomes: Sequence[Outcome]) -> Iterator[str]:
         paths = f"{'at most ' * bool(each.unknown)}{most} of {each.paths} paths" if most else "no path"
         alike["no map" if most and each.map is False else paths] += split(each.luns)
     for what, marks in alike.items():
-        names = [examined.labels.get(wwid, wwid) for wwid in examined.luns_of(marks[:1])]
+        names = [examined.label(wwid) for wwid in examined.luns_of(marks[:1])]
         count = f"{len(marks):,} LUNs have" if marks[1:] else f"LUN {listed(names)} has" if names else "1 LUN has"
         yield f"{count} {what}"
 

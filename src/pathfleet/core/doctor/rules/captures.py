@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.findings import RESCAN, USERS, Examined, Match, Rule, filled, listed, rule
 from pathfleet.core.doctor.rules import disks, logins, now
 from pathfleet.core.fabric.naming import count
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.report import connections_of
 from pathfleet.core.problems.examined import Captured, LostPort
 from pathfleet.core.problems.outputs import Concerned
@@ -147,18 +148,18 @@ listing_config_fault = Rule(
 def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
     if examined.captures is None:
         return
-    known, names = {node for node, column in examined.columns.items() if column.doubt is None}, examined.aliases()
+    known = {node for node, column in examined.columns.items() if column.doubt is None}
     nodes = defaultdict[str, list[str]](list)
     for node in in_order(examined.columns):
         for wwid in {*examined.columns[node].maps, *examined.columns[node].had}:
             nodes[wwid].append(node)
     alike = defaultdict[tuple[str, ...], list[str]](list)
-    for wwid in sorted(nodes, key=lambda wwid: (names.get(wwid, wwid), wwid)):
+    for wwid in sorted(nodes, key=lambda wwid: (examined.label(wwid), wwid)):
         if not known.issubset(nodes[wwid]):
             alike[tuple(nodes[wwid])].append(wwid)
     for of, luns in sorted(alike.items(), key=lambda each: -len(each[0])):
         seen = f"not in the capture of {listed(in_order(known.difference(of)))}"
-        seen += f". LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+        seen += f". LUNs: {listed(examined.label(wwid) for wwid in luns)}"
         yield _on(of, seen, f"{count(len(luns), 'LUN')} only on {listed(of)}", luns[0], tuple(luns))
 
 
@@ -210,9 +211,10 @@ def host_port_down(examined: Examined) -> Iterator[Match]:
     for port in sorted(targets):
         alike[frozenset(targets[port])].append(port)
     for lost, ports in alike.items():
-        nodes, named = tuple(in_order(dict(ports))), listed(f"{port} on {node}" for node, port in ports)
+        nodes, named = tuple(in_order(dict(ports))), listed(f"{port_name(port)} on {node}" for node, port in ports)
         title = f"{len(ports)} host ports on {listed(nodes)} are down" if ports[1:] else f"Host port {named} is down"
-        yield _on(nodes, f"no link at {named}; lost since the boot: {listed(sorted(lost))}", title, "/".join(ports[0]))
+        seen = f"no link at {named}; lost since the boot: {listed(map(port_name, sorted(lost)))}"
+        yield _on(nodes, seen, title, "/".join(ports[0]))
 
 
 @rule(
@@ -233,7 +235,8 @@ def target_ports_lost(examined: Examined) -> Iterator[Match]:
         alike[tuple(in_order(dict(of))), others] += of
     for (nodes, others), of in alike.items():
         targets = sorted({each.target for _, each in of})
-        seen = f"{listed(targets)}, formerly reached from {listed(sorted({each.initiator for _, each in of}))}"
+        initiators = sorted({port_name(lost.initiator) for _, lost in of})
+        seen = f"{listed(map(port_name, targets))}, formerly reached from {listed(initiators)}"
         seen += f"; still reached by {listed(in_order(others))}" if others else ""
         title = f"{listed(nodes)} lost {count(len(targets), 'target port')} since the boot"
         yield replace(_on(nodes, seen, title, f"{nodes[0]}/{targets[0]}"), severity=None if others else "info")

@@ -102,9 +102,8 @@ def _by_node(
 
 
 def _evidence(found: Iterable[Weakness], luns: Iterable[str], examined: Examined) -> str:
-    names = examined.labels
     counts = dict.fromkeys(_counts(each) for each in found)
-    return f"{listed(counts)}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+    return f"{listed(counts)}. LUNs: {listed(map(examined.label, luns))}"
 
 
 def _counts(found: Weakness) -> str:
@@ -173,7 +172,6 @@ def settings_differ(examined: Examined) -> Iterator[Match]:
     alike = defaultdict[tuple[tuple[str, tuple[str, ...]], ...], list[str]](list)
     for wwid, values in sorted(examined.answers(examination.SETTINGS, differing=True).items()):
         alike[tuple(values.items())].append(wwid)
-    names = examined.labels
     for answers, luns in alike.items():
         told = defaultdict[str, dict[str, list[str]]](dict)
         for settings, nodes in answers:
@@ -181,7 +179,7 @@ def settings_differ(examined: Examined) -> Iterator[Match]:
                 told[key].setdefault(value, []).extend(nodes)
         for key, of in ((shortened(key, 40), of) for key, of in told.items() if len(of) > 1):
             seen = "; ".join(f"{value[:60]!r} on {listed(in_order(nodes))}" for value, nodes in of.items())
-            seen = f"{key} is {seen}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+            seen = f"{key} is {seen}. LUNs: {listed(map(examined.label, luns))}"
             concerned = tuple(in_order(node for each in of.values() for node in each))
             if silent := [node for node in concerned if (column := examined.columns.get(node)) and column.doubt]:
                 seen += f". There is no current report of {listed(silent)}, so that value can be out of date"

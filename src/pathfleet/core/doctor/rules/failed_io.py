@@ -63,11 +63,11 @@ def io_failed(examined: Examined) -> Iterator[Match]:
         return
     luns = tuple(sorted({wwid for each in found.values() for user in each.users for wwid in user.luns}))
     start, end = min(each.start for each in found.values()), max(each.end for each in found.values())
-    times, names = max(each.times for each in found.values()), examined.labels
+    times = max(each.times for each in found.values())
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     seen = (
         f"I/O failed{how_often} between {_moment(start)} and {_moment(end)} UTC on "
-        f"{listed(names.get(wwid, wwid) for wwid in luns)}. {_check(found)}"
+        f"{listed(map(examined.label, luns))}. {_check(found)}"
     )
     accepted = (each for each in examined.mutes if each.code == IO_FAILED and each.accepted)
     mute = next((each for each in accepted if {*marks_of(found)}.issubset(each.evidence)), None)

@@ -166,7 +166,7 @@ def luns_not_scanned(examined: Examined) -> Iterator[Match]:
         nodes = tuple(in_order(node for of in alike.values() for node in of))
         luns = tuple(sorted(frozenset[str]().union(*alike)))
         groups = tuple(Concerned(tuple(of), tuple(sorted(wwids)), "luns-not-scanned") for wwids, of in alike.items())
-        seen = f"fewer paths to {listed(examined.labels.get(wwid, wwid) for wwid in luns)} on {listed(nodes)}"
+        seen = f"fewer paths to {listed(map(examined.label, luns))} on {listed(nodes)}"
         steps = *rescan.steps(nodes, examined), step(rescan.MAPPING)
         match = Match("cluster", "cluster", seen, nodes, luns=luns, cells=groups, steps=steps, key="cluster")
         yield match if nodes[1:] else replace(match, kind="node", subject=nodes[0])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
@@ -17,13 +16,12 @@ from pathfleet.core.doctor.rules import files
 from pathfleet.core.doctor.rules.disks import explained
 from pathfleet.core.doctor.traits import has_serial_by_controller
 from pathfleet.core.facts import Disk
-from pathfleet.core.matrix.disagreement import meeting, taken
+from pathfleet.core.matrix.disagreement import FRIENDLY, meeting, taken
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.problems.examined import NodeMap
 from pathfleet.core.report import examination
 
-_FRIENDLY = re.compile(r"mpath[a-z]{1,8}")
 #: Nodes follow a resize or a rename one after the other.
 _FOLLOW_SECONDS = 600
 _NAME_IT = (
@@ -288,9 +286,9 @@ def unmanaged_map(examined: Examined) -> Iterator[Match]:
 )
 def friendly_names(examined: Examined) -> Iterator[Match]:
     given = {properties.get("alias") for properties in examined.configuration.wwids.values()}
-    friendly = (wwid for wwid, name in examined.aliases().items() if _FRIENDLY.fullmatch(name))
+    friendly = (wwid for wwid, name in examined.aliases().items() if FRIENDLY.fullmatch(name))
     for wwid, maps in by_lun(examined.disputed_maps(also=friendly)).items():
-        named = [m for m in maps if m.name and _FRIENDLY.fullmatch(m.name) and m.name not in given]
+        named = [m for m in maps if m.name and FRIENDLY.fullmatch(m.name) and m.name not in given]
         if named and (maps[1:] or not examined.nodes[1:]):  # no other node opens a boot LUN
             yield of_lun(wwid, named, _names(named))
 

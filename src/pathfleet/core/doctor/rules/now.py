@@ -173,8 +173,7 @@ def _match(found: list[Broken], examined: Examined) -> Match:
     if len(luns) == 1:
         detail = _causes(found, one=True)
         return Match("lun", luns[0], f"on {listed(nodes)}: {detail}", nodes, detail=detail)
-    names = examined.labels
-    detail = f"{_causes(found)}. LUNs: {listed(names.get(wwid, wwid) for wwid in luns)}"
+    detail = f"{_causes(found)}. LUNs: {listed(map(examined.label, luns))}"
     match = Match("cluster", "cluster", f"{len(luns)} LUNs on {listed(nodes)}: {detail}", nodes, detail=detail)
     return replace(match, kind="node", subject=nodes[0]) if len(nodes) == 1 else match
 
@@ -429,7 +428,7 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
         )
         explained = {disk.device for cause in examined.causes for disk in cause.disks if disk.node == node}
         if names := [
-            *(examined.notes.lun_name(wwid) or column.name_of(wwid) or wwid for wwid in luns),
+            *(examined.label(wwid) for wwid in luns),
             *sorted(_cut_off(column) - explained),
         ]:
             found = on_node(node, f"LUNs: {listed(names)}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.matrix.reason import shortened
 
@@ -49,7 +50,7 @@ def path_size_zero(examined: Examined) -> Iterator[Match]:
 )
 def _path_read_only(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
-        ports = {disk.device: f" at {portal_of(disk.target)}" for disk in facts.disks or () if disk.target}
+        ports = {disk.device: f" at {port_name(portal_of(disk.target))}" for disk in facts.disks or () if disk.target}
         paths = {map_.wwid: [path + ports.get(path, "") for path in map_.read_only_paths] for map_ in facts.maps or ()}
         yield from _matches(node, "read-only", paths)
 

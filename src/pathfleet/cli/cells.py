@@ -1,0 +1,18 @@
+"""LUNs and ports in tables. In a pipe they have no labels and no colons, because scripts read the columns."""
+
+from __future__ import annotations
+
+from pathfleet.cli import render
+
+
+def port_cell(port: str, given: str | None = None) -> str:
+    """Return the address of a port with the name that an admin gave to it."""
+    from pathfleet.core.fabric.notes import labeled, port_name  # noqa: PLC0415 - a list of maps needs neither
+
+    return labeled(port if render.terminal_width() is None else port_name(port), given)
+
+
+def lun_cell(wwid: str, label: str | None, *names: str | None) -> str | None:
+    """Return the first of the names that a node has for a LUN, or else its label. None if it has only its WWID."""
+    shown = names if render.terminal_width() is None else (*names, label)
+    return next((name for name in shown if name and name != wwid), None)

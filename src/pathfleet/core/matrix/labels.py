@@ -1,0 +1,128 @@
+"""What texts call each LUN. A label can change, so no id, checksum or printed command may contain one."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from pathfleet.core.fabric.notes import Notes
+from pathfleet.core.fabric.report import NO_PATH, FabricReport, numbers_of, profiles_of
+from pathfleet.core.matrix.column import Column
+from pathfleet.core.matrix.disagreement import FRIENDLY
+from pathfleet.core.matrix.matrix import LunHead
+from pathfleet.core.report.users import GROUP, GUEST, POOL, User, guest_word
+
+#: How many characters from the end of a WWID may tell equal labels apart.
+_TAILS: Final = (4, 6, 8, 12)
+
+
+class Clues(Struct, frozen=True):
+    """What an admin knows of a LUN: the storage, volume group or guest that is its `use`, its array, its numbers.
+
+    `is_whole`: it is the only LUN of that storage or volume group.
+    """
+
+    use: str = ""
+    is_whole: bool = False
+    array: str = ""
+    numbers: frozenset[int] = frozenset()
+
+    @property
+    def number(self) -> int | None:
+        """The LUN number, unless it is unknown or nodes have different ones."""
+        return min(self.numbers) if len(self.numbers) == 1 else None
+
+    def or_else(self, earlier: Clues) -> Clues:
+        """Return the clues with the earlier use and array, if these are unknown now."""
+        used = self if self.use else earlier
+        return Clues(used.use, used.is_whole, self.array or earlier.array, self.numbers)
+
+
+def labels(luns: Collection[LunHead], clues: Mapping[str, Clues]) -> dict[str, str]:
+    """Return the label of each LUN by WWID. One that is made from clues stands for no other LUN."""
+    made = {lun.wwid: label for lun in luns if (label := _made(lun, clues[lun.wwid]))}
+    names = {name.casefold() for lun in luns for name in (lun.name, lun.alias, lun.wwid) if name}
+    found, alike = {lun.wwid: lun.known_as for lun in luns}, defaultdict[str, list[str]](list)
+    for wwid, label in made.items():
+        alike[label.casefold()].append(wwid)
+    for label, wwids in alike.items():
+        first = clues[wwids[0]]
+        if not wwids[1:] and label not in names and (first.is_whole or first.number is not None):
+            found[wwids[0]] = made[wwids[0]]
+        elif tail := next((size for size in _TAILS if len({wwid[-size:] for wwid in wwids}) == len(wwids)), 0):
+            found |= {wwid: f"{made[wwid]}~{wwid[-tail:]}" for wwid in wwids}
+    return found
+
+
+def _made(lun: LunHead, clues: Clues) -> str:
+    """Return a label from the clues, or nothing if the name, the alias or the WWID of the LUN is better."""
+    if lun.name or (lun.alias and not (clues.use and FRIENDLY.fullmatch(lun.alias))):
+        return ""
+    if clues.is_whole or clues.number is None:
+        return clues.use
+    return f"{word}#{clues.number}" if (word := clues.use or clues.array) else ""
+
+
+def basis(column: Column) -> object:
+    """Return what `clues_of` needs of a node. A path that fails does not change it."""
+    told = column.published
+    return told.users, told.fabric and (told.fabric.of, told.fabric.numbers), len(column.maps) + len(column.had)
+
+
+def clues_of(
+    luns: Collection[LunHead], columns: Collection[Column], notes: Notes, storage_of: Mapping[str, str]
+) -> dict[str, Clues]:
+    """Return the clues by WWID. The last report of a silent node counts. `storage_of` is by volume group."""
+    numbers, arrays, seen = defaultdict[str, set[int]](set), dict[str, str](), set[tuple[str, str]]()
+    for column in sorted(columns, key=lambda column: column.node):
+        report = column.published.fabric
+        if report and report.numbers and (report.of, report.numbers) not in seen:  # most nodes report the same
+            wwids = column.counted_by(report) or ()
+            seen |= {(report.of, report.numbers)} if wwids else set()
+            for wwid, number in numbers_of(report, wwids):
+                numbers[wwid].add(number)
+            arrays |= _named_arrays(report, wwids, notes)
+    users = {user for column in columns if column.published.users for user in column.published.users.users}
+    uses = _uses(luns, users, storage_of)
+    return {
+        lun.wwid: Clues(
+            *uses.get(lun.wwid, ("", False)),
+            arrays.get(lun.wwid) or (lun.array or "").partition(" ")[0],
+            frozenset(numbers.get(lun.wwid, ())),
+        )
+        for lun in luns
+    }
+
+
+def _named_arrays(report: FabricReport, wwids: tuple[str, ...], notes: Notes) -> dict[str, str]:
+    """Return by WWID the names that admins gave to the arrays of a node's LUNs."""
+    found: dict[str, str] = {}
+    for profile, luns in profiles_of(report, wwids) if notes.names else ():
+        over = zip(report.nexuses, profile, strict=True)
+        ids = notes.arrays_of(report.targets[target].name for (_, target, _), letter in over if letter != NO_PATH)
+        if named := ids & notes.names.keys():
+            found |= dict.fromkeys(luns, notes.names[min(named)])
+    return found
+
+
+def _uses(
+    luns: Iterable[LunHead], users: Iterable[User], storage_of: Mapping[str, str]
+) -> dict[str, tuple[str, bool]]:
+    """Return `use` and `is_whole` by WWID. A guest counts only if it has the LUN to itself."""
+    storages, groups, guests = (defaultdict[str, set[str]](set) for _ in range(3))
+    storages.update((lun.wwid, {*lun.storages}) for lun in luns if lun.storages)
+    for user in users:
+        storage = storage_of.get(user.name) if user.kind == GROUP else None
+        names = storages if storage else guests if user.kind == GUEST else groups
+        for wwid in user.luns if user.kind in (GUEST, GROUP, POOL) else ():
+            names[wwid].add(storage or user.name)
+    found = {wwid: (guest_word(*names), False) for wwid, names in guests.items() if len(names) == 1}
+    holders = {**groups, **storages}
+    sizes = Counter(name for names in holders.values() for name in names)
+    for wwid, held_by in holders.items():
+        size, name = min((sizes[name], name) for name in held_by)
+        found[wwid] = name, size == 1
+    return found

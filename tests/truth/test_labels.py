@@ -1,0 +1,127 @@
+"""The labels of LUNs that have no name, and the names of ports."""
+
+import pytest
+
+from pathfleet.cluster import config, luns
+from pathfleet.cluster.alert_conditions import Conditions
+from pathfleet.core.doctor.subjects import meant
+from pathfleet.core.fabric.notes import NO_NOTES, port_name
+from pathfleet.core.fabric.report import FabricReport, numbers_of, numbers_text
+from pathfleet.core.matrix import change
+from pathfleet.core.matrix.labels import Clues, clues_of, labels
+from pathfleet.core.matrix.matrix import LunHead, State
+from pathfleet.core.report import node, users
+from pathfleet.errors import BadRequest, NotFound
+from pathfleet.lab.faults import inflict
+from tests.truth.test_maintenance import FC, ISCSI, NVME, in_lab
+from tests.truth.test_one_lun import named
+
+ONE, TWO = "3600a0001", "3600a0002"
+
+
+def clues(use="", *numbers, whole=False):
+    return Clues(use, whole, "PURE", frozenset(numbers))
+
+
+@pytest.mark.parametrize(
+    ("aliases", "known", "expected"),
+    [
+        (("db", None), (clues("vg", 1), clues("vg", 2)), ["db", "vg#2"]),
+        (("mpatha", "mpathb"), (clues("vg", 1, whole=True), clues("", 2)), ["vg", "mpathb"]),
+        ((None, None), (clues("", 0), clues()), ["PURE#0", TWO]),
+        ((None, None), (clues("", 1), clues("", 1)), ["PURE#1~0001", "PURE#1~0002"]),
+        ((None, None), (clues("vg", 1, 2), clues("", 3, 4)), ["vg~0001", TWO]),
+        (("VG", None), (clues(), clues("vg", whole=True)), ["VG", "vg~0002"]),
+    ],
+)
+def test_a_label_stands_for_one_lun(aliases, known, expected):
+    heads = [LunHead(wwid, alias, State.OPTIMAL) for wwid, alias in zip((ONE, TWO), aliases, strict=True)]
+    assert [*labels(heads, dict(zip((ONE, TWO), known, strict=True))).values()] == expected
+
+
+def test_the_storage_with_the_fewest_luns_counts():
+    heads = [
+        LunHead(ONE, None, State.OPTIMAL, storages=("all", "vm")),
+        LunHead(TWO, None, State.OPTIMAL, storages=("all",)),
+    ]
+    assert labels(heads, clues_of(heads, (), NO_NOTES, {})) == {ONE: "vm", TWO: "all~0002"}
+
+
+def test_numbers_are_published_as_runs():
+    assert numbers_text(dict(zip("abcdefg", (0, 1, 2, None, 7, 7, None), strict=True))) == "0-2,,7,7"
+    report = FabricReport(0, numbers="0-1,,x,5-9999999999")
+    assert dict(numbers_of(report, "abcdef")) == {"a": 0, "b": 1, "e": 5, "f": 6}
+
+
+async def used(site, *found):
+    start = node.decode((await site.store.values("pve1"))[node.KEY]).start
+    told = [users.User(kind, name, frozenset(wwids)) for kind, name, *wwids in found]
+    await site.store.put(users.KEY, users.encode(told, start))
+    await site.live.read()
+
+
+@in_lab((FC,), (ISCSI,), (NVME,))
+async def test_a_label_follows_the_use_and_outlasts_an_outage(site):
+    first, second = site.cluster.san.topology.luns
+    lun = await site.live.lun_status(first.wwid)
+    number = first.number + lun.transport.startswith("nvme")
+    assert (lun.number, lun.label) == (number, f"{lun.array.split()[0]}#{number}")
+    (array,) = site.live.fabric.named(lun.array.lower())
+    await named(site, array.id, "blue")
+    assert (await site.live.lun_status(f"BLUE#{number}")).wwid == first.wwid
+    guest = users.GUEST, "VM 104 (erp)", first.wwid
+    await used(site, guest, (users.GROUP, "vg", first.wwid, second.wwid))
+    assert {*site.live.labels.values()} == {f"vg#{number}", f"vg#{number + 1}"}
+    await used(site, guest, (users.GROUP, "erp", second.wwid))
+    before = site.live.labels
+    assert before == {first.wwid: f"erp#{number}", second.wwid: "erp"}
+    with pytest.raises(NotFound, match="erp is a guest"):
+        await site.live.lun_status("erp")
+    for host in "pve1", "pve2", "pve3":
+        inflict(site.cluster.san, "break", f"{host}-hba0")
+        inflict(site.cluster.san, "break", f"{host}-hba1")
+    await site.passes(35, 35, 35)
+    await used(site)
+    assert site.live.labels == before
+
+
+@in_lab()
+async def test_a_change_refuses_a_label_and_names_the_wwid(site):
+    lun = site.live.document().luns[0]
+    hint = f"does not work for changes; did you mean {lun.wwid}"
+    assert await luns.wwid_of(site.store, lun.label) != lun.wwid
+    assert hint in await luns.hint(site.store, lun.label)
+    with pytest.raises(NotFound, match=hint):
+        await config.plan_removal(site.store, lun.label)
+    with pytest.raises(NotFound, match=hint):
+        await named(site, lun.label, "fast")
+    with pytest.raises(BadRequest, match=hint):
+        meant(lun.label, "luns-failed", site.live.view.examined(0))
+
+
+@in_lab()
+async def test_a_new_label_changes_only_the_words_of_an_alert(site):
+    lun = site.cluster.san.topology.luns[0]
+    inflict(site.cluster.san, "unmap", lun.name, "pve2")
+    await site.passes()
+    (before,) = Conditions(site.store, site.live).current()
+    await used(site, (users.GROUP, "vgdata", lun.wwid))
+    (after,) = Conditions(site.store, site.live).current()
+    assert "LUN vgdata " in after.title != before.title
+    assert (after.id, after.remedy, after.marks) == (before.id, before.remedy, before.marks)
+
+
+@in_lab()
+async def test_a_broken_cable_has_the_given_names_and_needs_no_new_labels(site):
+    await named(site, "switch:A/1", "top `one`")
+    await named(site, "fabric:A", "left")
+    port = site.cluster.san.fabric.nexuses["pve2"][0].initiator.address
+    with pytest.MonkeyPatch.context() as patch:
+        patch.delattr(change, "clues_of")
+        inflict(site.cluster.san, "break", "pve2-hba0")
+        await site.passes(35, 35)
+    (alert,) = Conditions(site.store, site.live).current()
+    assert alert.title == f"Host port {port_name(port)} on pve2 is down"
+    assert port_name(port).split(":") == [port[place : place + 2] for place in range(2, 18, 2)]
+    assert "Its cable leads to switch top 'one' of fabric left (" in alert.remedy
+    assert [part.id for part in site.live.fabric.named(port_name(port))] == [alert.id] == [f"host-port:pve2/{port}"]
