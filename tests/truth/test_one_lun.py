@@ -245,8 +245,8 @@ async def _commands(demo):
         for line in "impact", "fabric list":
             assert f"top ({port_name(paths[0]['target'])})" in " ".join((await output(line)).split())
         for line, code in (
-            (f"impact {controller}", 1),
-            (f"maintenance start {controller} --for 1h --reason x --dry-run", 0),
+            (f"impact {controller} --details", 1),
+            (f"maintenance start {controller} --for 1h --reason x --dry-run --details", 0),
         ):
             text = await output(line, code)
             assert {port: port_name(port) in text.replace("\n", "") for port in own} == own

@@ -4,6 +4,7 @@
   import StateWord from "../../components/StateWord.svelte";
   import Table from "../../components/Table.svelte";
   import { get, type Schema } from "../../lib/api";
+  import { portName } from "../../lib/names";
   import { Question } from "../../lib/question.svelte";
   import { link, route } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
@@ -31,7 +32,7 @@
 </script>
 
 {#snippet port(part: string, id: string, name: string | null)}
-  <td><a href={link(["fabric"], { part })} title={id} class:mono={!name}>{name ?? shortened(id)}</a></td>
+  <td><a href={link(["fabric"], { part })} title={portName(id)} class:mono={!name}>{name ?? shortened(id)}</a></td>
 {/snippet}
 
 <div role="group" aria-label={node}>

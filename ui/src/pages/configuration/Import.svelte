@@ -86,7 +86,7 @@
     {#each Object.entries(lonely) as [wwid, only] (wwid)}
       <label>
         <input type="checkbox" disabled={busy} onchange={(event) => (leaveOut(wwid, event.currentTarget.checked), again())} />
-        {t.leaveOut(status.rows.get(wwid)?.name ?? wwid, only)}
+        {t.leaveOut(status.nameOf(wwid), only)}
       </label>
     {/each}
     {#if preview?.left.length}

@@ -20,7 +20,7 @@
   const rows = $derived(current.properties.filter((row) => row["in-wwid"]));
   const now = $derived(current.lun(wwid));
   const head = $derived(status.rows.get(wwid)?.head);
-  const name = $derived(status.nameOf(wwid, now?.["alias"] ?? status.rows.get(wwid)?.name ?? wwid));
+  const name = $derived(status.nameOf(wwid, now?.["alias"]));
   const lack = $derived(current.lack());
   let force = $state(false);
   /** The API rejected the removal: a disabled storage, which the matrix does not show, can use the LUN. */

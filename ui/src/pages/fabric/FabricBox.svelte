@@ -1,5 +1,6 @@
 <!-- A fabric with its switches. The lines from the ports end here. -->
 <script lang="ts">
+  import { portName } from "../../lib/names";
   import { texts } from "../../lib/texts";
   import PartButton, { type Context } from "./PartButton.svelte";
 
@@ -10,7 +11,7 @@
 
 <li class="box" class:on={context.connected.has(id)} data-anchor={id}>
   <PartButton ids={[id]} {context}><strong>{t.fabric(context.model.fabric.names[id] ?? name)}</strong></PartButton>
-  {#each context.model.parts.get(id)?.["known-as"] ?? [] as known (known)}<p class="dim mono">{known}</p>{/each}
+  {#each context.model.parts.get(id)?.["known-as"] ?? [] as known (known)}<p class="dim mono">{portName(known)}</p>{/each}
   {#each switches as each (each.id)}
     <div class="inner" data-anchor={each.id}><PartButton ids={[each.id]} {context}>{t.short(context.model.parts.get(each.id)!.name)}</PartButton></div>
   {/each}

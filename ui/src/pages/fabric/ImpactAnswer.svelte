@@ -39,7 +39,7 @@
 
   const kinds = Object.keys(t.losses) as (keyof typeof t.losses)[];
   const losses = $derived(found ? kinds.flatMap((kind) => found![kind].map((loss) => ({ kind, loss }))) : []);
-  const name = (wwid: string) => status.rows.get(wwid)?.name ?? wwid;
+  const name = (wwid: string) => status.nameOf(wwid);
   const partName = (id: string) => (model.parts.has(id) ? title(model.parts.get(id)!, model.parts) : id);
   const MOST = 60;
 </script>

@@ -2,11 +2,13 @@
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
   import Section from "../../components/Section.svelte";
+  import { portName } from "../../lib/names";
   import { texts } from "../../lib/texts";
   import { title, type Model, type Part } from "./model";
 
   let { part, model, onchoose }: { part: Part; model: Model; onchoose: (id: string) => void } = $props();
   const t = texts.fabric.facts;
+  const wwns = $derived(part["known-as"] ?? (part.kind.endsWith("-port") ? part.id.match(/0x[0-9a-f]{16}$/) : null) ?? []);
   const found = $derived(
     [
       [t.node, part.node && `node:${part.node}`],
@@ -20,7 +22,7 @@
 </script>
 
 <Section title={texts.fabric.kinds[part.kind]} level={3}>
-  <Facts facts={[[t.id, part.id, "mono"], [t.knownAs, part["known-as"]?.join(", "), "mono"], [t.place, part.place, "mono"], [t.link, part.link]]}>
+  <Facts facts={[[t.id, part.id, "mono"], [t.knownAs, wwns.map((wwn) => portName(wwn)).join(", "), "mono"], [t.place, part.place, "mono"], [t.link, part.link]]}>
     {#each found as { name, to } (name)}
       <dt>{name}</dt>
       <dd><button type="button" class="link" onclick={() => onchoose(to.id)}>{title(to, model.parts)}</button></dd>
