@@ -473,3 +473,13 @@ async def test_it_works_on_a_phone_with_the_dark_theme(here: Site, page: Page) -
         assert wide <= 0, part
         await picture(page, f"phone-configuration-{'lun' if scene.wwid(0) in part else part}-dark")
         await accessible(page)
+
+
+async def test_a_cluster_without_luns_offers_the_first_one_and_explains_a_failed_import(page: Page) -> None:
+    async with site(name="pve1") as fresh:
+        await as_admin(page, fresh, "luns")
+        await expect(page.get_by_label("Not managed yet")).to_contain_text("No LUN is reported yet")
+        await expect(page.get_by_role("button", name="Allow a LUN")).to_be_enabled()
+        await page.get_by_role("button", name="Import…").click()
+        await expect(page.get_by_role("dialog").get_by_role("alert")).to_contain_text("executor")
+        await expect(page.get_by_role("button", name="Save and roll out")).to_be_disabled()

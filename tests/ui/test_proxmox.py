@@ -61,3 +61,14 @@ async def test_the_removal_of_a_lun_shows_and_confirms_its_renames(page: Page) -
         async with page.expect_request(lambda sent: sent.method == "DELETE" and "dry-run=false" in sent.url) as sent:
             await page.get_by_role("button", name="Rename and roll out").click()
         assert f"pve3/{wwid}/db-data/{wwid}" in parse_qs(urlsplit((await sent.value).url).query)["renames"]
+
+
+async def test_an_auditor_learns_that_proxmox_ve_has_no_settings(page: Page) -> None:
+    memory = await scene.cluster(None, "")
+    lun = {"wwid": scene.wwid(0), "state": "optimal", "paths-total": 4, "paths-active": 4}
+    memory.values["pve3"]["multipath"] = proxmox.value(time.time(), [lun])
+    async with site(name="pve1", memory=memory) as here:
+        await signed_in(page, here, "#/configuration")
+        offer = page.get_by_label("Proxmox VE has no multipath settings yet")
+        await expect(offer).to_contain_text("An administrator can import")
+        await expect(offer.get_by_role("button")).to_have_count(0)

@@ -2,6 +2,7 @@
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Table from "../../components/Table.svelte";
   import { texts } from "../../lib/texts";
   import type { Clash, Draft } from "./draft.svelte";
   import type { Values } from "./current.svelte";
@@ -30,37 +31,25 @@
 </script>
 
 <div bind:this={place}><Notice kind="warning" title={t.title}>{t.about}</Notice></div>
-<div class="scroll">
-  <table class="plain">
-    <thead>
-      <tr><th scope="col">{t.property}</th><th scope="col">{t.was}</th><th scope="col">{t.theirs}</th><th scope="col">{t.mine}</th></tr>
-    </thead>
-    <tbody>
-      {#each clashes as clash (clash.name)}
-        <tr>
-          <th scope="row">{clash.name}</th>
-          <td class="dim">{shown(clash.was)}</td>
-          {#each ["theirs", "mine"] as const as whose (whose)}
-            <td>
-              <label>
-                <input type="radio" name="{id}-{clash.name}" checked={choices[clash.name] === whose}
-                  aria-label={t.choose(t[whose], clash.name, shown(clash[whose]))}
-                  onchange={() => (choices = { ...choices, [clash.name]: whose })} />
-                {shown(clash[whose])}
-              </label>
-            </td>
-          {/each}
-        </tr>
-      {/each}
-    </tbody>
-  </table>
-</div>
+<Table label={t.title} columns={[t.property, t.was, t.theirs, t.mine]} rows={clashes} key={({ name }) => name} limit={Infinity}>
+  {#snippet row(clash)}
+    <th scope="row">{clash.name}</th>
+    <td class="dim">{shown(clash.was)}</td>
+    {#each ["theirs", "mine"] as const as whose (whose)}
+      <td>
+        <label>
+          <input type="radio" name="{id}-{clash.name}" checked={choices[clash.name] === whose}
+            aria-label={t.choose(t[whose], clash.name, shown(clash[whose]))}
+            onchange={() => (choices = { ...choices, [clash.name]: whose })} />
+          {shown(clash[whose])}
+        </label>
+      </td>
+    {/each}
+  {/snippet}
+</Table>
 <p><Button kind="primary" disabled={!chosen} onclick={merge}>{t.merge}</Button></p>
 
 <style>
-  .scroll {
-    overflow-x: auto;
-  }
   p {
     margin: var(--space-2) 0 var(--space-4);
   }

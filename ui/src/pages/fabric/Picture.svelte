@@ -101,7 +101,7 @@
     display: flex;
     flex: 1;
     flex-direction: column;
-    justify-content: center;
+    justify-content: space-around;
     gap: 10px;
     list-style: none;
   }
