@@ -14,7 +14,8 @@ from pathfleet.core.report import examination, node
 from pathfleet.core.report.examination import Examination, marks
 from pathfleet.core.wire import stamp
 from tests.api.site import site
-from tests.core.fabric.san import Fault, stored
+from tests.core.fabric import san
+from tests.core.fabric.san import stored
 from tests.fakes import MemoryStore
 from tests.ui.conftest import accessible, signed_in
 
@@ -116,7 +117,7 @@ async def test_the_end_of_a_window_says_that_the_mode_of_ha_stays_on(page, monke
 
 
 async def test_a_forced_end_leads_to_no_next_part_and_force_is_asked_each_time(page):
-    async with site(name="pve1", memory=await stored(Fault("break", "switch-a"))) as served:
+    async with site(name="pve1", memory=await stored(san.Fault("break", "switch-a"))) as served:
         await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.OPERATOR])
         await submit(page, "Start maintenance", Reason="repair")
         await submit(page, "End maintenance", "End now")
