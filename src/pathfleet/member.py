@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractAsyncContextManager
 from functools import partial
@@ -43,7 +44,7 @@ from pathfleet.core.alerts.record import Record
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.leaving import Demand
-from pathfleet.core.paths.listing import Answer, with_other_luns
+from pathfleet.core.paths.listing import Answer, with_holds, with_other_luns
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -229,10 +230,15 @@ class Member:
     def _maps(self) -> Answer:
         """Return the maps that the agent read last."""
         snapshot = self.agent.snapshot or Snapshot(Daemon.NOT_RESPONDING, NOT_COLLECTING)
-        return self._examined(snapshot.answer(paths_expected(self._live.expectations)))
+        found = snapshot.answer(paths_expected(self._live.expectations))
+        return self._examined(with_holds(found, snapshot.holds(int(time.time()))))
 
     async def _read_maps(self) -> Answer:
-        return self._examined(await read_for_command(self._settings))
+        found, last = await read_for_command(self._settings), self.agent.snapshot
+        holds = last.holds(int(time.time())) if last else {}
+        # only the agent has seen when NVMe controllers were lost
+        timed = {row.wwid: holds[row.wwid] for row in found.maps if row.nvme and row.wwid in holds}
+        return self._examined(with_holds(found, timed))
 
     def _examined(self, found: Answer) -> Answer:
         misled = self._examiner.misled

@@ -77,6 +77,7 @@ def test_json_has_everything_about_a_map(saved: Path) -> None:
         "vendor": "ACME",
         "product": "X",
         "other-lun": False,
+        "hold": None,
         "name": None,
     }
     assert [group["state"] for group in groups] == ["active"]

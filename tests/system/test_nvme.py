@@ -101,6 +101,21 @@ def test_a_lost_path_keeps_its_local_address_and_queues_until_fast_io_fail(reade
     assert {path.initiator for path in rows(reader, 111)[1].path_groups[0].paths} == {"192.0.2.9"}
 
 
+@pytest.mark.parametrize(
+    ("fast", "loss", "seconds"),
+    [("30", "600", [30, 10, 0]), ("off", "600", [600, 580, 0]), ("off", "off", [None] * 3)],
+)
+def test_the_wait_of_a_namespace_ends_with_its_first_timer(reader, tmp_path, fast, loss, seconds):
+    reader.read(0)
+    files = {"state": "connecting", "fast_io_fail_tmo": fast, "ctrl_loss_tmo": loss}
+    write(tmp_path, {f"class/nvme/nvme{number}/{name}": text for number in (1, 2) for name, text in files.items()})
+    holds = [rows(reader, now)[1].hold for now in (100, 120, 800)]
+    assert [(hold.seconds, hold.indefinitely) for hold in holds] == [(left, left is None) for left in seconds]
+    assert (str(holds[-1]) == "I/O fails now") == (fast != "off")
+    unseen = rows(Namespaces(Sysfs(tmp_path)))[1].hold
+    assert unseen is None or unseen.seconds is None
+
+
 def test_with_many_paths_a_controller_is_read_at_once_and_an_ana_state_within_seconds(reader, tmp_path):
     for number in range(10, 210):
         (tmp_path / f"class/nvme/nvme1/nvme1c1n{number}").mkdir()

@@ -1,9 +1,11 @@
 """Loss and delay are named, and I/O stalls as long as predicted, on a real kernel."""
 
+import json
 import time
 
 import pytest
 
+from pathfleet.core.paths.deadlines import DRIFT_SECONDS
 from tests.patience import block_until
 from tests.vm_traffic.node import DISK, ISCSI, NVME, PORT, WWID
 from tests.vm_verdicts.node import SECONDS, A, B
@@ -50,6 +52,17 @@ def measured(node, counts):
     return {service: found[disk] for service, disk in DISK.items()}
 
 
+def stated_end(node):
+    """Return between which times of the guest `status` expects the I/O of the map to fail. The command takes time."""
+
+    def asked():
+        began, *document, ended = node.run(f"date +%s; pathfleet status {WWID[ISCSI]} -o json; date +%s").splitlines()
+        hold = json.loads("".join(document))["nodes"][0]["hold"]
+        return hold and hold["seconds"] and (int(began) + hold["seconds"], int(ended) + hold["seconds"])
+
+    return block_until(asked, bool, seconds=SECONDS, every=2)
+
+
 def test_io_pauses_as_predicted_when_one_path_drops(node):
     pauses = predicted(node, "pause")
     assert {service: node.impact(PORT[service][A])["pause"] for service in WWID} == pauses
@@ -64,7 +77,11 @@ def test_io_fails_as_predicted_when_all_paths_drop(node, timer):
     try:
         times = predicted(node, "fails-after", lambda stalls: stalls[WWID[NVME]]["timers"][timer] == "10")
         node.drop(A, B)
+        end = stated_end(node)
         assert times == pytest.approx(measured(node, lambda each: each["failed"]), rel=0.2)
+        (failed,) = (request["at"] for request in node.io_errors() if request["disk"] == DISK[ISCSI])
+        assert end[0] - DRIFT_SECONDS <= failed <= end[1] + DRIFT_SECONDS
+        node.until(f"status {WWID[ISCSI]}", lambda lun: lun["nodes"][0]["hold"]["seconds"] == 0)
     finally:
         node.repair()
         node.run("systemctl stop load; echo 1 | tee /sys/class/nvme/*/delete_controller; udevadm settle")

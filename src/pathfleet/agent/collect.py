@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
+import time
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from functools import partial
 from typing import Protocol
@@ -23,6 +24,7 @@ from pathfleet.agent.without_map import WithoutMap
 from pathfleet.core.fabric.measured import UNMEASURED
 from pathfleet.core.matrix.leaving import Leaving
 from pathfleet.core.paths import arrays
+from pathfleet.core.paths.deadlines import deadlines
 from pathfleet.core.paths.health import Verdict, judge_all
 from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.core.paths.stalls import Stalls
@@ -119,6 +121,9 @@ class Collector:
         if found is None or maps != self._of_maps or nvme is not found.nvme or unread != found.unread_state:
             found = msgspec.structs.replace(maps, nvme=nvme, unread_state=unread)
             self._of_maps, self._luns = maps, found.luns
+            ends = before.deadlines if before else {}
+            if ends := deadlines(self._luns.verdicts, self._luns.facts, ends, int(time.time())):
+                found = msgspec.structs.replace(found, deadlines=ends)
             if self._luns.daemon is Daemon.RUNNING:
                 self._judged = self._luns.verdicts, self._luns.facts.devices
         if self._connections:
@@ -135,6 +140,8 @@ class Collector:
             if content is not found.connections:
                 found = msgspec.structs.replace(found, connections=content)
         self._whole = found
+        if self.traffic:
+            self.traffic.reading = found
         return found
 
     async def _on_demand(self, on_demand: OnDemand, lost: Collection[str]) -> set[str]:

@@ -13,7 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.agent.users import READ_SECONDS
-from pathfleet.core.paths.health import Health, Verdict, waiting
+from pathfleet.core.paths.health import Health, Verdict, seconds_left, waiting
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.report.users import GUEST, MOUNT, User, Users
@@ -125,7 +125,7 @@ class Failures:
             self._end(snapshot, now)
         if luns is not before:
             self._luns, self._by_device = luns, {each.map.sysfs: each for each in luns.verdicts}
-        self._deadlines = {wwid: now + left for wwid, each in pathless.items() if (left := _seconds_left(each))}
+        self._deadlines = {wwid: now + left for wwid, each in pathless.items() if (left := seconds_left(each))}
         self._heard, self._heard_before, self._between, self._seen_at = defaultdict(dict), self._heard, set(), now
 
     def without_users(self) -> set[str]:
@@ -198,11 +198,6 @@ class Failures:
 def _holds(verdict: Verdict) -> bool:
     """Return whether I/O waits if the map has no path."""
     return waiting(verdict.map) is not None or verdict.map.dm_st == "suspend"
-
-
-def _seconds_left(verdict: Verdict) -> int | None:
-    number, _, unit = (verdict.queueing or "").partition(" ")
-    return int(number) if unit == "sec" and number.isdecimal() else None
 
 
 def _joined(users: Iterable[User]) -> tuple[User, ...]:

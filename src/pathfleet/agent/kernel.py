@@ -32,6 +32,8 @@ KernelPaths = Mapping[str, tuple[KernelPath, ...]]
 #: The path devices, the WWID and the device of each map.
 Devices = list[str]
 
+_QUEUE_LIMIT = "module/dm_multipath/parameters/queue_if_no_path_timeout_secs"
+
 
 class Kernel:
     """The kernel's view of the multipath maps on this node."""
@@ -95,6 +97,7 @@ class Kernel:
             one_number=of_one_number(maps, ports),
             on_one_port=on_one_port(maps, ports),
             devices=device_names(maps),
+            is_queue_limited=(self._sysfs.text(_QUEUE_LIMIT) or "0") != "0",
         )
 
     def _forgotten_of(self, maps: Sequence[Map], known: Collection[str], now: float) -> tuple[Map, ...]:

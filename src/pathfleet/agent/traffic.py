@@ -13,7 +13,7 @@ from pathfleet.agent.path_samples import PathSamples, SampledLun, SampledPath
 from pathfleet.agent.standstill import Standstill
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.report import Initiator, Pair
-from pathfleet.core.paths.health import usable
+from pathfleet.core.paths.health import Hold, usable
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.traffic import link_errors, siblings, timers
 from pathfleet.core.traffic.document import INTERVAL, POINTS, ConnectionIo, LunIo, NodeIo, Pace, PathIo, Series
@@ -76,6 +76,8 @@ class Traffic:
         self._timers: Mapping[str, Timers] = {}
         self._pauses: Mapping[Pair, int | None] = {}
         self._speeds: Mapping[str, float] = {}
+        #: The newest reading. It can lose its last paths between two samples.
+        self.reading: Snapshot | None = None
         self._offset = 0.0
         self._found = self.measured = UNMEASURED
         self.totals: Mapping[Pair, Stat] = {}
@@ -157,11 +159,16 @@ class Traffic:
 
     def luns(self, node: str, polling_interval: int | None) -> tuple[LunIo, ...]:
         """Return the I/O and the stalls of all LUNs."""
-        return tuple(self._lun(node, lun, polling_interval) for lun in self._paths.luns.values() if not lun.is_unknown)
+        holds = self.reading.holds(int(self._wall_clock())) if self.reading else {}
+        return tuple(
+            self._lun(node, lun, polling_interval, holds.get(lun.map.uuid))
+            for lun in self._paths.luns.values()
+            if not lun.is_unknown
+        )
 
-    def _lun(self, node: str, lun: SampledLun, polling_interval: int | None) -> LunIo:
+    def _lun(self, node: str, lun: SampledLun, polling_interval: int | None, held: Hold | None) -> LunIo:
         working = [self._timers.get(each.session, {}) for each in lun.paths if usable(each.path)]
-        stall = timers.stall(lun.map, working, polling_interval)
+        stall = timers.Stall(has_spare=False, hold=held) if held else timers.stall(lun.map, working, polling_interval)
         return LunIo(node, lun.map.uuid, lun.map.name, tuple(map(self._path, lun.paths)), stall)
 
     def _path(self, each: SampledPath) -> PathIo:

@@ -18,7 +18,7 @@ from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.lun_status import LunOnNode, LunStatus
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.pasting import argument
-from pathfleet.core.paths.health import rank
+from pathfleet.core.paths.health import Flag, rank
 from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, NotFound, StoreError
 from pathfleet.settings import Settings
@@ -29,6 +29,10 @@ if TYPE_CHECKING:
 
 #: Without `--all`, the page lists this number of nodes, the paths of fewer, and this number of users for each.
 _NODES, _NODES_WITH_PATHS, _USERS = 16, 4, 8
+#: A degraded LUN with only these flags still completes its I/O.
+_HARMLESS: Final = frozenset(
+    (Flag.BELOW_EXPECTED, Flag.SINGLE_DOMAIN, Flag.NON_PREFERRED_GROUP, Flag.MIXED_PRIORITIES)
+)
 _ABSENT: Final = 6
 _PREFIXES: Final = {"volume-group": "volume group ", "zfs-pool": "ZFS pool ", "stopped-guest": "stopped "}
 
@@ -81,6 +85,9 @@ def _print_guests(found: FoundGuests, *, details: bool) -> None:
             render.put("")
         style = STYLES[guest.health.value].removeprefix("bold ") if guest.health else ""
         lines = [*_text(guest.title, width, f"bold {style}".strip())]
+        if guest.state == "running":
+            cells = [(f"LUN {lun.label}", cell) for lun in guest.luns for cell in lun.nodes]
+            lines += _fate_of_io(cells, None if guest.unknown else guest.health, width)
         lines += problem_lines((*guest.problems, *guest.advice), (), width, details=details, rest=None)
         lines += unexamined_lines(guest.luns[0].unexamined if guest.luns else (), width, details=details)
         lines += (line for text in guest.unknown for line in labeled("unknown", STYLES["unknown"], text, width))
@@ -88,7 +95,11 @@ def _print_guests(found: FoundGuests, *, details: bool) -> None:
         for lun in guest.luns:
             render.put("")
             here = lun.nodes[0] if lun.nodes else None
-            state = f"{here.state.value}, {here.reason}" if here else f"{guest.node} reports no map of it"
+            state = (
+                f"{here.state.value}, {here.hold_reason or here.reason}"
+                if here
+                else f"{guest.node} reports no map of it"
+            )
             render.print_lines(_text(f"LUN {lun.label}: {state}", width))
             if here and here.paths:
                 _print_paths(lun.nodes, lun.names)
@@ -132,6 +143,7 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     told = ", ".join(f"{state.value} on {number(counts[state], 'node')}" for state in worst_first)
     style = STYLES[worst_first[0].value].removeprefix("bold ")
     yield from _text(f"{found.label}: {told if found.nodes else 'unknown, on no node'}", width, f"bold {style}")
+    yield from _fate_of_io([(cell.node, cell) for cell in found.nodes], worst_first[0], width)
     facts = (
         found.label != found.wwid and found.wwid,
         found.alias not in (None, found.label) and f"alias {found.alias}",
@@ -144,6 +156,21 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)
     if found.absent:
         yield from _text(f"no map on {listed(found.absent, _ABSENT)}, and none expected", width, indent=2)
+
+
+def _fate_of_io(cells: Sequence[tuple[str, LunOnNode]], worst: State | None, width: int | None) -> Iterator[Line]:
+    """Yield on a terminal what the states of these named cells mean for I/O: the shortest wait, or that it goes on."""
+    if not width:
+        return
+    if held := [(name, cell.hold) for name, cell in cells if cell.hold]:
+        first = min(
+            (hold for _, hold in held), key=lambda hold: (hold.indefinitely, hold.seconds != 0, hold.seconds or 0)
+        )
+        yield from _text(f"On {listed(name for name, hold in held if hold == first)}, {first}.", width, "red")
+    elif worst is State.DEGRADED and all(
+        cell.state in (State.OPTIMAL, State.DEGRADED) and _HARMLESS.issuperset(cell.flags) for _, cell in cells
+    ):
+        yield from _text("I/O continues on the remaining paths.", width)
 
 
 def _chosen(nodes: Sequence[LunOnNode], most: int | None) -> list[LunOnNode]:
@@ -164,7 +191,7 @@ def _print_nodes(nodes: Sequence[LunOnNode], *, everything: bool) -> None:
         paths, age = "?" if each.state is State.UNKNOWN else counted, "-" if each.age is None else f"{each.age} s"
         rows.append((each.node, each.state.value, paths, age, _users(each, len(each.users) if everything else _USERS)))
         if each.state is not State.OPTIMAL or each.flags:
-            reasons[each.reason].append(each.node)
+            reasons[each.hold_reason or each.reason].append(each.node)
     render.print_table(None, ("NODE", "STATE", "PATHS", "AGE", "USED BY"), rows)
     for reason, of in reasons.items():
         render.print_lines(_text(f"{listed(of)}: {reason}", render.terminal_width(), "dim"))

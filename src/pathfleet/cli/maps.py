@@ -175,7 +175,9 @@ def _paths(row: MapRow) -> str:
 
 def _flags(row: MapRow) -> str:
     countdown = f" ({row.queueing})" if row.queueing != "on" else ""
-    words = (flag.value + (countdown if flag is Flag.QUEUEING else "") for flag in row.flags)
+    words = [flag.value + (countdown if flag is Flag.QUEUEING else "") for flag in row.flags]
+    if row.hold and render.terminal_width():
+        words = [str(row.hold), *(flag.value for flag in row.flags if flag is not Flag.QUEUEING)]
     return ", ".join((_other_lun(), *words) if row.other_lun else words)
 
 
@@ -223,6 +225,8 @@ def print_map(row: MapRow, node: str | None = None) -> None:
         row.transport,
     )
     render.print_line("  " + "  ".join(fact for fact in facts if fact))
+    if row.hold:
+        render.say(f"  {row.hold}")
     columns = _NVME_COLUMNS if row.nvme else _PATH_COLUMNS
     title = row.nvme and f"namespace {row.nvme.nsid or '?'} of {row.nvme.nqn}, I/O policy {row.nvme.iopolicy or '?'}"
     for place, group in enumerate(row.path_groups, 1):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shlex
+from collections import Counter
 
 import click
 from click.shell_completion import CompletionItem
@@ -26,7 +27,7 @@ from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.report import ReportedConnection
 from pathfleet.core.matrix.matrix import NodeRow, State
 from pathfleet.core.path_names import named_map
-from pathfleet.core.paths.health import Health
+from pathfleet.core.paths.health import Health, rank
 from pathfleet.core.paths.listing import Answer, MapRow
 from pathfleet.core.problems import older
 from pathfleet.core.problems.outputs import Problem
@@ -134,6 +135,8 @@ async def _found(current: Settings, name: str, known: NodeKnown, trouble: str | 
 
 
 def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
+    if render.terminal_width():
+        _print_states(name, found)
     _print_head(name, found)
     if found.causes:
         render.put("")
@@ -167,6 +170,17 @@ def _print(name: str, found: NodeAnswer, notes: Notes, *, paths: bool) -> None:
             f"{number(more, 'more map')} with problems; to show the paths:"
             f" `pathfleet node {shlex.quote(name)} --paths`"
         )
+
+
+def _print_states(name: str, found: NodeAnswer) -> None:
+    """Print how many LUNs have each state, the worst first."""
+    counts = Counter(State(row.health.value) for row in (found.answer.maps if found.answer else ()))
+    counts.update(row.state for row in found.reported or ())
+    if states := sorted(counts, key=rank):
+        text = ", ".join(f"{counts[state]:,} {state.value}" for state in states)
+        if problems := sum(cause.severity != "info" for cause in found.causes):  # I/O can stall on optimal maps
+            text += f"; see {number(problems, 'problem')} below"
+        render.print_lines([[(f"LUNs on {name}: {text}", "bold")]])
 
 
 def _print_head(name: str, found: NodeAnswer) -> None:

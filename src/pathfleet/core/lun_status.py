@@ -19,9 +19,12 @@ from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.fabric import users
 from pathfleet.core.fabric.lookup import by_label, find_lun
 from pathfleet.core.fabric.lun_paths import LunPath
+from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State, age
 from pathfleet.core.pasting import argument
+from pathfleet.core.paths.health import Flag, Hold
+from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.users import Users
 from pathfleet.core.view import View
 from pathfleet.core.words import listed
@@ -43,7 +46,8 @@ class LunUser(Struct, frozen=True):
 class LunOnNode(AgedCell, frozen=True, kw_only=True, rename="kebab"):
     """The cell of a node with the name of its `map`, its paths and its users.
 
-    Without `users-known`, the users are those of the last report, or there may be more.
+    Without `users-known`, the users are those of the last report, or there may be more. `hold`: how long its I/O
+    still waits without a path. `hold-reason`: the `reason` with that in words.
     """
 
     node: str
@@ -51,6 +55,8 @@ class LunOnNode(AgedCell, frozen=True, kw_only=True, rename="kebab"):
     paths: tuple[LunPath, ...]
     users: tuple[LunUser, ...]
     users_known: bool
+    hold: Hold | None = None
+    hold_reason: str | None = None
 
 
 class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
@@ -97,6 +103,7 @@ def lun_status(view: View, name: str, now: float, *, only: str | None = None) ->
         )
         for node, cell in cells.items()
     )
+    nodes = tuple(_with_hold(node, examined.columns[node.node], lun.wwid, int(now)) for node in nodes)
     problems, advice = (
         tuple(each for each in of if _concerns(each, lun, cells, examined) and _is_on(each, lun.wwid, only))
         for of in (found.problems, found.advice)
@@ -115,6 +122,23 @@ def lun_status(view: View, name: str, now: float, *, only: str | None = None) ->
         names={part: own for part, own in view.fabric.own_names.items() if part in ids},
         absent=tuple(node for node in examined.nodes if node not in everywhere),
     )
+
+
+def _with_hold(cell: LunOnNode, column: Column, wwid: str, now: int) -> LunOnNode:
+    """Return a cell with how long its I/O still waits. The matrix lacks that, because each change is an event."""
+    is_native, detail = wwid in column.nvme.maps, column.details.get(wwid, MapDetail())
+    is_told = wwid in column.maps and not (column.nvme if is_native else column.dm).by_proxmox
+    if cell.state is not State.FAILED or not is_told or {Flag.SUSPENDED, Flag.UNMANAGED}.intersection(cell.flags):
+        return cell
+    if Flag.QUEUEING not in cell.flags:
+        held = Hold(0)
+    elif detail.until and not column.is_clock_wrong:
+        held = Hold(max(detail.until - now, 0), at_least=is_native)
+    else:
+        held = Hold(indefinitely=detail.endless)
+    others = MapDetail(tuple(flag for flag in cell.flags if flag != Flag.QUEUEING))
+    shown = replace(column.maps[wwid], paths_total=cell.paths_total or 0)
+    return replace(cell, hold=held, hold_reason=f"{reason.of_report(shown, others)}; {held}")
 
 
 def _is_on(problem: Problem, wwid: str, node: str | None) -> bool:

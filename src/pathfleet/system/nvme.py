@@ -16,7 +16,8 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.paths import nvme
-from pathfleet.core.paths.health import Facts, usable
+from pathfleet.core.paths.deadlines import DRIFT_SECONDS
+from pathfleet.core.paths.health import Facts, Hold, usable
 from pathfleet.core.paths.maps import PathGroup
 from pathfleet.core.paths.nvme import (
     CONNECTING,
@@ -89,6 +90,7 @@ class Namespaces:
         #: The disks that outlive their last path, each with its subsystem and model. None before the first search.
         self._pathless: dict[str, tuple[Subsystem, str]] | None = None
         self._holding: dict[str, str] = {}
+        self._left: dict[str, float | None] = {}
         self._paths_at = self._heads_at = -math.inf
         self._reading = Reading()
 
@@ -102,7 +104,7 @@ class Namespaces:
         if names is None and "nvme" in (self._sysfs.names("class") or ()):
             return _UNREADABLE
         self._follow({name: self._sysfs.attribute("nvme", name, "state") for name in names or ()}, now)
-        before = self._listed, self._heads, self._holding, self._pathless or {}
+        before = self._listed, self._heads, self._holding, self._left, self._pathless or {}
         pause = sum(len(each.paths) for each in self._listed.values()) // _PATHS_A_SECOND
         if now - self._paths_at >= min(pause, _PATHS_SECONDS):
             self._paths_at = now
@@ -115,7 +117,9 @@ class Namespaces:
                 self._pathless = dict(self._without_paths(heads))
             self._heads = {name: self._head(name, heads.get(name, {})) for name in (*heads, *self._pathless)}
         self._holding = {name: word for name, each in self._listed.items() if (word := self._holds(each, now))}
-        if before != (self._listed, self._heads, self._holding, self._pathless or {}):
+        live = {listed.controller.association.nqn for listed in self._listed.values() if listed.state == LIVE}
+        self._left = {name: self._seconds_left(listed, live, now) for name, listed in self._listed.items()}
+        if before != (self._listed, self._heads, self._holding, self._left, self._pathless or {}):
             self._reading = self._assembled()
         return self._reading
 
@@ -143,6 +147,36 @@ class Namespaces:
         if listed.state == CONNECTING and limit.isdecimal():
             return f"{limit} sec" if now - self._connecting_since[listed.controller.name] < int(limit) else None
         return "on" if listed.state in (LIVE, CONNECTING, "resetting") else None
+
+    def _seconds_left(self, listed: _Listed, live: Container[str], now: float) -> float | None:
+        """Return the least time for which a controller still holds I/O, None if unknown.
+
+        Each new value is a new reading, so it falls in steps, and only in a subsystem that is not `live`.
+        """
+        of = listed.controller
+        if listed.state != CONNECTING:
+            return math.inf if listed.state == LIVE else None if of.name in self._holding else 0
+        timers = (
+            of.fast_io_fail_tmo,
+            of.ctrl_loss_tmo,
+            of.dev_loss_tmo if listed.port.transport == "nvme-fc" else "off",
+        )
+        limits = [_number(timer) for timer in timers if timer != "off"]
+        if not limits:
+            return math.inf
+        passed = now - self._connecting_since[of.name]
+        if of.name not in self._holding and passed < math.inf:
+            return 0
+        if None in limits or passed == math.inf or of.association.nqn in live:
+            return None
+        return max(min(limit or 0 for limit in limits) - passed // DRIFT_SECONDS * DRIFT_SECONDS, 0)
+
+    def _hold(self, namespace: Namespace) -> Hold:
+        """Return how long I/O waits without a usable path: while any controller holds it (`nvme_available_path`)."""
+        left = [self._left[controller.name] for controller in namespace.subsystem.controllers]
+        if math.inf in left or None in left or namespace.delayed_removal_secs:
+            return Hold(indefinitely=math.inf in left)
+        return Hold(int(max(filter(None, left), default=0)), at_least=True)
 
     def _controller(self, name: str) -> _Listed | None:
         def text(attribute: str) -> str:
@@ -230,6 +264,7 @@ class Namespaces:
         facts = Facts(
             sizes={name: head.size for name, head in self._heads.items() if head.size is not None},
             ports={path: each.port for each in self._listed.values() for path in each.paths},
+            holds={lun.uuid: self._hold(lun) for lun in namespaces if not any(map(usable, lun.paths))},
         )
         return Reading(tuple(namespaces), facts, tuple(each.controller for each in self._listed.values()))
 

@@ -1,11 +1,12 @@
 """The health of replies that tests/vm recorded from real daemons of several versions with known faults."""
 
+import re
 from pathlib import Path
 
 import pytest
 
 from pathfleet.core.paths import maps
-from pathfleet.core.paths.health import Facts, flags, judge
+from pathfleet.core.paths.health import Facts, flags, hold, judge
 
 RECORDINGS = Path(__file__).parents[2] / "data/vm"
 
@@ -73,3 +74,17 @@ def test_the_recorded_help_has_its_version(version: str) -> None:
 @pytest.mark.parametrize("version", VERSIONS)
 def test_a_recorded_daemon_without_maps_lists_none(version: str) -> None:
     assert maps.decode(recorded(version, "no-maps")) == ()
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_each_version_shows_how_long_io_still_waits(version: str) -> None:
+    def held(retry: str, *, is_limited: bool = False) -> set[str]:
+        found = maps.decode((RECORDINGS / version / f"all-paths-down-{retry}.json").read_bytes())
+        facts = Facts(is_queue_limited=is_limited)
+        return {str(hold(judge(map_, facts), facts)) for map_ in found} - {"None"}
+
+    (seconds,) = re.findall(r'"(\d+) sec"', (RECORDINGS / version / "all-paths-down-5.json").read_text())
+    assert held("5") == {f"I/O waits about {seconds} s more, then fails"}
+    assert held("5-later") == held("fail") == {"I/O fails now"}
+    assert held("queue") == {"I/O waits until a path works"}
+    assert held("queue", is_limited=True) == {"I/O waits, and may fail at any time"}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from pathfleet.core.answers import Advised, Sentence
 from pathfleet.core.fabric.impact import Impact
@@ -23,11 +23,13 @@ def worded(found: Impact, san: Fabric, now: float, *, has_warnings: bool = False
     sentences = (
         *_effects(found, san.names),
         *_reboot(found, has_warnings=has_warnings),
-        *(() if has_warnings else _ports(found, san)),
+        *(() if has_warnings else _ports(found.components, san)),
         *_grounds(found, san, now),
     )
+    numbered = [name for name in found.components if name.startswith("controller:") and name not in san.own_names]
     brief = (
         *map(Sentence, found.cautions),
+        *(() if has_warnings else _ports(numbered, san)),
         *([Sentence("In use now:")] if found.in_use else []),
         *(Sentence(text, indent=2) for text in found.in_use or ()),
         *_reboot(found, has_warnings=has_warnings),
@@ -71,9 +73,9 @@ def _reboot(found: Impact, *, has_warnings: bool) -> Iterator[Sentence]:
         yield Sentence("after a reboot, all paths return", "dim")
 
 
-def _ports(found: Impact, san: Fabric) -> Iterator[Sentence]:
+def _ports(components: Iterable[str], san: Fabric) -> Iterator[Sentence]:
     """Yield the ports of controllers and switches, because their numbers may not be those on the hardware."""
-    for part in (san.parts[name] for name in found.components if name in san.parts):
+    for part in (san.parts[name] for name in components if name in san.parts):
         if ports := san.ports(part):
             text = f"{san.title(part)} has the {plural(len(ports), 'port')} {listed(ports, PORTS_NAMED)}."
             yield Sentence(text[:1].upper() + text[1:], indent=0)

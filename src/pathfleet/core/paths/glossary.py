@@ -32,7 +32,7 @@ HEALTH = {
 
 FLAGS = {
     Flag.QUEUEING: Meaning(
-        "I/O is queued until a path works",
+        "I/O is queued",
         "repair a path, or let the queued I/O fail with `multipathd disablequeueing map NAME`",
     ),
     Flag.SUSPENDED: Meaning(

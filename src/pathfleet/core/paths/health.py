@@ -72,6 +72,25 @@ class KernelMap(Struct, frozen=True, gc=False):
     paths: tuple[KernelPath, ...] | None = None
 
 
+class Hold(Struct, frozen=True, rename="kebab"):
+    """How long the I/O of a LUN without a path still waits.
+
+    It fails after `seconds`, so with 0 it fails now. That is null if it is unknown, or if I/O waits `indefinitely`.
+    `at-least`: it can wait longer, because NVMe counts attempts to connect.
+    """
+
+    seconds: int | None = None
+    indefinitely: bool = False
+    at_least: bool = False
+
+    def __str__(self) -> str:
+        if self.seconds is None:
+            return "I/O waits until a path works" if self.indefinitely else "I/O waits, and may fail at any time"
+        if self.at_least:
+            return f"I/O waits, and can fail {f'in about {self.seconds} s' if self.seconds else 'at any moment'}"
+        return f"I/O waits about {self.seconds} s more, then fails" if self.seconds else "I/O fails now"
+
+
 class Facts(Struct, frozen=True):
     """Optional facts beside multipathd's reply.
 
@@ -79,6 +98,7 @@ class Facts(Struct, frozen=True):
     paths. `transports` has the last known transport, for a map without paths. `brief` is as in `stalls`.
     `given_up` has the NVMe controllers that are gone, each with the namespaces that lack its paths.
     `mixed` has the maps with mixed priorities in a path group, where the paths themselves show none.
+    `holds` has those of namespaces. `is_queue_limited`: dm-multipath has a `queue_if_no_path_timeout_secs`.
 
     `one_number`, `on_one_port` and `devices` only save work, and hold while the devices stay. They are the results of
     `of_one_number`, `on_one_port` and `device_names`, if these are known.
@@ -95,6 +115,8 @@ class Facts(Struct, frozen=True):
     one_number: frozenset[str] = frozenset()
     on_one_port: Mapping[str, int] = {}
     devices: frozenset[str] | None = None
+    holds: Mapping[str, Hold] = {}
+    is_queue_limited: bool = False
 
 
 class Verdict(Struct, frozen=True, gc=False):
@@ -217,6 +239,27 @@ def waiting(map_: Map) -> str | None:
     if map_.queueing in ("-", ""):
         return "on" if "queue_if_no_path" in map_.features else None
     return None if map_.queueing == "off" else map_.queueing
+
+
+def seconds_left(verdict: Verdict) -> int | None:
+    """Return the seconds in the `queueing` of a LUN, None without any."""
+    number, _, unit = (verdict.queueing or "").partition(" ")
+    return int(number) if unit == "sec" and number.isdecimal() and len(number) <= 10 else None
+
+
+def hold(verdict: Verdict, facts: Facts) -> Hold | None:
+    """Return how long I/O still waits. It is None with a path, or if it is not known whether I/O waits for one.
+
+    multipathd's countdown is `retry_tick`. The kernel's own timer can end the wait earlier, and nothing shows when.
+    """
+    if verdict.health is not Health.FAILED or verdict.unmanaged or verdict.map.dm_st == "suspend":
+        return None
+    if isinstance(verdict.map, nvme.Namespace):
+        found = facts.holds.get(verdict.map.uuid, Hold())
+        return found if verdict.queueing else None if found.seconds is None else Hold(0)
+    if verdict.queueing is None:
+        return Hold(0)
+    return Hold() if facts.is_queue_limited else Hold(seconds_left(verdict), verdict.queueing == "on")
 
 
 def _transport(map_: Map, facts: Facts) -> str | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -15,9 +15,11 @@ from pathfleet.core.paths.health import (
     Facts,
     Flag,
     Health,
+    Hold,
     Verdict,
     corrected,
     flags,
+    hold,
     initiator_of,
     rank,
     target_of,
@@ -78,6 +80,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     `paths_expected` is null unless the map has fewer paths than expected. `nvme` is null unless it is an NVMe
     namespace whose paths the kernel handles itself. `other_lun`: the node found that a path leads to another LUN.
     `name`: what an admin called the LUN. `label`: that of its row in the matrix, if known and not its WWID or alias.
+    `hold`: how long its I/O still waits without a path.
     """
 
     wwid: str
@@ -99,6 +102,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     other_lun: bool = False
     name: str | None = None
     label: str | None = None
+    hold: Hold | None = None
 
 
 class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):
@@ -133,6 +137,14 @@ def with_other_luns(found: Answer, is_misled: Callable[[str], bool]) -> Answer:
     return replace(found, maps=worst_first(marked(row) if is_misled(row.wwid) else row for row in found.maps))
 
 
+def with_holds(found: Answer, holds: Mapping[str, Hold]) -> Answer:
+    """Return an answer whose failed LUNs have these holds, by WWID."""
+    rows = (
+        replace(row, hold=holds.get(row.wwid, row.hold)) if row.health is Health.FAILED else row for row in found.maps
+    )
+    return replace(found, maps=[*rows])
+
+
 def worst_first(rows: Iterable[MapRow]) -> list[MapRow]:
     """Return the rows by health and name."""
     return sorted(rows, key=lambda row: (rank(row.health), row.alias or row.wwid))
@@ -157,6 +169,7 @@ def _map_row(verdict: Verdict, facts: Facts) -> MapRow:
         [_group_row(group, facts) for group in map_.path_groups],
         facts.baseline[map_.uuid] if Flag.BELOW_EXPECTED in found else None,
         _nvme_row(map_, facts) if isinstance(map_, Namespace) else None,
+        hold=hold(verdict, facts),
     )
 
 

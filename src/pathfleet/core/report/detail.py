@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core import wire
-from pathfleet.core.paths.health import STALLING, Facts, Flag, Verdict, flags, rank
+from pathfleet.core.paths.health import STALLING, Facts, Flag, Verdict, flags, hold, rank
 from pathfleet.core.reuse import Reused, by_object
 from pathfleet.core.wire import Content, Count, Time
 
@@ -27,12 +27,15 @@ class MapDetail(Struct, frozen=True, gc=False, omit_defaults=True):
     """The flags of a map, and its name if that is not the WWID.
 
     `expected` is the number of paths of a map that has fewer. `brief` is as in `health.corrected`.
+    Queued I/O waits `until` these epoch seconds, or is `endless`. Without either, that is unknown.
     """
 
     flags: tuple[str, ...] = ()
     name: str | None = None
     expected: Count = 0
     brief: bool = False
+    until: Time = 0
+    endless: bool = False
 
 
 class Detail(Struct, frozen=True, omit_defaults=True):
@@ -60,6 +63,7 @@ def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
         verdict.map.alias,
         facts.baseline[wwid] if Flag.BELOW_EXPECTED in found else 0,
         wwid in facts.brief and not STALLING.isdisjoint(found),
+        endless=bool((held := hold(verdict, facts)) and held.indefinitely),
     )
 
 
@@ -68,7 +72,13 @@ Details = Reused[Verdict, MapDetail]
 
 
 def content(
-    verdicts: Iterable[Verdict], facts: Facts, *, report: str, limit: int, details_of: Details | None = None
+    verdicts: Iterable[Verdict],
+    facts: Facts,
+    *,
+    report: str,
+    limit: int,
+    details_of: Details | None = None,
+    deadlines: Mapping[str, int] | None = None,
 ) -> Content | None:
     """Return the content of the value below `limit` bytes, None if no map has a detail. `report` is as in Detail.
 
@@ -80,6 +90,7 @@ def content(
     details: dict[str, MapDetail] = {}
     for verdict, detail in sorted(found, key=lambda each: (rank(each[0].health), each[0].map.uuid)):
         details.setdefault(verdict.map.uuid, detail)
+    details |= {wwid: replace(details[wwid], until=end) for wwid, end in (deadlines or {}).items() if wwid in details}
     if not details:
         return None
     envelope = len('{"cut":99999,"maps":{},"report":"","time":123456789012}') + len(report)

@@ -8,7 +8,7 @@ from functools import cached_property
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.paths.health import Facts, Verdict
+from pathfleet.core.paths.health import Facts, Hold, Verdict, hold
 from pathfleet.core.paths.listing import Answer, answer_of, worst_first
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import detail, report
@@ -30,6 +30,7 @@ class Snapshot(Struct, frozen=True, dict=True):
 
     `nvme` has the same for NVMe namespaces, with the `host_nqns` of their controllers. It is None without NVMe.
     Its `dead` has the lost namespaces that may still have users, each with its last disk, or "" if that is unknown.
+    `deadlines`: when the queued I/O of maps and namespaces fails, in epoch seconds.
     """
 
     daemon: Daemon
@@ -45,6 +46,7 @@ class Snapshot(Struct, frozen=True, dict=True):
     nvme: Snapshot | None = None
     host_nqns: tuple[str, ...] = ()
     dead: Mapping[str, str] = {}
+    deadlines: Mapping[str, int] = {}
 
     @property
     def devices(self) -> dict[str, str]:
@@ -76,9 +78,23 @@ class Snapshot(Struct, frozen=True, dict=True):
         return Snapshot(
             Daemon.RUNNING,
             verdicts=(*(each for each in maps.verdicts if each.map.uuid not in native), *namespaces.verdicts),
-            facts=replace(maps.facts, ports={**maps.facts.ports, **namespaces.facts.ports}, devices=None),
+            facts=replace(
+                maps.facts,
+                ports={**maps.facts.ports, **namespaces.facts.ports},
+                devices=None,
+                holds=namespaces.facts.holds,
+            ),
             gone={**maps.gone, **namespaces.gone},
         )
+
+    def holds(self, now: int) -> dict[str, Hold]:
+        """Return by WWID how long the I/O of LUNs without a path still waits at a later time."""
+        found = {verdict.map.uuid: hold(verdict, self.luns.facts) for verdict in self.luns.verdicts}
+        return {
+            wwid: replace(held, seconds=max(self.deadlines[wwid] - now, 0)) if wwid in self.deadlines else held
+            for wwid, held in found.items()
+            if held
+        }
 
     def info(self, start: int, release: str) -> NodeInfo:
         """Return what a node publishes about itself. Its agent of this `release` runs since `start`."""
@@ -122,7 +138,8 @@ def contents(
     """
     found = _of_source(snapshot, key, report.EXPECTED_KEY, detail.KEY, details_of)
     if snapshot.nvme and snapshot.has_namespaces:
-        found |= _of_source(snapshot.nvme, nvme_keys.KEY, nvme_keys.EXPECTED_KEY, nvme_keys.DETAIL_KEY)
+        namespaces = replace(snapshot.nvme, deadlines=snapshot.deadlines)
+        found |= _of_source(namespaces, nvme_keys.KEY, nvme_keys.EXPECTED_KEY, nvme_keys.DETAIL_KEY)
         return found | {nvme_keys.FABRIC_KEY: snapshot.connections, report.FABRIC_KEY: None}
     return found if snapshot.connections is None else found | {report.FABRIC_KEY: snapshot.connections}
 
@@ -145,7 +162,12 @@ def _reported(snapshot: Snapshot, key: str, detail_key: str, details_of: Details
         return {key: {"maps": {}} if is_told else None, detail_key: None}
     maps = report.summarise(snapshot.verdicts)
     more = detail.content(
-        snapshot.verdicts, snapshot.facts, report=report.fingerprint(maps), limit=VALUE_LIMIT, details_of=details_of
+        snapshot.verdicts,
+        snapshot.facts,
+        report=report.fingerprint(maps),
+        limit=VALUE_LIMIT,
+        details_of=details_of,
+        deadlines=snapshot.deadlines,
     )
     reported = report.contents(maps, key=key, limit=VALUE_LIMIT)
     # flags are written before their report and cleared after it, so that a LUN never lacks its flags

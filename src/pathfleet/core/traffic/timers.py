@@ -8,6 +8,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from pathfleet.core.paths.health import Hold
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.paths.nvme import Namespace
 
@@ -29,6 +30,7 @@ class Stall(Struct, frozen=True, rename="kebab"):
 
     `queues`: I/O waits indefinitely instead of failing. `has_spare`: there is a second usable path, without which
     there is no `pause`. `timers`: the settings behind these times. `limit`: what they do not cover.
+    `hold`: how long I/O still waits, if all paths have dropped.
     """
 
     pause: int | None = None
@@ -37,6 +39,7 @@ class Stall(Struct, frozen=True, rename="kebab"):
     has_spare: bool = True
     timers: Mapping[str, str] = {}
     limit: str | None = None
+    hold: Hold | None = None
 
 
 def on_kernel(timers: Timers, release: str) -> Timers:

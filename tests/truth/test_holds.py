@@ -1,0 +1,96 @@
+"""A LUN without paths shows how long its I/O still waits."""
+
+import asyncio
+import json
+
+import pytest
+
+from pathfleet.cli import render
+from pathfleet.core.report import detail, nvme
+from pathfleet.lab.faults import inflict
+from tests.truth import admin
+from tests.truth.test_maintenance import FC, NVME, in_lab
+
+
+def site(retry):
+    return admin.site(hosts=2).replace("9G", "500G") + f'[defaults]\nno_path_retry = "{retry}"\n'
+
+
+async def holds(typist):
+    return [
+        (await typist.reads(f"status {typist.wwid('vm1')}"))["nodes"][0]["hold"],
+        (await typist.reads(f"maps {typist.wwid('vm1')}"))["hold"],
+        next(lun for lun in (await typist.reads("top --stalls pve1"))["luns"] if lun["wwid"] == typist.wwid("vm1"))[
+            "stall"
+        ]["hold"],
+    ]
+
+
+async def all_show(typist, text):
+    for command in "status vm1", "status web", "maps", f"maps {typist.wwid('vm1')}", "top --stalls", "node pve2":
+        assert text in (await typist.types(command, code=None)).out, command
+
+
+@pytest.fixture
+def _terminal(monkeypatch):
+    monkeypatch.setattr(render, "terminal_width", lambda **_: 400)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_terminal")
+def test_the_stated_time_is_that_at_which_io_fails():
+    async def work(typist):
+        lab = typist.demo.san
+        map_ = lab.node("pve1").kernel.maps[typist.wwid("vm1")]
+        await typist.breaks("switch-a")
+        assert await holds(typist) == [None] * 3
+        assert (await typist.types("status web")).out.splitlines()[1] == "I/O continues on the remaining paths."
+        await typist.breaks("switch-b", wait=0)
+        for pause in (27, 46):
+            await asyncio.sleep(pause)
+            most = map_.retry_until - lab.clock.now
+            stated = [hold["seconds"] for hold in await holds(typist)]
+            assert map_.retry_until - lab.clock.now - 2 <= min(stated) <= max(stated) <= most + 2
+        await all_show(typist, "s more, then fails")
+        await asyncio.sleep(map_.retry_until - lab.clock.now + 2)
+        assert not map_.queue
+        await all_show(typist, "I/O fails now")
+        assert (await typist.types("status vm1")).out.splitlines()[1] == "On pve1 and pve2, I/O fails now."
+        assert (await typist.types("node pve2")).out.startswith("LUNs on pve2: 3 failed")
+
+    admin.rehearse(site(30), work)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_terminal")
+@pytest.mark.parametrize(("retry", "text"), [("queue", "I/O waits until a path works"), ("fail", "I/O fails now")])
+def test_without_a_countdown(retry, text):
+    async def work(typist):
+        await typist.breaks("array1")
+        await all_show(typist, text)
+
+    admin.rehearse(site(retry), work)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_terminal")
+def test_a_namespace_has_the_time_that_its_agent_has_counted():
+    async def work(typist):
+        await typist.breaks("array1", wait=100)
+        assert [hold["seconds"] for hold in await holds(typist)] == pytest.approx([500] * 3, abs=20)
+
+    admin.rehearse(admin.site(NVME, hosts=2), work)
+
+
+@in_lab((FC, "[defaults]\nno_path_retry = 120"), (NVME,))
+async def test_a_countdown_does_not_change_the_store(site):
+    inflict(site.cluster.san, "break", "array1")
+    await site.passes(10, 10, 10)
+    wwid, stored, stated = site.cluster.san.fabric.lun("vm1").wwid, set(), []
+    for _ in range(20):
+        await site.passes(1)
+        values = await site.store.values("pve1")
+        stored.add(json.loads(values.get(nvme.DETAIL_KEY) or values[detail.KEY])["maps"][wwid]["until"])
+        stated.append((await site.live.lun_status(wwid)).nodes[0].hold.seconds)
+    assert len(stored) == 1
+    assert 500 < stated[-1] <= stated[0] - 19 < 600
