@@ -132,9 +132,9 @@ check: .venv/ready
 	$(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup --timeout $(HUNG_SECONDS) -m 'not slow' $(addprefix --ignore=,$(SLOW))
 
 screenshots: .venv/ready
-	tools/system_deps
+	tools/system_deps fonts-inter-variable
 	PATHFLEET_SCREENSHOTS=1 $(RUN)pytest -n $(PYTEST_WORKERS) --dist loadgroup tests/ui
-	PATHFLEET_SCREENSHOTS=1 $(RUN)pytest tests/ui/readme_pictures.py
+	PATHFLEET_SCREENSHOTS=1 $(RUN)pytest tests/ui/tour.py tests/ui/readme_pictures.py
 
 fuzz: .venv/ready
 	PATHFLEET_FUZZ_EXAMPLES=$(FUZZ_EXAMPLES) $(RUN)pytest -n $(PYTEST_WORKERS) tests/fuzz tests/api/test_schemathesis.py

@@ -24,6 +24,8 @@ CHROMIUM = shutil.which("chromium-headless-shell") or shutil.which("chromium")
 #: The deadline for a page on a busy machine.
 PATIENCE_MS = 30_000
 expect.set_options(timeout=PATIENCE_MS)
+#: The addresses of all pages.
+PAGES = ("cluster", "problems", "problems/alerts", "history", "fabric", "configuration", "nodes", "storage", "start")
 #: Screenshots for people, not in git.
 PICTURES = Path(__file__).parent / "pictures"
 _VIOLATIONS = "where => axe.run(where, {resultTypes: ['violations']}).then(found => found.violations)"
@@ -108,6 +110,12 @@ async def accessible_in_both_themes(page: Page) -> None:
     for scheme in ("light", "dark"):
         await page.emulate_media(color_scheme="dark" if scheme == "dark" else "light")
         await accessible(page)
+
+
+async def fits(page: Page) -> None:
+    """Check that neither the page nor its panel scrolls sideways. A table in them may."""
+    frames = page.locator("html, main, .sections, aside")
+    assert not any(await frames.evaluate_all("all => all.map(one => one.scrollWidth > one.clientWidth)")), page.url
 
 
 async def picture(page: Page, name: str) -> None:

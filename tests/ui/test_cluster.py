@@ -60,6 +60,7 @@ async def test_a_flag_of_an_optimal_lun_is_shown_and_explained(page: Page) -> No
         await expect(page.get_by_role("rowheader", name="mail")).to_have_accessible_name(
             re.compile("suspended on 1 node")
         )
+        await expect(page.get_by_text("* suspended")).to_be_visible()
         await flagged.hover()
         for told in ("suspended", "the kernel holds its I/O"):
             await expect(page.get_by_role("tooltip")).to_contain_text(told)
@@ -90,7 +91,8 @@ async def test_the_column_head_shows_the_state_of_the_node(cluster_page: Page) -
     await expect(head).to_contain_text("config")
     await head.hover()
     await expect(cluster_page.get_by_role("tooltip")).to_contain_text("multipathd refused line 12")
-    await expect(cluster_page.get_by_role("columnheader", name="pve1")).to_contain_text(scene.DIGEST[:7])
+    await cluster_page.get_by_role("columnheader", name="pve1").hover()
+    await expect(cluster_page.get_by_role("tooltip")).to_contain_text(scene.DIGEST)
 
 
 async def test_the_tooltip_of_a_cell_has_the_reason(cluster_page: Page) -> None:

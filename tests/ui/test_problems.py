@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 import pytest
 from playwright.async_api import Locator, Page, expect
 
+from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cluster import doctor
 from pathfleet.cluster.access import Role
 from pathfleet.core.doctor.mutes import FOREVER, Mute
@@ -18,7 +19,7 @@ from pathfleet.core.paths.maps import Daemon
 from tests.api.site import Site, site
 from tests.core.examined import map_
 from tests.ui import scene
-from tests.ui.conftest import accessible, accessible_in_both_themes, picture, signed_in
+from tests.ui.conftest import accessible, accessible_in_both_themes, fits, picture, signed_in
 
 EVIL = '<img src=x onerror="document.title=1">'
 REASON = f"First run `rm -r /` {EVIL}"
@@ -84,14 +85,20 @@ async def test_each_problem_is_one_line_with_details_on_request(page: Page, here
     async with here.connected(Role.AUDITOR) as client:
         status = (await client.get("/cluster/multipath/status")).json()["data"]
     problems = [each for each in status["problems"] if each["severity"] != "info"]
+    found = here.live.document()
+    printed = "".join(text for line in problem_lines(found.problems, found.harm, None) for text, _ in line)
+    problems.sort(key=lambda problem: printed.index(problem["title"]))
     await counts(page, len(problems))
+    told_in_turn = [problem["title"] for problem in problems] + [harm["text"] for harm in status["harm"]]
+    shown = await page.get_by_role("main").inner_text()
+    assert sorted(told_in_turn, key=shown.index) == sorted(told_in_turn, key=printed.index)
     for place, problem in enumerate(problems):
         for told in (problem["short-id"], problem["title"], problem["action"].replace("`", "")):
             await expect(lines(page).nth(place)).to_contain_text(told)
     assert status["harm"]
     for harm in status["harm"]:
         await expect(page.get_by_text(harm["text"])).to_have_count(1)
-    await expect(lines(page, "Not examined").first).to_contain_text(status["unexamined"][0]["why"])
+    await expect(page.get_by_role("table", name="Not examined")).to_contain_text(status["unexamined"][0]["why"])
     await expect(page.get_by_role("term")).to_have_count(0)
     await expect(page.get_by_role("button", name="Accept…")).to_have_count(0)
     await line(page, FAILED).get_by_role("button").press("Enter")
@@ -244,7 +251,7 @@ async def test_a_muted_problem_has_its_end_scope_and_reason(page: Page, here: Si
         await expect(muted(page)).to_contain_text(told)
     await expect(page.get_by_role("button", name="Undo")).to_have_count(0)
     await page.get_by_role("link", name="Alerts and mutes").click()
-    await expect(lines(page, "Mutes")).to_contain_text(REASON)
+    await expect(page.get_by_role("table", name="Mutes")).to_contain_text(REASON)
     await expect(page.get_by_role("button", name=re.compile("Undo|Add mute"))).to_have_count(0)
     assert await page.locator("main :is(code, img)").count() == 0
 
@@ -264,14 +271,14 @@ async def test_an_operator_mutes_a_code_on_a_node_and_undoes_that(page: Page, he
     await dialog.get_by_label("Reason").fill("a small array")
     await accessible(page)
     await dialog.get_by_role("button", name="Mute").click()
-    await expect(lines(page, "Mutes")).to_contain_text("a small array")
+    await expect(page.get_by_role("table", name="Mutes")).to_contain_text("a small array")
     (kept,) = await doctor.muted(here.store)
     assert (kept.code, kept.subject, kept.accepted) == ("single-path", "pve1", None)
     assert abs(kept.until - time.time() - 3 * DAY) < 60
     await page.get_by_role("link", name="Current").click()
     await expect(muted(page)).to_contain_text(SINGLE)
     await page.get_by_role("link", name="Alerts and mutes").click()
-    await lines(page, "Mutes").get_by_role("button", name="Undo").click()
+    await page.get_by_role("table", name="Mutes").get_by_role("button", name="Undo").click()
     await expect(page.get_by_text("Nothing is accepted or muted.")).to_be_visible()
 
 
@@ -291,7 +298,7 @@ async def test_it_fits_a_phone(page: Page, here: Site) -> None:
     await examine(page)
     for title in (FAILED, SINGLE):
         await line(page, title).get_by_role("button").first.click()
-    assert await page.evaluate("(each => each.scrollWidth - each.clientWidth)(document.querySelector('main'))") <= 0
+    await fits(page)
     await accessible_in_both_themes(page)
     await picture(page, "phone-problems-dark")
 

@@ -42,7 +42,7 @@ async def test_the_configuration_of_proxmox_ve_can_be_changed(page: Page) -> Non
         await page.get_by_role("button", name="Cancel").click()
         await page.goto(page.url.replace("storage", "nodes/pve4"))
         await expect(page.get_by_role("heading", name="Reported by Proxmox VE")).to_be_visible()
-        reported = page.get_by_role("listitem").filter(has=page.get_by_role("link", name="db-data"))
+        reported = page.get_by_role("row").filter(has=page.get_by_role("link", name="db-data"))
         await expect(reported).to_contain_text("2/4")
         await expect(page.get_by_role("alert")).to_have_count(0)
         await accessible(page)

@@ -16,7 +16,7 @@ from pathfleet.core.facts import ConfFile, NodeFacts, Unexamined
 from tests.api.site import LUN1, LUN2, Site, site
 from tests.core.fabric.san import Fault, stored
 from tests.patience import until
-from tests.ui.conftest import accessible, accessible_in_both_themes, picture, signed_in
+from tests.ui.conftest import accessible, accessible_in_both_themes, fits, picture, signed_in
 
 FACTS = NodeFacts(
     "pve1",
@@ -107,7 +107,7 @@ async def test_a_reader_dismisses_the_offer_on_a_phone_and_brings_it_back(here: 
     await states(page, "to do", "to do", "to do")
     await expect(page.get_by_text("The steps need the role admin")).to_be_visible()
     await expect(page.get_by_role("link", name="Add a route")).to_have_count(0)
-    assert await page.get_by_role("main").evaluate("main => main.scrollWidth <= main.clientWidth")
+    await fits(page)
     await expect(page.get_by_label("Offer open steps")).not_to_be_checked()
     await page.get_by_label("Offer open steps").press("Space")
     await page.get_by_role("link", name="Cluster", exact=True).click()

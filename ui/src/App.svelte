@@ -29,7 +29,7 @@
 </script>
 
 {#if session.state === "in"}
-  <div class="frame">
+  <div class="frame" class:old={feed.state === "lost"}>
     <Header />
     {#if lost || status.warnings.length}
       <div class="notices">
@@ -38,7 +38,7 @@
       </div>
     {/if}
     <main id="content" tabindex="-1">
-      {#if page}<page.component />{:else}<p>{texts.notFound}</p>{/if}
+      {#if page}<page.component />{:else}<p class="notices">{texts.notFound}</p>{/if}
     </main>
   </div>
   {#if accepting.problem}<Accept problem={accepting.problem} onclose={() => (accepting.problem = null)} />{/if}
@@ -52,6 +52,11 @@
     flex-direction: column;
     height: 100%;
   }
+  /* Old data is never green. */
+  .old {
+    --optimal: var(--unknown);
+    --optimal-soft: var(--unknown-soft);
+  }
   main {
     flex: 1;
     min-height: 0;
@@ -61,6 +66,6 @@
   .notices {
     display: grid;
     gap: var(--space-1);
-    padding: var(--space-2) var(--space-4) 0;
+    padding: var(--space-3) var(--gutter) 0;
   }
 </style>

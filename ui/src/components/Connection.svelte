@@ -28,8 +28,8 @@
     border-radius: 50%;
   }
   .live::before {
-    border-color: var(--optimal);
-    background: var(--optimal);
+    border-color: var(--accent);
+    background: var(--accent);
   }
   .lost {
     color: var(--failed);

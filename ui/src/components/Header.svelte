@@ -9,6 +9,7 @@
   import { choice } from "../lib/theme.svelte";
   import Button from "./Button.svelte";
   import Connection from "./Connection.svelte";
+  import Logo from "./Logo.svelte";
   import Verdict from "./Verdict.svelte";
 
   const at = $derived(route.parts[0] ?? "cluster");
@@ -20,6 +21,7 @@
   <a class="skip" href="#content" onclick={(event) => (event.preventDefault(), document.getElementById("content")?.focus())}>
     {texts.skip}
   </a>
+  <Logo size={24} />
   <span class="product">{status.name ?? texts.product}</span>
   <nav aria-label={texts.nav.label}>
     {#each Object.entries(pages).filter(([, page]) => !page.unlisted) as [name, page] (name)}
@@ -46,9 +48,9 @@
   header {
     display: flex;
     align-items: center;
-    gap: var(--space-3);
-    min-height: 40px;
-    padding: 0 var(--space-4);
+    flex-wrap: wrap;
+    gap: 0 var(--space-2);
+    padding: 0 var(--gutter);
     border-bottom: 1px solid var(--line);
     background: var(--surface);
   }
@@ -57,18 +59,18 @@
     overflow: hidden;
     text-overflow: ellipsis;
     white-space: nowrap;
-    font-weight: 650;
+    font: 650 var(--text-l) / 44px var(--font);
     letter-spacing: -0.01em;
   }
   nav {
     display: flex;
     align-self: stretch;
-    margin-right: auto;
+    margin: 0 auto 0 var(--space-2);
   }
   nav a {
     display: flex;
     align-items: center;
-    padding: 0 var(--space-3);
+    padding: 0 10px;
     border-block: 2px solid transparent;
     color: var(--text-dim);
     text-decoration: none;
@@ -105,23 +107,19 @@
     padding: var(--space-2);
     background: var(--raised);
   }
-  @media (max-width: 720px) {
-    header {
-      flex-wrap: wrap;
-      gap: 0 var(--space-2);
-      padding-inline: var(--space-2);
-    }
+  @media (max-width: 900px) {
     nav {
+      flex-wrap: wrap;
       order: 9;
       width: 100%;
-      min-height: 36px;
-      overflow-x: auto;
+      margin: 0;
     }
     nav a {
-      padding-inline: var(--space-2);
+      padding: 5px var(--space-2);
     }
     .product {
-      margin-right: auto;
+      flex: 1;
+      max-width: none;
     }
     .who {
       display: none;

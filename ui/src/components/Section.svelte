@@ -7,16 +7,18 @@
     /** A count or a few words beside the title. */
     about?: string | undefined;
     level?: 2 | 3;
+    /** Screen readers announce a new title. */
+    live?: boolean;
     actions?: Snippet | undefined;
     children: Snippet;
   }
-  let { title, about, level = 2, actions, children }: Props = $props();
+  let { title, about, level = 2, live = false, actions, children }: Props = $props();
   const id = $props.id();
 </script>
 
 <section class="card" aria-labelledby={id}>
   <header>
-    <svelte:element this={`h${level}`} {id} class="title">{title}</svelte:element>
+    <svelte:element this={`h${level}`} {id} class="title" aria-live={live ? "polite" : undefined}>{title}</svelte:element>
     {#if about}<span class="dim">{about}</span>{/if}
     {#if actions}<div class="controls">{@render actions()}</div>{/if}
   </header>

@@ -4,6 +4,7 @@
   import { texts } from "../lib/texts";
   import Button from "./Button.svelte";
   import Field from "./Field.svelte";
+  import Logo from "./Logo.svelte";
   import Notice from "./Notice.svelte";
 
   let token = $state("");
@@ -33,7 +34,8 @@
 </script>
 
 <main id="content">
-  <form onsubmit={submit}>
+  <div class="controls"><Logo size={44} /><p><strong>{texts.product}</strong><br /><span class="dim">{texts.session.about}</span></p></div>
+  <form class="card" onsubmit={submit}>
     <h1>{texts.session.title}</h1>
     {#if session.state === "away"}
       <Notice kind="error" title={texts.session.away}>{session.why}</Notice>
@@ -61,21 +63,23 @@
   main {
     display: grid;
     place-items: center;
-    height: 100%;
+    align-content: center;
+    gap: var(--space-6);
+    min-height: 100%;
     padding: var(--space-4);
   }
   form {
     display: flex;
     flex-direction: column;
     gap: var(--space-3);
-    width: min(22rem, 100%);
+    width: min(24rem, 100%);
     padding: var(--space-6);
-    border: 1px solid var(--line);
-    border-radius: var(--radius);
-    background: var(--surface);
   }
   form > :global(button) {
     justify-content: center;
+  }
+  strong {
+    font-size: var(--text-xl);
   }
   hr {
     width: 100%;

@@ -7,13 +7,10 @@
   let { state, count }: { state: State; count?: number } = $props();
 </script>
 
-<span class="state {state}"><Glyph {state} />{#if count !== undefined}<b class="number">{count}</b>{/if}<span class="word">{texts.states[state]}</span></span>
+<span class="signed state {state}"><Glyph {state} />{#if count !== undefined}<b class="number">{count}</b>{/if}<span class="word">{texts.states[state]}</span></span>
 
 <style>
   .state {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
     white-space: nowrap;
   }
   b {

@@ -1,7 +1,7 @@
 <!-- A table that shows `limit` rows, and more on request. `row` gives the cells of one row. -->
 <script lang="ts" generics="Item">
   import type { Snippet } from "svelte";
-  import { texts } from "../lib/texts";
+  import More from "./More.svelte";
 
   /** `end`: aligned right. `wide`: left out on a phone. The cells need a class of that name. `hidden`: the title is for screen readers. */
   type Column = { title: string; end?: boolean; wide?: boolean; hidden?: boolean; width?: string };
@@ -17,7 +17,6 @@
     limit?: number;
   }
   let { label, columns, rows, key, row, chosen, empty, limit = 50 }: Props = $props();
-  const STEP = 100;
   let added = $state(0);
   const heads = $derived(columns.map((column): Column => (typeof column === "string" ? { title: column } : column)));
   const shown = $derived(rows.filter((item, at) => at < limit + added || chosen?.(item)));
@@ -39,12 +38,7 @@
       </tbody>
     </table>
   </div>
-  {#if shown.length < rows.length}
-    <p class="dim">
-      {texts.table.shown(shown.length, rows.length)}
-      <button type="button" class="link" onclick={() => (added += STEP)}>{texts.table.more(Math.min(STEP, rows.length - shown.length))}</button>
-    </p>
-  {/if}
+  <More bind:limit={added} shown={shown.length} all={rows.length} />
 {:else if empty}
   <p class="dim">{empty}</p>
 {/if}

@@ -1,5 +1,6 @@
 <!-- The number of problems, on every page. A click lists them. -->
 <script lang="ts">
+  import { isWindow } from "../lib/health.svelte";
   import { link } from "../lib/route.svelte";
   import { signOf, status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
@@ -16,15 +17,15 @@
 
 <svelte:window onhashchange={() => (open = false)} />
 
-{#if status.problems.some(({ code }) => code === "maintenance")}
-  <a href={link(["fabric"])}>{texts.maintenance.title}</a>
+{#if status.problems.some(isWindow)}
+  <a class="signed window" href={link(["fabric"])}><Glyph state="maintenance" />{texts.maintenance.title}</a>
 {/if}
 {#if worst}
   <Button kind="quiet" onclick={() => (open = true)}><Glyph state={signOf(worst)} /> {status.summary}</Button>
 {/if}
 {#if open}
   <Dialog bind:open title={status.summary || t.title}>
-    <Harm problems={status.counted}><LiveList problems={status.counted} label={t.title} /></Harm>
+    <Harm problems={status.counted}>{#snippet list(problems)}<LiveList {problems} label={t.title} />{/snippet}</Harm>
     {#snippet actions()}
       <a class="all" href={link(["problems"])} onclick={() => (open = false)}>{t.page}</a>
       <Button onclick={() => (open = false)}>{texts.close}</Button>
@@ -33,6 +34,13 @@
 {/if}
 
 <style>
+  .window {
+    padding: 3px var(--space-3);
+    border-radius: 12px;
+    background: var(--accent-soft);
+    font-weight: 500;
+    text-decoration: none;
+  }
   .all {
     align-self: center;
     margin-right: auto;

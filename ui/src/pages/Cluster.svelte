@@ -1,8 +1,9 @@
 <!-- What is broken, and the matrix. The address has the filters, the open cell and the lab panel. -->
 <script lang="ts">
-  import { SvelteSet } from "svelte/reactivity";
   import { untrack } from "svelte";
+  import { SvelteSet } from "svelte/reactivity";
   import Notice from "../components/Notice.svelte";
+  import Page from "../components/Page.svelte";
   import type { Schema } from "../lib/api";
   import { feed } from "../lib/feed.svelte";
   import { lab } from "../lib/lab.svelte";
@@ -10,16 +11,14 @@
   import { status, type Row } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import { filters, matching, ordered, titled } from "../lib/view";
-  import Advice from "./cluster/Advice.svelte";
   import { lines, nodeGroups } from "./cluster/alike";
   import Detail from "./cluster/Detail.svelte";
   import Filters from "./cluster/Filters.svelte";
   import Guests from "./cluster/Guests.svelte";
   import Lab from "./cluster/Lab.svelte";
+  import Legend from "./cluster/Legend.svelte";
   import Matrix from "./cluster/Matrix.svelte";
-  import Summary from "./cluster/Summary.svelte";
-  import Today from "./cluster/Today.svelte";
-  import Offer from "./start/Offer.svelte";
+  import Overview from "./cluster/Overview.svelte";
 
   /** Rows keep their order while the pointer is over the table, but not longer than this. */
   const HOLD_MS = 8000;
@@ -33,7 +32,7 @@
   let guests = $state.raw<Schema["GuestStatus"][]>([]);
   const cause = $derived(status.causes.find((each) => each.id === chosen.cause));
   const found = $derived.by(() => {
-    void status.version;
+    void [status.version, status.counted];
     const all = { rows: [...status.rows.values()], columns: [...status.columns.values()] };
     const [wanted, only, old] = [chosen, cause, held ? before : null];
     const ofGuests = new Set(guests.flatMap((guest) => guest.luns.map((lun) => lun.wwid)));
@@ -72,12 +71,10 @@
   }
 </script>
 
-<div class="page">
-  <section class="main" aria-label={texts.cluster.title}>
-    <h1 class="hidden">{texts.cluster.title}</h1>
-    <Summary chosen={cause?.id ?? null} />
+<Page title={texts.cluster.title} bare>
+  <Overview chosen={cause?.id ?? null} cramped={Boolean(open) || route.query.has("lab")} />
+  <div class="card matrix">
     <Filters {chosen} {cause} luns={found.rows.length} nodes={found.columns.length} />
-    <div class="line"><Today /><Advice /><Offer /></div>
     <Guests text={chosen.text} onfound={(matches) => (guests = matches)} />
     {#if !status.known}
       <p class="empty dim" role="status">{feed.state === "lost" ? "" : texts.cluster.loading}</p>
@@ -90,39 +87,26 @@
     {/if}
     {#if status.known}
       <Matrix {...table} old={feed.state === "lost"} onpoint={hold} onleave={letGo} ontoggle={toggle} />
+      <Legend lines={table.lines} />
     {/if}
-  </section>
-  {#if lab.known && route.query.has("lab")}
-    <Lab known={lab.known} />
-  {/if}
-  {#if open}
-    <Detail row={open} {node} {alike} />
-  {/if}
-</div>
+  </div>
+  {#snippet panel()}
+    {#if lab.known && route.query.has("lab")}<Lab known={lab.known} />{/if}
+    {#if open}<Detail row={open} {node} {alike} />{/if}
+  {/snippet}
+</Page>
 
 <style>
-  .page {
+  .matrix {
     display: flex;
-    height: 100%;
-  }
-  .main {
-    display: flex;
+    flex: 1 0 auto;
     flex-direction: column;
-    flex: 1;
-    min-width: 0;
+    overflow: hidden;
   }
-  @media (max-width: 720px) {
-    .main {
-      display: block;
-      overflow: auto;
+  @media (max-width: 900px) {
+    .matrix {
+      min-height: 100%;
     }
-    .line {
-      flex-wrap: wrap;
-    }
-  }
-  .line {
-    display: flex;
-    justify-content: space-between;
   }
   .empty {
     padding: var(--space-3) var(--space-4);

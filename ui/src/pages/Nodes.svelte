@@ -1,11 +1,11 @@
-<!-- The list of nodes, and the maps of the chosen one. -->
+<!-- The list of nodes, and the chosen one. -->
 <script lang="ts">
   import { untrack } from "svelte";
   import { link, route } from "../lib/route.svelte";
   import { status, type Problem } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
-  import NodeHead from "./nodes/NodeHead.svelte";
-  import NodeMaps from "./nodes/NodeMaps.svelte";
+  import Node from "./nodes/Node.svelte";
+  import NodeHealth from "./nodes/NodeHealth.svelte";
 
   const columns = $derived([...status.columns.values()]);
   /** The node with the worst problem when the page opens. */
@@ -21,13 +21,13 @@
   <nav aria-label={texts.maps.choose}>
     <ul>
       {#each columns as column (column.node)}
-        <li><a href={link(["nodes", column.node])} aria-current={column.node === node ? "page" : undefined}><NodeHead {column} /></a></li>
+        <li><a href={link(["nodes", column.node])} aria-current={column.node === node ? "page" : undefined}><strong>{column.node}</strong> <NodeHealth {column} /></a></li>
       {/each}
     </ul>
   </nav>
-  <section>
-    {#if node}{#key node}<NodeMaps {node} column={status.columns.get(node)} />{/key}{/if}
-  </section>
+  <div class="node">
+    {#if node}{#key node}<Node {node} column={status.columns.get(node)} />{/key}{/if}
+  </div>
 </div>
 
 <style>
@@ -37,7 +37,7 @@
   }
   nav {
     flex: none;
-    width: 240px;
+    width: 220px;
     overflow: auto;
     border-right: 1px solid var(--line);
     background: var(--surface);
@@ -47,11 +47,16 @@
   }
   a {
     display: block;
-    padding: var(--space-1) var(--space-4);
+    padding: var(--space-2) var(--space-3);
     border-bottom: 1px solid var(--line);
     border-left: 3px solid transparent;
     color: var(--text);
     text-decoration: none;
+  }
+  strong {
+    display: block;
+    font-weight: 600;
+    overflow-wrap: anywhere;
   }
   a:hover {
     background: var(--hover);
@@ -63,26 +68,22 @@
   a:focus-visible {
     outline-offset: -2px;
   }
-  section {
+  .node {
     flex: 1;
     min-width: 0;
-    overflow: auto;
-    padding: var(--space-3) var(--space-4);
+    min-height: 0;
   }
   @media (max-width: 720px) {
     .page {
       flex-direction: column;
-      overflow: auto;
     }
     nav {
       width: auto;
-      max-height: 9.5rem;
       border-right: none;
     }
-    section {
-      flex: none;
-      overflow: visible;
-      padding: var(--space-2);
+    ul {
+      display: flex;
+      white-space: nowrap;
     }
   }
 </style>

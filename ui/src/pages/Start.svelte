@@ -1,6 +1,7 @@
 <!-- The first steps of a new cluster. -->
 <script lang="ts">
   import Commands from "../components/Commands.svelte";
+  import Page from "../components/Page.svelte";
   import OnDemand from "../components/problems/OnDemand.svelte";
   import { alerts, resultOf } from "../lib/alerts.svelte";
   import { link } from "../lib/route.svelte";
@@ -22,61 +23,46 @@
   $effect(() => steps.follow(AGAIN_MS));
 </script>
 
-<div class="page">
-  <h1>{t.title}</h1>
-  <p>{t.about} {#if !may}{t.onlyAdmin}{/if}</p>
-  <Step name="alerts">
-    {#snippet children(isOpen)}
-      {#if isOpen}
-        <p>{t.noRoute(status.counted.length)}</p>
-        <p>{#if may}<a href={link(["problems", "alerts"])}>{t.addRoute}</a>{". "}{/if}<Commands text={t.routeCommand(may)} /></p>
-      {:else}
-        <ul>
-          {#each alerts.overview.found?.routes ?? [] as route (route.name)}
-            <li><a href={link(["problems", "alerts"])}>{route.name}</a>: {resultOf(route)}</li>
-          {/each}
-        </ul>
-      {/if}
-    {/snippet}
-  </Step>
-  <Step name="names">
-    {#if steps.fabric.found}<Unnamed fabric={steps.fabric.found} />{/if}
-    <p><Commands text={t.names.command(may)} /></p>
-  </Step>
-  <Step name="configuration">
-    {#snippet children(isOpen)}
-      {#if isOpen}
-        <p>{t.noConfiguration}</p>
-        {#if status.known}<NodeFiles />{/if}
-        <p><Commands text={t.importCommand} /> {t.withoutFiles} <a href={link(["configuration", "luns"])}>{t.allow}</a>.</p>
-      {:else}
-        <p><a href={link(["configuration"])}>{t.configured(Object.keys(current.index?.wwids ?? {}).length)}</a></p>
-      {/if}
-    {/snippet}
-  </Step>
-  {#if offers.length || declared.length}
-    <Step name="plugins">
-      {#each offers as offer (offer.array)}
-        <p><Commands text={offer.text} /></p>
-        <OnDemand {offer} ondone={steps.read} />
-      {/each}
-      {#if declared.length}<p>{t.onDemand.declared(declared)} <Commands text={t.onDemand.undo} /></p>{/if}
+<Page title={t.title} about={may ? t.about : `${t.about} ${t.onlyAdmin}`}>
+  <div class="side-by-side">
+    <Step name="alerts">
+      {#snippet children(isOpen)}
+        {#if isOpen}
+          <p>{t.noRoute(status.counted.length)}</p>
+          <p>{#if may}<a href={link(["problems", "alerts"])}>{t.addRoute}</a>{". "}{/if}<Commands text={t.routeCommand(may)} /></p>
+        {:else}
+          <ul>
+            {#each alerts.overview.found?.routes ?? [] as route (route.name)}
+              <li><a href={link(["problems", "alerts"])}>{route.name}</a>: {resultOf(route)}</li>
+            {/each}
+          </ul>
+        {/if}
+      {/snippet}
     </Step>
-  {/if}
+    <Step name="names">
+      {#if steps.fabric.found}<Unnamed fabric={steps.fabric.found} />{/if}
+      <p><Commands text={t.names.command(may)} /></p>
+    </Step>
+    <Step name="configuration">
+      {#snippet children(isOpen)}
+        {#if isOpen}
+          <p>{t.noConfiguration}</p>
+          {#if status.known}<NodeFiles />{/if}
+          <p><Commands text={t.importCommand} /> {t.withoutFiles} <a href={link(["configuration", "luns"])}>{t.allow}</a>.</p>
+        {:else}
+          <p><a href={link(["configuration"])}>{t.configured(Object.keys(current.index?.wwids ?? {}).length)}</a></p>
+        {/if}
+      {/snippet}
+    </Step>
+    {#if offers.length || declared.length}
+      <Step name="plugins">
+        {#each offers as offer (offer.array)}
+          <p><Commands text={offer.text} /></p>
+          <OnDemand {offer} ondone={steps.read} />
+        {/each}
+        {#if declared.length}<p>{t.onDemand.declared(declared)} <Commands text={t.onDemand.undo} /></p>{/if}
+      </Step>
+    {/if}
+  </div>
   <label><input type="checkbox" checked={!steps.dismissed} onchange={(event) => steps.dismiss(!event.currentTarget.checked)} /> {t.offered}</label>
-</div>
-
-<style>
-  .page {
-    display: grid;
-    grid-template-columns: minmax(0, 1fr);
-    gap: var(--space-2);
-    max-width: 56rem;
-    padding: var(--space-3) var(--space-4);
-  }
-  @media (max-width: 720px) {
-    .page {
-      padding: var(--space-2);
-    }
-  }
-</style>
+</Page>

@@ -1,6 +1,7 @@
 <script lang="ts">
   import Button from "../components/Button.svelte";
   import Notice from "../components/Notice.svelte";
+  import Page from "../components/Page.svelte";
   import { route } from "../lib/route.svelte";
   import { session } from "../lib/session.svelte";
   import { status } from "../lib/status.svelte";
@@ -29,17 +30,14 @@
   }
 </script>
 
-<div class="page">
-  <header>
-    <h1>{t.title}</h1>
+<Page title={t.title}>
+  {#snippet actions()}
     <label>{t.asOn} <select value={node} onchange={(event) => route.set({ node: event.currentTarget.value })}>
       {#each nodes as name (name)}<option>{name}</option>{/each}
     </select></label>
-    <span class="acts">
-      <Button kind="quiet" onclick={() => known.read(node)}>{texts.maps.refresh}</Button>
-      <Button disabled={!!lack} title={lack} onclick={() => (adding = true)}>{t.create.open}</Button>
-    </span>
-  </header>
+    <Button onclick={() => known.read(node)}>{texts.maps.refresh}</Button>
+    <Button kind="primary" disabled={!!lack} title={lack} onclick={() => (adding = true)}>{t.create.open}</Button>
+  {/snippet}
   {#if known.why}<Notice kind="error" title={t.unread}>{known.why}</Notice>{/if}
   {#if known.storages}
     <List {node} {chosen} />
@@ -47,28 +45,5 @@
   {:else if !known.why}
     <p class="dim">{texts.loading}</p>
   {/if}
-</div>
+</Page>
 {#if adding}<NewStorage onclose={closed} />{/if}
-
-<style>
-  .page {
-    padding: var(--space-3) var(--space-4);
-  }
-  header {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: var(--space-2) var(--space-3);
-    margin-bottom: var(--space-2);
-  }
-  .acts {
-    display: flex;
-    gap: var(--space-1);
-    margin-left: auto;
-  }
-  @media (max-width: 720px) {
-    .page {
-      padding: var(--space-2);
-    }
-  }
-</style>

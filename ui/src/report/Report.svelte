@@ -45,8 +45,9 @@
   <p class="dim">{t.size(counted(status.rows.size, "LUN"), counted(status.columns.size, "node"))}</p>
   <h2>{t.problems}</h2>
   <Harm problems={status.problems}>
-    {#if status.problems.length}<List problems={status.problems} label={t.problems} printed />{:else}<p>{t.noProblems}</p>{/if}
+    {#snippet list(problems)}<List {problems} label={t.problems} printed />{/snippet}
   </Harm>
+  {#if !status.problems.length}<p>{t.noProblems}</p>{/if}
   {#if status.advice.length}
     <h2>{texts.problems.advice}</h2>
     <List problems={status.advice} label={texts.problems.advice} printed />

@@ -7,6 +7,7 @@
   import { NAMED, texts } from "../../lib/texts";
   import { natural } from "../../lib/typed";
   import Commands from "../Commands.svelte";
+  import Facts from "../Facts.svelte";
 
   let { problem, printed, children }: { problem: Problem; printed: boolean; children: Snippet } = $props();
   const t = texts.problems.terms;
@@ -32,7 +33,7 @@
   {#each all.slice(0, NAMED) as id, at (at)}{at ? ", " : ""}{#if printed}{name(id)}{:else}<a href={href(id)}>{name(id)}</a>{/if}{/each}{texts.andMore(all.length)}
 {/snippet}
 
-<dl>
+<div><Facts>
   <dt>{t.meaning}</dt>
   <dd>{problem.meaning}</dd>
   <dt>{t.evidence}</dt>
@@ -63,18 +64,12 @@
   {@render children()}
   <dt>{t.code}</dt>
   <dd><span class="mono">{problem.code}</span>, {problem.severity}</dd>
-</dl>
+</Facts></div>
 
 <style>
-  dl {
-    display: grid;
-    grid-template-columns: 4.5rem minmax(0, 1fr);
-    gap: 2px var(--space-3);
+  div {
     max-width: 60rem;
     margin: var(--space-1) 0 var(--space-2);
-  }
-  dl :global(dt) {
-    color: var(--text-dim);
   }
   dd :global(code) {
     padding: 0 3px;
@@ -82,7 +77,7 @@
     background: var(--hover);
   }
   @container (min-width: 560px) {
-    dl {
+    div {
       margin-left: calc(12px + 1.75rem + 2 * var(--space-2));
     }
   }

@@ -30,7 +30,7 @@
     <span class="sign" role="img" aria-label={problem.severity} title={problem.severity}>
       <Glyph state={planned ? "maintenance" : signOf(problem)} />
     </span>
-    <span class="id mono dim">{problem["short-id"]}</span>
+    <span class="id mono dim" title={t.id}>{problem["short-id"]}</span>
     <span class="title">
       {#if printed}
         <strong>{problem.title}</strong>
@@ -57,7 +57,6 @@
 <style>
   li {
     padding: 2px 0 2px var(--space-2);
-    border-top: 1px solid var(--line);
     overflow-wrap: anywhere;
   }
   .line {
@@ -85,6 +84,7 @@
   .action {
     grid-column: 3;
     padding: 3px 0;
+    color: var(--text-dim);
   }
   .note {
     grid-column: 3 / -1;
@@ -92,12 +92,12 @@
   .actions {
     display: flex;
     justify-content: end;
-    gap: var(--space-1);
+    align-items: baseline;
     white-space: nowrap;
   }
-  .actions :global(button) {
+  .line .actions > :global(*) {
     min-height: 24px;
-    padding-block: 2px;
+    padding: 2px var(--space-2);
     color: var(--accent);
   }
   .age {
@@ -105,7 +105,7 @@
     white-space: nowrap;
   }
   strong {
-    font-weight: 600;
+    font-weight: 500;
   }
   .title > button {
     position: relative;
@@ -133,9 +133,9 @@
   .folds > :is(.action, .note) {
     padding-left: var(--space-3);
   }
-  @container (min-width: 820px) {
+  @container (min-width: 780px) {
     .line {
-      grid-template-columns: 12px minmax(1.75rem, auto) minmax(0, 4fr) minmax(0, 3fr) var(--actions, auto);
+      grid-template-columns: 12px minmax(1.75rem, auto) minmax(0, 2fr) minmax(0, 1fr) var(--actions, auto);
     }
     .title {
       grid-column: 3;

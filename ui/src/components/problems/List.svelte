@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
   import type { Problem } from "../../lib/status.svelte";
+  import More from "../More.svelte";
   import Line from "./Line.svelte";
 
   interface Props {
@@ -15,17 +16,23 @@
     more?: Snippet<[Problem]>;
   }
   let { problems, label, printed = false, actions, more }: Props = $props();
+  let limit = $state(50);
+  const shown = $derived(printed ? problems : problems.slice(0, limit));
 </script>
 
 {#if problems.length}
   <ul aria-label={label}>
-    {#each problems as problem (`${problem.advice} ${problem.id} ${problem.mute?.subject}`)}<Line {problem} {printed} {actions} {more} />{/each}
+    {#each shown as problem (`${problem.advice} ${problem.id} ${problem.mute?.subject}`)}<Line {problem} {printed} {actions} {more} />{/each}
   </ul>
+  <More bind:limit shown={shown.length} all={problems.length} />
 {/if}
 
 <style>
   ul {
     container-type: inline-size;
     list-style: none;
+  }
+  ul > :global(li + li) {
+    border-top: 1px solid var(--line);
   }
 </style>

@@ -1,7 +1,9 @@
 <!-- Problems with what an agent adds: their alerts, links, and the buttons that accept them or undo that. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import { isWindow } from "../../lib/health.svelte";
   import { accepting, unmute } from "../../lib/problems.svelte";
+  import { link } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
   import { status, type Mute, type Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -21,11 +23,12 @@
 </script>
 
 {#if why}<Notice kind="error" title={t.refused}>{why}</Notice>{/if}
-<div style:--actions={extra ? "12rem" : "5.5rem"}>
+<div style:--actions={extra || problems.some(isWindow) ? "10.5rem" : "5.5rem"}>
   <List {problems} {label}>
     {#snippet actions(problem)}
       {@render extra?.(problem)}
-      {#if session.may("operator")}
+      {#if isWindow(problem)}<a href={link(["fabric"])}>{t.job}</a>{/if}
+      {#if session.may("operator") && (problem.mute || problem.code !== "maintenance")}
         {@const mute = problem.mute}
         {#if mute}
           <Button kind="quiet" aria-label={t.verbOf(t.undo, problem.title)} onclick={() => undo(mute, problem.id)}>{t.undo}</Button>

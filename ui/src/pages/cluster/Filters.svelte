@@ -94,14 +94,15 @@
     display: flex;
     flex-wrap: wrap;
     align-items: center;
-    gap: var(--space-2) var(--space-3);
-    padding: var(--space-2) var(--space-4);
+    gap: var(--space-2);
+    padding: var(--space-2) var(--gutter);
     border-bottom: 1px solid var(--line);
   }
   .check {
     display: inline-flex;
     align-items: center;
     gap: 6px;
+    margin-left: auto;
     white-space: nowrap;
   }
   input[type="search"] {
@@ -115,9 +116,8 @@
     background: var(--accent-soft);
   }
   @media (max-width: 720px) {
-    .filters {
-      gap: var(--space-2);
-      padding: var(--space-2);
+    .check {
+      margin: 0;
     }
     input[type="search"] {
       flex: 1;

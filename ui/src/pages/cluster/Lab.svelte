@@ -2,6 +2,7 @@
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Panel from "../../components/Panel.svelte";
   import { lab, type Known } from "../../lib/lab.svelte";
   import { route } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
@@ -33,68 +34,55 @@
   });
 </script>
 
-<aside aria-label={texts.lab.title}>
-  <header>
-    <h2>{texts.lab.title}</h2>
-    <Button kind="quiet" onclick={() => route.set({ lab: undefined })} aria-label={texts.close} title={texts.close}>
-      <span aria-hidden="true">✕</span>
-    </Button>
-  </header>
+<Panel title={texts.lab.title} onclose={() => route.set({ lab: undefined })}>
   {#if lab.lost}<Notice kind="warning" title={texts.lab.lost}>{lab.lost}</Notice>{/if}
   {#if lab.refused}<Notice kind="error">{lab.refused}</Notice>{/if}
 
-  <section class="now" aria-label={texts.lab.wrong}>
-    <header>
-      <h3>{texts.lab.wrong}</h3>
-      {#if known.faults.length}<Button onclick={() => lab.repair()}>{texts.lab.repairAll}</Button>{/if}
-    </header>
-    {#if known.faults.length}
-      <ul aria-label={texts.lab.wrong}>
-        {#each known.faults as fault (`${fault.component} ${fault.fault} ${fault.value}`)}
-          {@const name = [fault.fault, fault.value].filter(Boolean).join(" ")}
-          <li>
-            <span class="name">{fault.component} <span class="dim">{name}</span></span>
-            <Button onclick={() => lab.repair(fault)} aria-label={texts.lab.repairOf(name, fault.component)}>{texts.lab.repair}</Button>
-          </li>
-        {/each}
-      </ul>
-    {:else}
-      <p class="dim">{texts.lab.nothing}</p>
-    {/if}
-  </section>
+  <div>
+    <section class="now" aria-label={texts.lab.wrong}>
+      <header>
+        <h3>{texts.lab.wrong}</h3>
+        {#if known.faults.length}<Button onclick={() => lab.repair()}>{texts.lab.repairAll}</Button>{/if}
+      </header>
+      {#if known.faults.length}
+        <ul aria-label={texts.lab.wrong}>
+          {#each known.faults as fault (`${fault.component} ${fault.fault} ${fault.value}`)}
+            {@const name = [fault.fault, fault.value].filter(Boolean).join(" ")}
+            <li>
+              <span class="name">{fault.component} <span class="dim">{name}</span></span>
+              <Button onclick={() => lab.repair(fault)} aria-label={texts.lab.repairOf(name, fault.component)}>{texts.lab.repair}</Button>
+            </li>
+          {/each}
+        </ul>
+      {:else}
+        <p class="dim">{texts.lab.nothing}</p>
+      {/if}
+    </section>
 
-  <section aria-label={texts.lab.parts}>
-    {#each groups as group (group.kind)}
-      <details open={open.includes(group.kind)} ontoggle={(event) => toggled(group.kind, event.currentTarget.open)}>
-        <summary>{texts.lab.kinds[group.kind]} <span class="dim number">{group.names.length}</span></summary>
-        {#if open.includes(group.kind)}
-          <ul aria-label={texts.lab.kinds[group.kind]}>
-            {#each group.names as name (name)}
-              <LabPart
-                {name}
-                wwid={known.luns[name] ?? ""}
-                possible={group.possible}
-                faults={known.faults.filter((each) => each.component === name)}
-                own={name === known.node}
-              />
-            {/each}
-          </ul>
-        {/if}
-      </details>
-    {/each}
-  </section>
-</aside>
+    <section aria-label={texts.lab.parts}>
+      {#each groups as group (group.kind)}
+        <details open={open.includes(group.kind)} ontoggle={(event) => toggled(group.kind, event.currentTarget.open)}>
+          <summary>{texts.lab.kinds[group.kind]} <span class="dim number">{group.names.length}</span></summary>
+          {#if open.includes(group.kind)}
+            <ul aria-label={texts.lab.kinds[group.kind]}>
+              {#each group.names as name (name)}
+                <LabPart
+                  {name}
+                  wwid={known.luns[name] ?? ""}
+                  possible={group.possible}
+                  faults={known.faults.filter((each) => each.component === name)}
+                  own={name === known.node}
+                />
+              {/each}
+            </ul>
+          {/if}
+        </details>
+      {/each}
+    </section>
+  </div>
+</Panel>
 
 <style>
-  aside {
-    flex: none;
-    width: 320px;
-    padding: var(--space-2) var(--space-3) var(--space-4) var(--space-4);
-    overflow: auto;
-    border-left: 1px solid var(--line-strong);
-    background: var(--raised);
-    overflow-wrap: anywhere;
-  }
   header,
   li {
     display: flex;
@@ -102,9 +90,6 @@
     align-items: center;
     gap: var(--space-2);
     min-height: 32px;
-  }
-  h2 {
-    font-size: var(--text-l);
   }
   ul {
     list-style: none;
@@ -117,13 +102,10 @@
   }
   .now {
     position: sticky;
-    top: calc(-1 * var(--space-2));
-    max-height: 50%;
+    top: calc(-1 * var(--space-3));
+    max-height: 30vh;
     overflow: auto;
-    background: var(--raised);
-  }
-  section + section {
-    margin-top: var(--space-3);
+    background: var(--surface);
   }
   details {
     border-top: 1px solid var(--line);
@@ -132,17 +114,5 @@
     padding: var(--space-2) 0;
     font-weight: 600;
     cursor: pointer;
-  }
-  @media (max-width: 720px) {
-    aside {
-      position: fixed;
-      inset: auto 0 0;
-      z-index: 9;
-      width: auto;
-      max-height: 48%;
-      border: none;
-      border-top: 1px solid var(--line-strong);
-      box-shadow: var(--shadow);
-    }
   }
 </style>

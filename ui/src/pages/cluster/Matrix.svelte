@@ -24,7 +24,7 @@
   }
   let { lines, columns, old, onpoint, onleave, ontoggle }: Props = $props();
 
-  const ROW = 26;
+  const ROW = 28;
   const HEAD = 60;
   let box = $state<HTMLElement>();
   let [width, height, left, top] = $state([1200, 800, 0, 0]);
@@ -33,15 +33,17 @@
 
   const [lun, node] = $derived([route.query.get("lun"), route.query.get("node") ?? ""]);
   const narrow = $derived(width < 720);
-  const lead = $derived(narrow ? 132 : 284);
-  const meta = $derived(narrow ? 0 : 244);
+  /** Names and storages get a share of the width that the nodes do not need. */
+  const spare = $derived(Math.max(0, Math.floor((width - 528 - columns.length * 148) / 4)));
+  const lead = $derived(narrow ? Math.max(132, width - columns.length * 148) : 284 + spare);
+  const meta = $derived(narrow ? 0 : 244 + spare);
   const longest = $derived(Math.max(0, ...columns.map((column) => column.title.length + (column.nodes.length > 1 ? 2 : 0))));
-  const room = $derived(columns.length ? Math.floor((width - lead - meta - 20) / columns.length) : 0);
+  const room = $derived(columns.length ? Math.floor((width - lead - meta) / columns.length) : 0);
   /** A cell that names the number of its nodes needs more room. */
   const partly = $derived(
     columns.some((group) => group.nodes.length > 1 && lines.some(({ row }) => row && (group.cell(row) ?? group).nodes.length < group.nodes.length)),
   );
-  const cell = $derived(partly ? 148 : Math.min(120, Math.max(72, longest * 7 + 18, room)));
+  const cell = $derived(Math.max(room, partly ? 148 : Math.min(120, Math.max(narrow ? 76 : 84, longest * 7 + 18))));
   const [first, last] = $derived(visible(top, height - HEAD, ROW, lines.length, 5));
   const [from, to] = $derived(visible(left - meta, width - lead, cell, columns.length, 2));
   const sizes = $derived({ row: ROW, head: HEAD, lead, meta, cell });
@@ -133,11 +135,9 @@
 <style>
   .box {
     flex: 1;
-    height: 100%;
-    min-height: 0;
+    min-height: 150px;
     overflow: auto;
     contain: strict;
-    background: var(--surface);
   }
   .box:focus-visible {
     outline-offset: -2px;

@@ -1,10 +1,11 @@
-<!-- The column heads: the state of each node. -->
+<!-- The column heads: the health of each node, and the age of its report. -->
 <script lang="ts">
   import Glyph from "../../components/Glyph.svelte";
   import { clock } from "../../lib/clock.svelte";
-  import { age, short } from "../../lib/format";
+  import { age } from "../../lib/format";
+  import { healthOf } from "../../lib/health.svelte";
   import { link } from "../../lib/route.svelte";
-  import { status, type Column } from "../../lib/status.svelte";
+  import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import type { NodeGroup } from "./alike";
 
@@ -16,12 +17,6 @@
     shown: number;
   }
   let { columns, from, narrow, shown }: Props = $props();
-
-  /** The state of a node in one word; null: show the age of its report. */
-  function wordOf({ head }: Column): string | null {
-    const word = head.online === 0 ? "offline" : head.online === null ? "unknown" : head.daemon;
-    return word === "running" ? null : (texts.node.short[word] ?? word);
-  }
 </script>
 
 <thead>
@@ -37,7 +32,7 @@
     <td aria-hidden="true"></td>
     {#each columns as group, place (group.first.node)}
       {@const column = group.first}
-      {@const word = wordOf(column)}
+      {@const { state, word } = healthOf(column)}
       {@const many = group.nodes.length > 1}
       {@const ofDaemon = column.lacksDaemon && !many && !group.opens && !column.head.apply?.error}
       <th scope="col" class="node" aria-colindex={from + place + 2} data-column={from + place}>
@@ -47,14 +42,14 @@
           <a href={link(["nodes", column.node])}>{column.node}</a>
         {/if}
         <span class="line">
-          {#if !group.bare}<Glyph state={column.head.state} />{/if}
-          {#if many}{texts.cluster.nodes(group.nodes.length)}{:else if ofDaemon}{texts.node.daemonName}{:else if word}{word}{:else}<span class="number">{age(column.spoke === null ? null : (clock.now - column.spoke) / 1000)}</span>{/if}
+          {#if state}<Glyph {state} />{/if}
+          {#if many}{texts.cluster.nodes(group.nodes.length)}{:else if ofDaemon}{texts.node.daemonName}{:else}{word}{/if}
         </span>
         <span class="line">
           {#if column.head.apply?.error}<Glyph state="failed" />{texts.node.applyShort}
           {:else if group.opens}<button type="button" aria-expanded="true">{texts.cluster.together}</button>
-          {:else if ofDaemon}{word}
-          {:else if !many}<code>{short(column.head.apply?.digest)}</code>{/if}
+          {:else if ofDaemon}{texts.node.short[column.head.daemon]}
+          {:else if !many && column.spoke !== null}<span class="number">{texts.node.ago(age((clock.now - column.spoke) / 1000))}</span>{/if}
         </span>
       </th>
     {/each}
@@ -82,10 +77,10 @@
   .lead {
     left: 0;
     z-index: 3;
-    padding-left: var(--space-4);
+    padding-left: var(--gutter);
   }
   .count {
-    float: right;
+    margin-left: var(--space-2);
     color: var(--text-dim);
     font-weight: 400;
   }
@@ -96,8 +91,9 @@
     text-align: right;
   }
   .node {
+    padding: 2px;
+    border-left: 1px solid var(--line);
     text-align: center;
-    font-size: var(--text-s);
   }
   button {
     padding: 0;
@@ -131,7 +127,8 @@
     align-items: center;
     justify-content: center;
     gap: 4px;
-    min-height: 16px;
+    height: 17px;
+    font-size: var(--text-s);
     color: var(--text-dim);
     font-weight: 400;
     white-space: nowrap;

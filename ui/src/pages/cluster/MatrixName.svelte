@@ -18,8 +18,8 @@
   {:else}
     <span class="name" class:mono={row.name === row.wwid}><bdi>{row.name}</bdi></span>
   {/if}
-  {#if row.flags.size}<b aria-label={texts.cluster.flagsOn(row.flags)} role="img">*</b>{/if}
-  {#if row.head.warnings.length}<b title={row.head.warnings.join("\n")} aria-label={texts.cluster.warningsOf(row.head.warnings.length)} role="img">!</b>{/if}
+  {#if row.flags.size}<span class="hidden">{texts.cluster.flagsOn(row.flags)}</span>{/if}
+  {#if row.head.warnings.length}<b title={row.head.warnings.join("\n")}>{texts.cluster.warningsOf(row.head.warnings.length)}</b>{/if}
 </span>
 
 <style>
@@ -29,6 +29,7 @@
     gap: 6px;
   }
   .name {
+    font-weight: 500;
     overflow: hidden;
     text-overflow: ellipsis;
   }
@@ -38,9 +39,12 @@
     font-size: var(--text-s);
   }
   b {
+    flex-shrink: 3;
+    overflow: hidden;
     color: var(--degraded);
-  }
-  .name + b {
+    font-size: var(--text-s);
+    font-weight: 400;
+    text-overflow: ellipsis;
     margin-left: auto;
   }
 </style>

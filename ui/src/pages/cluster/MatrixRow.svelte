@@ -37,7 +37,7 @@
       <MatrixName {line} />
     </th>
     {#if !narrow && many}
-      <td class="meta" colspan="3"></td>
+      <td class="meta" colspan="3" data-column="-1">{line.open ? "" : texts.cluster.openGroup}</td>
     {:else if !narrow}
       <td class="meta right number">{bytes(head.size)}</td>
       <td class="meta">{head.transport ?? ""}</td>
@@ -62,11 +62,14 @@
 
 <style>
   :is(th, td) {
-    height: 26px;
+    height: var(--row);
     padding: 0 var(--space-2);
     border-bottom: 1px solid var(--line);
     line-height: 25px;
     white-space: nowrap;
+  }
+  [aria-hidden] {
+    padding: 0;
   }
   /* Not the cells: each that clips costs time when the table is scrolled. */
   .lead,
@@ -78,18 +81,14 @@
     position: sticky;
     left: 0;
     z-index: 1;
-    padding-left: var(--space-4);
+    padding-left: var(--gutter);
     background: var(--surface);
-    border-right: 1px solid var(--line);
     font-weight: 400;
     text-align: left;
     cursor: pointer;
   }
   .member {
     padding-left: var(--space-6);
-  }
-  .lead:focus-visible {
-    outline-offset: -2px;
   }
   tr:hover > :is(th, .meta, .absent) {
     background: var(--hover);
@@ -108,15 +107,16 @@
     text-align: center;
     font-variant-numeric: tabular-nums;
     cursor: pointer;
-    border-right: 1px solid var(--line);
+    border-left: 1px solid var(--line);
   }
-  .cell:focus-visible {
+  :is(.lead, .cell):focus-visible {
     outline-offset: -2px;
   }
   .optimal {
-    color: color-mix(in srgb, var(--optimal) 65%, var(--text-dim));
+    color: var(--optimal);
   }
   .degraded {
+    background: color-mix(in srgb, var(--degraded-soft) 55%, var(--surface));
     color: var(--degraded);
   }
   .failed {

@@ -9,7 +9,7 @@
 
 <style>
   :is(th, td) {
-    height: 26px;
+    height: var(--row);
     padding: 0 var(--space-2);
     border-bottom: 1px solid var(--line);
     background: var(--page);

@@ -51,7 +51,8 @@
     border-color: var(--accent);
     background: var(--accent-soft);
   }
-  .none {
+  .none,
+  .none :global(svg[viewBox]) {
     color: var(--text-dim);
   }
   @media (max-width: 720px) {

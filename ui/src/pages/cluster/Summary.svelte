@@ -1,25 +1,42 @@
-<!-- The harm and the worst problems above the matrix. A button shows only the LUNs and nodes of a cause. -->
+<!-- Whether anything is wrong: the harm and the worst problems, or else the evidence that nothing is. -->
 <script lang="ts">
   import Button from "../../components/Button.svelte";
+  import Glyph from "../../components/Glyph.svelte";
   import Harm from "../../components/problems/Harm.svelte";
   import LiveList from "../../components/problems/LiveList.svelte";
+  import { feed } from "../../lib/feed.svelte";
+  import { isWindow, verdict } from "../../lib/health.svelte";
   import { link, route } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
+  import Offer from "../start/Offer.svelte";
+  import Evidence from "./Evidence.svelte";
 
   let { chosen }: { chosen: string | null } = $props();
 
   const SHOWN = 4;
   const t = texts.problems;
   /** Planned work is no problem, but it explains cells of the matrix. */
-  const problems = $derived([...status.counted, ...status.problems.filter((each) => each.cause && !each.mute && each.severity === "info")]);
+  const problems = $derived([...status.counted, ...status.problems.filter((problem) => (problem.cause || isWindow(problem)) && !problem.mute && problem.severity === "info")]);
   const muted = $derived(status.all.filter((each) => each.mute && !each.advice).length);
+  const urgent = $derived(status.openAdvice.filter(({ severity }) => severity !== "info").length);
+  const { sign, text } = $derived(verdict(feed.state === "lost"));
 </script>
 
-{#if problems.length || muted}
-  <section aria-label={t.title}>
-    <Harm {problems}>
-      <LiveList problems={problems.slice(0, SHOWN)} label={t.title}>
+<section class="card" aria-label={t.title}>
+  <header>
+    <h2><span class="sign" style:background="var(--{sign}-soft, var(--accent-soft))"><Glyph state={sign} /></span>{text}</h2>
+    <div class="links">
+      {#if problems.length > SHOWN || muted}<a href={link(["problems"])}>{t.others(Math.max(0, problems.length - SHOWN), muted)}</a>{/if}
+      {#if status.gaps.length}<a href={link(["problems"])}>{texts.overview.gaps(status.gaps.length)}</a>{/if}
+      {#if status.openAdvice.length}
+        <a class="signed" href={link(["problems"])}>{#if urgent}<Glyph state="degraded" />{/if}{t.suggestions(status.openAdvice.length, urgent)}</a>
+      {/if}
+    </div>
+  </header>
+  <Harm {problems} limit={SHOWN}>
+    {#snippet list(some)}
+      <LiveList problems={some} label={t.title}>
         {#snippet extra(problem)}
           {@const cause = status.causeOf(problem)}
           {#if cause?.luns.length}
@@ -28,32 +45,44 @@
           {/if}
         {/snippet}
       </LiveList>
-    </Harm>
-    {#if problems.length > SHOWN || muted}
-      <p><a href={link(["problems"])}>{t.others(Math.max(0, problems.length - SHOWN), muted)}</a></p>
-    {/if}
-  </section>
-{/if}
+    {/snippet}
+  </Harm>
+  {#if status.known && !problems.length}<Evidence />{/if}
+  <Offer />
+</section>
 
 <style>
   section {
-    flex: none;
-    max-height: 50%;
-    padding: var(--space-2) var(--space-4) var(--space-1);
-    overflow: auto;
-    border-bottom: 1px solid var(--line);
-    background: var(--surface);
+    display: flex;
+    flex-direction: column;
+    gap: var(--space-2);
+    padding: var(--space-3) var(--gutter);
+  }
+  header,
+  .links {
+    display: flex;
+    flex-wrap: wrap;
+    justify-content: space-between;
+    align-items: center;
+    gap: var(--space-2) var(--space-4);
+  }
+  h2 {
+    display: flex;
+    align-items: center;
+    gap: var(--space-3);
+    font-size: var(--text-xl);
+    overflow-wrap: anywhere;
+  }
+  .sign {
+    display: flex;
+    padding: 9px;
+    border-radius: 50%;
+  }
+  .sign :global(svg) {
+    width: 18px;
+    height: 18px;
   }
   section :global(button[aria-pressed="true"]) {
     background: var(--accent-soft);
-  }
-  p {
-    padding: var(--space-1) var(--space-2);
-  }
-  @media (max-width: 720px) {
-    section {
-      max-height: none;
-      padding-inline: var(--space-2);
-    }
   }
 </style>

@@ -3,6 +3,7 @@
   import StateWord from "../../components/StateWord.svelte";
   import { clock } from "../../lib/clock.svelte";
   import { age, bytes, moment, range } from "../../lib/format";
+  import { healthOf } from "../../lib/health.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import type { Line, NodeGroup } from "./alike";
@@ -53,6 +54,7 @@
     <p class="dim">{texts.cluster.openGroup}</p>
   {:else if column}
     {@const { online, daemon, reason, apply, versions, warnings } = column.head}
+    {#if column.head.state === "optimal"}<p class="cause">{healthOf(column).text}</p>{/if}
     <p>{online === null ? texts.node.unknown : online ? texts.node.online : texts.node.offline}, {ago ? texts.node.reported(ago) : texts.node.never}</p>
     <p>{texts.node.daemon[daemon] ?? daemon}</p>
     {#if reason}<p>{reason}</p>{/if}

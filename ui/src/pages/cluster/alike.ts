@@ -1,5 +1,6 @@
 /** What fares alike is shown once: such nodes share a column, such LUNs share a row. */
 import { range } from "../../lib/format";
+import { healthOf } from "../../lib/health.svelte";
 import { isCalm, RANK, WORST_FIRST, type Cell, type Column, type Row } from "../../lib/status.svelte";
 import { texts } from "../../lib/texts";
 import type { Selection } from "../../lib/view";
@@ -59,7 +60,7 @@ export class NodeGroup {
  * nodes and LUNs that the filters hide too.
  */
 export function nodeGroups(columns: Column[], rows: Row[], open: ReadonlySet<string>, all: Selection): NodeGroup[] {
-  const bare = (column: Column) => column.calm && !all.rows.some((row) => column.cell(row));
+  const bare = (column: Column) => column.calm && healthOf(column).state === null && column.head["maps-known"];
   if (all.columns.length <= NODES) return columns.map((column) => new NodeGroup([column], bare(column) ? BARE : ""));
   const fates = new Map(
     columns.map((column) => [column, bare(column) ? { key: BARE, rank: Infinity } : fate(column, rows)]),
@@ -101,9 +102,10 @@ function told(cell: Cell): string {
  */
 function fate(column: Column, rows: Row[]): { key: string; rank: number } {
   const troubled = (cell: Cell | null) => cell && !isCalm(cell);
-  if (column.calm && !rows.some((row) => troubled(column.cell(row)))) return { key: CALM, rank: WORST_FIRST.length };
+  const state = healthOf(column).state ?? column.head.state;
+  if (column.calm && state === "optimal" && !rows.some((row) => troubled(column.cell(row)))) return { key: CALM, rank: WORST_FIRST.length };
   const found = new Map<string, number[]>();
-  let rank = RANK[column.head.state];
+  let rank = RANK[state];
   rows.forEach((row, place) => {
     const cell = column.cell(row);
     if (!cell) return;
@@ -120,7 +122,7 @@ function fate(column: Column, rows: Row[]): { key: string; rank: number } {
   }
   const usual = new Set(most.values());
   const parts = [...found].map(([key, places]) => (usual.has(key) ? key : `${key} ${places.join()}`));
-  return { key: [column.head.state, column.head.apply?.error ?? "", ...parts.sort()].join("|"), rank };
+  return { key: [state, column.head.state, column.head.apply?.error ?? "", ...parts.sort()].join("|"), rank };
 }
 
 /** A LUN, or the first of LUNs that fare alike. `member`: it belongs to the opened group above. */

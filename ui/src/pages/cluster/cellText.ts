@@ -4,7 +4,7 @@ import { texts } from "../../lib/texts";
 import type { NodeGroup } from "./alike";
 
 // Text instead of an SVG: drawings in all cells make a frame 50 % slower when scrolling.
-const SIGNS: Record<State, string> = { optimal: "✓", degraded: "▲", failed: "✕", missing: "⊘", unknown: "?" };
+export const SIGNS: Record<State, string> = { optimal: "✓", degraded: "▲", failed: "✕", missing: "⊘", unknown: "?" };
 
 /** The number of paths, only if the node has the map now. */
 function counts(cell: Cell): string {

@@ -9,51 +9,53 @@
 
   let { node, map, open, io }: { node: string; map: Schema["MapRow"]; open: boolean; io?: Schema["LunIo"] | undefined } = $props();
 
-  const name = $derived(status.nameOf(map.wwid, map.alias ?? map.wwid));
-  const about = $derived(
-    [name !== map.alias && map.alias, bytes(map.size), map.transport, [map.vendor, map.product].filter(Boolean).join(" "), map.device].filter(Boolean),
-  );
+  const name = $derived(status.rows.get(map.wwid)?.name ?? map.alias ?? map.wwid);
+  const about = $derived([name !== map.alias && map.alias, map.transport, status.rows.get(map.wwid)?.head.array ?? map.product, map.device].filter(Boolean));
+  const preset = $derived(open);
+  /** A click overrides the preset until that has another value. */
+  let isOpen = $derived(preset);
   const flags = $derived([...(map["other-lun"] ? ["other-lun"] : []), ...map.flags]);
 </script>
 
-<details {open}>
+<details bind:open={isOpen}>
   <summary>
-    <span class="state"><StateWord state={map.health} /></span>
-    <span class="number paths">{map["paths-active"]}/{map["paths-expected"] ?? map["paths-total"]}</span>
     <strong>{name}</strong>
-    <span class="dim about">{about.join(" · ")}</span>
-    {#if flags.length}<span class="flags">{flags.join(", ")}</span>{/if}
+    <StateWord state={map.health} />
+    <span class="number">{map["paths-active"]}/{map["paths-expected"] ?? map["paths-total"]}</span>
+    <span class="dim number size">{bytes(map.size)}</span>
+    <span class="dim about">{about.join(" · ")} <span class="flags">{flags.join(", ")}</span></span>
   </summary>
-  <div class="content">
-    <p class="dim"><span class="mono">{map.wwid}</span>{#if map.queueing}, {texts.maps.queueing(map.queueing)}{/if}</p>
-    {#if io?.paths.some(({ usable }) => usable)}
-      <p class="dim" title={Object.entries(io.stall.timers).map((each) => each.join(" ")).join(", ")}>
-        {#if io.stall["has-spare"]}{texts.io.onePath(io.stall.pause)}{/if}
-        {io.stall.queues ? texts.io.queues : texts.io.allPaths(io.stall["fails-after"])}
-        {io.stall.limit}
-      </p>
-    {/if}
-    <PathGroups {map} {io} causes={status.causesAt(map.wwid, node)} wide />
-  </div>
+  {#if isOpen}
+    <div class="content">
+      <p class="dim"><span class="mono">{map.wwid}</span>{#if map.queueing}, {texts.maps.queueing(map.queueing)}{/if}</p>
+      {#if io?.paths.some(({ usable }) => usable)}
+        <p class="dim" title={Object.entries(io.stall.timers).map((each) => each.join(" ")).join(", ")}>
+          {#if io.stall["has-spare"]}{texts.io.onePath(io.stall.pause)}{/if}
+          {io.stall.queues ? texts.io.queues : texts.io.allPaths(io.stall["fails-after"])}
+          {io.stall.limit}
+        </p>
+      {/if}
+      <PathGroups {map} {io} causes={status.causesAt(map.wwid, node)} wide />
+    </div>
+  {/if}
 </details>
 
 <style>
   details {
-    border: 1px solid var(--line);
-    border-bottom: none;
-    background: var(--surface);
-  }
-  details:last-of-type {
-    border-bottom: 1px solid var(--line);
+    margin-inline: calc(-1 * var(--inset));
+    border-top: 1px solid var(--line);
   }
   summary {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: 2px var(--space-3);
-    min-height: 30px;
-    padding: 2px var(--space-3);
+    display: grid;
+    grid-template-columns: 8px minmax(0, 2fr) 5.5rem 2.5rem 4rem minmax(0, 3fr);
+    align-items: baseline;
+    gap: 0 var(--space-3);
+    padding: 6px var(--inset);
+    overflow-wrap: anywhere;
     cursor: pointer;
+  }
+  strong {
+    font-weight: 500;
   }
   summary::before {
     content: "▸";
@@ -66,18 +68,26 @@
   summary:hover {
     background: var(--hover);
   }
-  .state {
-    width: 5.5rem;
-  }
-  .paths {
-    width: 2.5rem;
+  .size {
+    text-align: right;
   }
   .flags {
-    margin-left: auto;
+    float: right;
     color: var(--degraded);
   }
   .content {
-    padding: 0 var(--space-4) var(--space-3) 31px;
+    padding: 0 var(--space-4) var(--space-3) calc(var(--inset) + 20px);
     overflow-wrap: anywhere;
+  }
+  @media (max-width: 900px) {
+    summary {
+      grid-template-columns: 8px minmax(0, 1fr) 5.5rem 2.5rem;
+    }
+    .size {
+      display: none;
+    }
+    .about {
+      grid-column: 2 / -1;
+    }
   }
 </style>

@@ -2,6 +2,7 @@
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Section from "../../components/Section.svelte";
   import { alerts } from "../../lib/alerts.svelte";
   import { session } from "../../lib/session.svelte";
   import { texts } from "../../lib/texts";
@@ -15,11 +16,10 @@
   const ending = $derived(found?.alerts.filter(({ state }) => state === "ending") ?? []);
 </script>
 
-<section>
-  <header>
-    <h2>{t.routes}</h2>
+<Section title={t.routes}>
+  {#snippet actions()}
     {#if may && found}<Button onclick={() => (adding = true)}>{t.add.open}</Button>{/if}
-  </header>
+  {/snippet}
   {#if why}<Notice kind="error" title={t.failed}>{why}</Notice>{/if}
   {#if found?.rollout}<Notice>{t.rollout(found.rollout)}</Notice>{/if}
   {#if found?.routes.length}
@@ -29,11 +29,10 @@
   {:else if !why}
     <p class="dim">{texts.loading}</p>
   {/if}
-</section>
+</Section>
 {#if ending.length}
-  <section>
-    <header><h2>{t.ending}</h2></header>
+  <Section title={t.ending}>
     {#each ending as alert (alert.id)}<p>{alert.title}</p>{/each}
-  </section>
+  </Section>
 {/if}
 {#if adding}<AddRoute onclose={() => ((adding = false), void ask())} />{/if}

@@ -3,6 +3,8 @@
   import Button from "../../components/Button.svelte";
   import Notice from "../../components/Notice.svelte";
   import MuteText from "../../components/problems/MuteText.svelte";
+  import Section from "../../components/Section.svelte";
+  import Table from "../../components/Table.svelte";
   import { get } from "../../lib/api";
   import { clock } from "../../lib/clock.svelte";
   import { changed, unmute } from "../../lib/problems.svelte";
@@ -13,6 +15,7 @@
   import AddMute from "./AddMute.svelte";
 
   const t = texts.problems.mutes;
+  const columns = [t.problem, t.subject, t.reason, { title: texts.alerts.actions, hidden: true }];
   const stored = new Question(() => get("/cluster/multipath/doctor/mutes"));
   let adding = $state(false);
   let why = $state("");
@@ -36,41 +39,23 @@
   }
 </script>
 
-<section>
-  <header>
-    <h2>{t.title}</h2>
+<Section title={t.title}>
+  {#snippet actions()}
     {#if may && unmuted.length}<Button onclick={() => (adding = true)}>{t.open}</Button>{/if}
-  </header>
+  {/snippet}
   {#if stored.why}<Notice kind="error" title={t.unread}>{stored.why}</Notice>{/if}
   {#if why}<Notice kind="error" title={texts.problems.refused}>{why}</Notice>{/if}
-  {#if mutes?.length}
-    <ul aria-label={t.title}>
-      {#each mutes as mute (`${mute.code} ${mute.subject}`)}
-        <li>
-          <span><span class="mono">{mute.code}</span> {where(mute)}<br /><MuteText {mute} subject={mute.subject} /></span>
-          {#if may}
-            <Button aria-label={texts.problems.verbOf(texts.problems.undo, `${mute.code} ${where(mute)}`)} onclick={() => undo(mute)}>{texts.problems.undo}</Button>
-          {/if}
-        </li>
-      {/each}
-    </ul>
-  {:else if mutes && !stored.why}
-    <p class="dim">{t.none}</p>
-  {/if}
-</section>
+  <Table label={t.title} {columns} rows={mutes ?? []} key={({ code, subject }) => `${code} ${subject}`} empty={mutes && !stored.why ? t.none : ""}>
+    {#snippet row(mute)}
+      <th scope="row">{mute.code}</th>
+      <td>{where(mute)}</td>
+      <td><MuteText {mute} subject={mute.subject} /></td>
+      <td class="end">
+        {#if may}
+          <Button aria-label={texts.problems.verbOf(texts.problems.undo, `${mute.code} ${where(mute)}`)} onclick={() => undo(mute)}>{texts.problems.undo}</Button>
+        {/if}
+      </td>
+    {/snippet}
+  </Table>
+</Section>
 {#if adding}<AddMute problems={unmuted} onclose={added} />{/if}
-
-<style>
-  li {
-    display: flex;
-    justify-content: space-between;
-    align-items: center;
-    gap: var(--space-3);
-    padding: var(--space-1) 0;
-    border-top: 1px solid var(--line);
-    overflow-wrap: anywhere;
-  }
-  li > :global(button) {
-    flex: none;
-  }
-</style>

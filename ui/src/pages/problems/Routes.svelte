@@ -3,6 +3,7 @@
   import Button from "../../components/Button.svelte";
   import Glyph from "../../components/Glyph.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Table from "../../components/Table.svelte";
   import { PROXMOX, resultOf, type Route } from "../../lib/alerts.svelte";
   import { del, post } from "../../lib/api";
   import { texts } from "../../lib/texts";
@@ -15,6 +16,7 @@
   let testing = $state("");
   let tested = $state.raw<{ name: string; why: string; targets?: string[] | null } | null>(null);
   let removing = $state("");
+  const columns = $derived([t.name, t.target, t.sends, t.state, ...(may ? [{ title: t.actions, hidden: true }] : [])]);
   const repeating = $derived(routes.some(({ target }) => target === PROXMOX) && routes.find(({ target }) => target === "mailto:root"));
 
   async function test(name: string) {
@@ -38,38 +40,22 @@
   <Notice>{tested.targets ? t.testHandedOver(tested.targets) : t.testAccepted(tested.name)}</Notice>
 {/if}
 {#if repeating}<Notice kind="warning">{t.twice(repeating.name)}</Notice>{/if}
-<div class="scroll">
-  <table class="plain">
-    <thead><tr><th>{t.name}</th><th>{t.target}</th><th>{t.sends}</th><th>{t.state}</th>{#if may}<th>{t.actions}</th>{/if}</tr></thead>
-    <tbody>
-      {#each routes as route (route.name)}
-        <tr>
-          <th scope="row">{route.name}</th>
-          <td class="mono">{route.target}</td>
-          <td>{route["only-errors"] ? t.onlyErrors : t.all}{route["remind-hours"] ? t.every(route["remind-hours"]) : ""}</td>
-          <td><Glyph state={route.failing !== null ? "failed" : route.accepted === null ? "unknown" : "optimal"} /> {resultOf(route)}</td>
-          {#if may}
-            <td class="act">
-              <Button disabled={testing !== ""} aria-label={t.testOf(route.name)} onclick={() => test(route.name)}>
-                {testing === route.name ? t.testing : t.test}
-              </Button>
-              <Button aria-label={t.removeOf(route.name)} onclick={() => (removing = route.name)}>{t.remove.open}</Button>
-            </td>
-          {/if}
-        </tr>
-      {/each}
-    </tbody>
-  </table>
-</div>
+<Table label={t.routes} {columns} rows={routes} key={({ name }) => name}>
+  {#snippet row(route)}
+    <th scope="row">{route.name}</th>
+    <td class="mono">{route.target}</td>
+    <td>{route["only-errors"] ? t.onlyErrors : t.all}{route["remind-hours"] ? t.every(route["remind-hours"]) : ""}</td>
+    <td><Glyph state={route.failing !== null ? "failed" : route.accepted === null ? "unknown" : "optimal"} /> {resultOf(route)}</td>
+    {#if may}
+      <td class="end">
+        <Button disabled={testing !== ""} aria-label={t.testOf(route.name)} onclick={() => test(route.name)}>
+          {testing === route.name ? t.testing : t.test}
+        </Button>
+        <Button aria-label={t.removeOf(route.name)} onclick={() => (removing = route.name)}>{t.remove.open}</Button>
+      </td>
+    {/if}
+  {/snippet}
+</Table>
 {#if removing}
   <Act title={t.remove.title(removing)} steps={t.remove.steps} verb={t.remove.verb} run={() => remove(removing)} onclose={() => (removing = "")} />
 {/if}
-
-<style>
-  .scroll {
-    overflow-x: auto;
-  }
-  .act {
-    white-space: nowrap;
-  }
-</style>

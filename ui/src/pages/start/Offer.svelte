@@ -26,9 +26,12 @@
 <style>
   div {
     display: flex;
+    justify-content: space-between;
     gap: var(--space-4);
     min-width: 0;
-    padding: var(--space-1) var(--space-4);
+    margin-top: auto;
+    padding: 5px var(--space-2);
+    border-radius: var(--radius);
     background: var(--accent-soft);
   }
   a {

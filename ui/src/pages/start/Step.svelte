@@ -2,6 +2,7 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
   import Glyph from "../../components/Glyph.svelte";
+  import Section from "../../components/Section.svelte";
   import { texts } from "../../lib/texts";
   import { STEPS, steps, type StepName } from "./steps.svelte";
 
@@ -11,44 +12,27 @@
   const { state, why } = $derived(steps.all[name]);
 </script>
 
-<section aria-label={title}>
-  <header>
-    <h2>{STEPS.indexOf(name) + 1}. {title}</h2>
-    <span role="status"><Glyph state={SIGNS[state]} />{texts.start.states[state]}</span>
-  </header>
+<Section title="{STEPS.indexOf(name) + 1}. {title}">
+  {#snippet actions()}<span class="signed" role="status"><Glyph state={SIGNS[state]} />{texts.start.states[state]}</span>{/snippet}
   <p class="dim">{about}</p>
-  {#if why}<p>{why}</p>{:else}{@render children(state === "open")}{/if}
-</section>
+  <div>{#if why}<p>{why}</p>{:else}{@render children(state === "open")}{/if}</div>
+</Section>
 
 <style>
-  section {
+  div {
     display: grid;
     grid-template-columns: minmax(0, 1fr);
     gap: var(--space-2);
-    padding: var(--space-3) var(--space-4);
-    border: 1px solid var(--line);
-    border-radius: var(--radius);
-    background: var(--surface);
     overflow-wrap: anywhere;
   }
-  header,
-  span {
-    display: flex;
-    justify-content: space-between;
-    align-items: center;
-    gap: 6px;
-  }
-  span {
-    white-space: nowrap;
-  }
-  section :global(ul) {
+  div :global(ul) {
     padding-left: var(--space-4);
   }
-  section :global(li a) {
+  div :global(li a) {
     display: inline-block;
     min-height: 24px;
   }
-  section :global(code) {
+  div :global(code) {
     padding: 0 3px;
     border-radius: 3px;
     background: var(--hover);

@@ -2,6 +2,7 @@
 <script lang="ts">
   import Button from "../../components/Button.svelte";
   import Notice from "../../components/Notice.svelte";
+  import Section from "../../components/Section.svelte";
   import { get } from "../../lib/api";
   import { link } from "../../lib/route.svelte";
   import { session } from "../../lib/session.svelte";
@@ -10,9 +11,9 @@
   import { current } from "../configuration/current.svelte";
   import Allocate from "./Allocate.svelte";
   import { isKnown, isOn, known, plain, messageOf, SLOW_SECONDS, type Storage, type Volume } from "./known.svelte";
-  import LunWork from "./LunWork.svelte";
   import LogicalVolumes from "./LogicalVolumes.svelte";
   import Luns from "./Luns.svelte";
+  import LunWork from "./LunWork.svelte";
   import Remove from "./Remove.svelte";
   import Settings from "./Settings.svelte";
 
@@ -53,20 +54,18 @@
   $effect(() => void read());
 </script>
 
-<section aria-label={name}>
-  <header>
-    <h2>{name}</h2>
-    <span class="dim">{storage["type"]}{storage["vgname"] ? `, ${t.group(storage["vgname"])}` : ""}</span>
-    {#if wwid}<a href={link(["cluster"], { text: wwid })} class="mono">{status.nameOf(wwid, wwid)}</a>{:else if storage["base"]}<span class="mono">{storage["base"]}</span>{/if}
+<Section title={name} about={[storage["type"], storage["vgname"] && t.group(storage["vgname"])].filter(Boolean).join(", ")}>
+  {#snippet actions()}
+    {#if wwid}<span>{texts.cluster.lun} <a href={link(["cluster"], { text: wwid })}>{status.rows.get(wwid)?.name ?? wwid}</a></span>{:else if storage["base"]}<span class="mono">{storage["base"]}</span>{/if}
     {#if isKnown(storage)}
-      <span class="acts" title={lack}>
+      <span class="controls" title={lack}>
         {#if isLvm}<Button disabled={!mayGrow || !isOn(storage, node)} onclick={() => (act = "allocate")}>{t.allocate.open}</Button>{/if}
         {#if wwid}<Button disabled={!mayGrow} onclick={() => (act = "grow")}>{t.lun.grow.openBase}</Button>{/if}
         <Button disabled={!mayChange} onclick={() => (act = "settings")}>{t.settings.open}</Button>
         <Button kind="danger" disabled={!mayChange} onclick={() => (act = "remove")}>{t.remove.open}</Button>
       </span>
     {/if}
-  </header>
+  {/snippet}
   {#if lack}<p class="dim">{lack}</p>{/if}
   {#if isLvm && !wwid}<p>{t.lun.grow.byCommand} <code>pathfleet storage grow {plain(name, "STORAGE")}</code></p>{/if}
   {#if reason}<Notice kind="warning" title={t.cannotTellLong(node)}>{reason}</Notice>{/if}
@@ -82,34 +81,8 @@
   {:else if !why}
     <p class="dim">{texts.loading}</p>
   {/if}
-</section>
+</Section>
 {#if act === "allocate"}<Allocate {storage} {node} room={typeof room === "object" ? room : null} onclose={closed} />{/if}
 {#if act === "grow" && wwid}<LunWork kind="grow" {wwid} name={status.nameOf(wwid, wwid)} onclose={closed} />{/if}
 {#if act === "settings"}<Settings {storage} onclose={closed} />{/if}
 {#if act === "remove"}<Remove {storage} onclose={closed} />{/if}
-
-<style>
-  section {
-    margin-top: var(--space-4);
-  }
-  header {
-    display: flex;
-    flex-wrap: wrap;
-    align-items: center;
-    gap: var(--space-1) var(--space-3);
-    margin-bottom: var(--space-2);
-    overflow-wrap: anywhere;
-  }
-  .acts {
-    display: flex;
-    flex-wrap: wrap;
-    gap: var(--space-1);
-    margin-left: auto;
-  }
-  h2 {
-    font-size: var(--text-l);
-  }
-  section > p {
-    margin-top: var(--space-2);
-  }
-</style>

@@ -1,12 +1,28 @@
 <!-- The storages with their space on the chosen node. -->
 <script lang="ts">
+  import Section from "../../components/Section.svelte";
+  import StateWord from "../../components/StateWord.svelte";
+  import Table from "../../components/Table.svelte";
   import { bytes } from "../../lib/format";
   import { link } from "../../lib/route.svelte";
+  import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { isKnown, isOn, known, type Room, type Storage } from "./known.svelte";
 
   let { node, chosen }: { node: string; chosen: string | undefined } = $props();
   const t = texts.storage;
+  const columns = $derived([
+    t.name,
+    { title: t.type, wide: true },
+    t.on(node),
+    t.lunState,
+    { title: t.total, end: true, wide: true },
+    { title: t.used, end: true, wide: true },
+    { title: t.avail, end: true },
+    { title: t.usage, wide: true, width: "16%" },
+    { title: t.nodes, wide: true },
+  ]);
+  const nameOf = (storage: Storage) => storage["storage"] ?? "";
 
   function word(storage: Storage, room: Room | string | undefined): string {
     if (!isKnown(storage)) return t.otherType;
@@ -18,50 +34,44 @@
   }
 </script>
 
-<!-- svelte-ignore a11y_no_noninteractive_tabindex (it may scroll sideways) -->
-<div class="scroll" role="region" aria-label={t.title} tabindex="0">
-  <table class="plain">
-    <thead>
-      <tr>
-        <th scope="col">{t.name}</th><th scope="col">{t.type}</th><th scope="col">{t.on(node)}</th>
-        <th scope="col" class="number">{t.total}</th><th scope="col" class="number">{t.used}</th><th scope="col" class="number">{t.avail}</th>
-        <th scope="col">{t.base}</th><th scope="col">{t.nodes}</th>
-      </tr>
-    </thead>
-    <tbody>
-      {#each known.storages ?? [] as storage (storage["storage"])}
-        {@const name = storage["storage"] ?? ""}
-        {@const room = known.rooms.get(name)}
-        {@const sizes = typeof room === "object" ? room : null}
-        {@const space = storage["type"] === "lvm" ? sizes : null}
-        <tr class:chosen={name === chosen}>
-          <th scope="row"><a href={link(["storage", name], { node })} aria-current={name === chosen ? "true" : undefined}>{name}</a></th>
-          <td>{storage["type"]}</td>
-          <td title={typeof room === "string" ? room : (room?.reason ?? undefined)}>{word(storage, room)}</td>
-          <td class="number">{sizes?.active && sizes.total === null ? t.sizeUnknown : bytes(sizes?.total)}</td>
-          <td class="number">{bytes(space?.used)}</td>
-          <td class="number">{bytes(space?.avail)}</td>
-          <td class="mono">{storage["base"] ?? ""}</td>
-          <td>{storage["nodes"] ?? t.allNodes}</td>
-        </tr>
-      {:else}
-        <tr><td colspan="8" class="dim">{t.none}</td></tr>
-      {/each}
-    </tbody>
-  </table>
-</div>
+<Section title={t.all}>
+  <Table label={t.all} {columns} rows={known.storages ?? []} key={nameOf} chosen={(storage) => nameOf(storage) === chosen} empty={t.none} limit={12}>
+    {#snippet row(storage)}
+      {@const name = nameOf(storage)}
+      {@const room = known.rooms.get(name)}
+      {@const sizes = typeof room === "object" ? room : null}
+      {@const space = storage["type"] === "lvm" ? sizes : null}
+      {@const lun = status.rows.get(known.lunOf(storage)?.wwid ?? "")}
+      <th scope="row"><a href={link(["storage", name], { node })} aria-current={name === chosen ? "true" : undefined}>{name}</a></th>
+      <td class="wide">{storage["type"]}</td>
+      <td title={typeof room === "string" ? room : (room?.reason ?? undefined)}>{word(storage, room)}</td>
+      <td title={storage["base"]}>
+        {#if lun}<StateWord state={lun.head["cluster-state"]} /> <span class="dim">{lun.name === name ? "" : lun.name}</span>{:else}<span class="mono">{storage["base"] ?? ""}</span>{/if}
+      </td>
+      <td class="end wide">{sizes?.active && sizes.total === null ? t.sizeUnknown : bytes(sizes?.total)}</td>
+      <td class="end wide">{bytes(space?.used)}</td>
+      <td class="end">{bytes(space?.avail)}</td>
+      <td class="wide">
+        {#if space?.total && space.used !== null}
+          {@const share = `${Math.round((100 * space.used) / space.total)}%`}
+          <span class="bar"><span style:width={share}></span></span> <span class="number">{share}</span>
+        {/if}
+      </td>
+      <td class="wide">{storage["nodes"] ?? t.allNodes}</td>
+    {/snippet}
+  </Table>
+</Section>
 
 <style>
-  .scroll {
-    overflow-x: auto;
+  .bar {
+    display: inline-flex;
+    width: calc(100% - 3rem);
+    height: 8px;
+    overflow: hidden;
+    border-radius: 4px;
+    background: var(--line-strong);
   }
-  .chosen > * {
-    background: var(--accent-soft);
-  }
-  :is(th, td):not(:last-child) {
-    white-space: nowrap;
-  }
-  .number.number {
-    text-align: right;
+  .bar span {
+    background: var(--accent);
   }
 </style>

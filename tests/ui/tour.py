@@ -1,0 +1,65 @@
+"""Pictures of each page on three screens, light and dark, in tests/ui/pictures. Only `make screenshots` runs this."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from playwright.async_api import Page, expect
+
+from tests.ui.conftest import PAGES, PICTURES, fits
+from tests.ui.test_causes import LARGE
+from tests.ui.test_lab import SOON_MS, Running, all_are, demo, opened
+
+__all__ = ["demo"]
+_SCREENS = {"desktop": (1920, 1080), "phone": (390, 844), "laptop": (1366, 768)}
+
+
+@pytest.fixture(params=["small", "large"])
+def san_file(request: pytest.FixtureRequest, tmp_path: Path) -> str:
+    """The SAN of the demo, or 1,000 LUNs on 16 nodes."""
+    if request.param == "small":
+        return "demo"
+    file = tmp_path / "large.toml"
+    file.write_text(LARGE.replace('"node", count = 12', '"pve", count = 16').replace("count = 60", "count = 1000"))
+    return str(file)
+
+
+async def test_a_healthy_day_and_a_bad_night(page: Page, demo: Running, san_file: str) -> None:
+    name = Path(san_file).stem
+    panel = await opened(page, demo)
+    await _visit_all(page, f"{name}-healthy")
+    await page.get_by_role("link", name="Lab", exact=True).click()
+    await panel.get_by_role("button", name="Break switch-a").click()
+    await all_are(page, "degraded")
+    await panel.get_by_text("Host ports").click()
+    await panel.get_by_role("button", name="Break pve3-hba1").click()
+    await panel.get_by_role("button", name=re.compile(r"Break array1?-ct0$")).click()
+    for harm in ("pve3 has no path", "on their last path"):
+        await expect(page.get_by_role("region", name="Problems")).to_contain_text(harm, timeout=SOON_MS)
+    await _visit_all(page, f"{name}-night")
+    await page.get_by_role("button", name="Sign out").click()
+    await page.get_by_label("Token").wait_for()
+    await _save(page, "sign-in")
+
+
+async def _visit_all(page: Page, scene: str) -> None:
+    for address in PAGES:
+        await page.goto(f"{page.url.partition('#')[0]}#/{address}")
+        await _save(page, f"{scene}-{address.replace('/', '-')}")
+        if address == "cluster":
+            await page.locator("td.cell").first.click()
+            await _save(page, f"{scene}-lun")
+
+
+async def _save(page: Page, name: str) -> None:
+    await page.mouse.move(0, 0)
+    await page.get_by_role("main").focus()
+    await expect(page.get_by_text("Reading…").filter(visible=True)).to_have_count(0, timeout=SOON_MS)
+    for screen, (width, height) in _SCREENS.items():
+        await page.set_viewport_size({"width": width, "height": height})
+        for scheme in ("dark", "light"):
+            await page.emulate_media(color_scheme=scheme)
+            await page.screenshot(path=PICTURES / "tour" / f"{name}-{screen}-{scheme}.png")
+        await fits(page)

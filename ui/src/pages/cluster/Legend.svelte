@@ -1,0 +1,30 @@
+<!-- What the cells of the matrix mean. -->
+<script lang="ts">
+  import { WORST_FIRST } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import type { Line } from "./alike";
+  import { SIGNS } from "./cellText";
+
+  let { lines }: { lines: Line[] } = $props();
+  const t = texts.cluster;
+  const flags = $derived([...new Set(lines.flatMap((line) => (line.row && !line.member ? [...line.row.flags.keys()] : [])))]);
+</script>
+
+<p class="dim">
+  <span>{t.legend}:</span>
+  {#each WORST_FIRST.toReversed() as state (state)}<span title={texts.meanings[state]}>{SIGNS[state]} {texts.states[state]}</span>{/each}
+  <span>{t.emptyCell}</span>
+  {#if flags.length}<span>{t.starred(flags)}</span>{/if}
+</p>
+
+<style>
+  p {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 0 var(--space-4);
+    padding: 5px var(--gutter);
+    border-top: 1px solid var(--line);
+    font-size: var(--text-s);
+    overflow-wrap: anywhere;
+  }
+</style>

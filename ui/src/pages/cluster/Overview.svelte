@@ -1,0 +1,42 @@
+<!-- Above the matrix: whether anything is wrong, who is affected, and what happened lately. -->
+<script lang="ts">
+  import Affected from "./Affected.svelte";
+  import Summary from "./Summary.svelte";
+  import Today from "./Today.svelte";
+
+  /** `chosen`: the cause that filters the matrix. `cramped`: a panel is open. */
+  let { chosen, cramped }: { chosen: string | null; cramped: boolean } = $props();
+</script>
+
+<div class="overview" class:cramped>
+  <Summary {chosen} />
+  <div class="side"><Affected /><Today /></div>
+</div>
+
+<style>
+  div {
+    display: grid;
+    flex: none;
+    grid-template-columns: minmax(0, 1fr);
+    gap: var(--space-3);
+  }
+  @media (min-width: 901px) {
+    .overview {
+      grid-template-columns: minmax(0, 2fr) minmax(0, 1fr);
+    }
+    /* The matrix stays in sight. */
+    .overview > :global(*) {
+      position: relative;
+      max-height: 46vh;
+      overflow: auto;
+    }
+  }
+  @media (901px <= width <= 1600px) {
+    .cramped {
+      grid-template-columns: minmax(0, 1fr);
+    }
+    .cramped .side {
+      display: none;
+    }
+  }
+</style>

@@ -1,0 +1,11 @@
+<!-- The health of a node as symbol and words. -->
+<script lang="ts">
+  import Glyph from "../../components/Glyph.svelte";
+  import { healthOf } from "../../lib/health.svelte";
+  import type { Column } from "../../lib/status.svelte";
+
+  let { column }: { column: Column } = $props();
+  const { state, text } = $derived(healthOf(column));
+</script>
+
+<span class="signed">{#if state}<Glyph {state} />{/if}{text}</span>
