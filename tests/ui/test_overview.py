@@ -23,7 +23,9 @@ _IS_GREEN = """mark => {
 
 async def test_the_first_screen_names_guests_and_the_health_of_each_node(page: Page) -> None:
     await page.set_viewport_size({"width": 1366, "height": 768})
-    async with site(name="pve1", memory=await with_guest(Fault("break", "switch-a"), Fault("break", "pve3-hba1"))) as here:
+    async with site(
+        name="pve1", memory=await with_guest(Fault("break", "switch-a"), Fault("break", "pve3-hba1"))
+    ) as here:
         await signed_in(page, here)
         for node, state in (("pve3", "failed"), ("pve1", "degraded")):
             head = page.get_by_role("columnheader", name=node)
@@ -71,10 +73,10 @@ async def test_a_node_lists_some_of_many_maps_and_finds_the_others(page: Page, h
     here.found = answer(*(map_(f"36{lun:031}", group(path(f"sd{lun}")), name=f"lun{lun:03}") for lun in range(140)))
     await signed_in(page, here, f"#/nodes/pve1?map=36{139:031}")
     maps = page.get_by_role("region", name="Maps of pve1")
-    await expect(maps.locator("summary")).to_have_count(30)
+    await expect(maps.locator("summary")).to_have_count(20)
     await expect(maps.locator("table")).to_contain_text("sd139")
     await maps.get_by_role("button", name="Show 100 more").click()
-    await expect(maps.locator("summary")).to_have_count(130)
+    await expect(maps.locator("summary")).to_have_count(120)
     await maps.get_by_role("searchbox").fill("lun138")
     await maps.locator("summary").click()
     here.found = answer(map_(f"36{138:031}", group(path("sdx")), name="lun138"))

@@ -93,7 +93,7 @@ async def test_each_problem_is_one_line_with_details_on_request(page: Page, here
     shown = await page.get_by_role("main").inner_text()
     assert sorted(told_in_turn, key=shown.index) == sorted(told_in_turn, key=printed.index)
     for place, problem in enumerate(problems):
-        for told in (problem["short-id"], problem["title"], problem["action"].replace("`", "")):
+        for told in (problem["title"], problem["action"].replace("`", "")):
             await expect(lines(page).nth(place)).to_contain_text(told)
     assert status["harm"]
     for harm in status["harm"]:
@@ -103,6 +103,9 @@ async def test_each_problem_is_one_line_with_details_on_request(page: Page, here
     await expect(page.get_by_role("button", name="Accept…")).to_have_count(0)
     await line(page, FAILED).get_by_role("button").press("Enter")
     await expect(page.get_by_role("term")).to_contain_text(["Meaning", "Evidence", "LUNs", "Remedy", "Alert"])
+    await expect(line(page, FAILED)).to_contain_text(
+        next(one["short-id"] for one in problems if FAILED in one["title"])
+    )
     await expect(line(page, FAILED)).to_contain_text("Not sent, because no route takes it.")
     await accessible_in_both_themes(page)
     await line(page, FAILED).get_by_role("link", name="backup-01").click()

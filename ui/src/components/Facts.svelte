@@ -15,6 +15,7 @@
   dl {
     display: grid;
     grid-template-columns: 6.5rem minmax(0, 1fr);
+    align-content: start;
     align-items: baseline;
     gap: var(--space-1) var(--space-3);
     overflow-wrap: anywhere;

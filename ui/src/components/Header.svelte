@@ -109,17 +109,20 @@
   }
   @media (max-width: 900px) {
     nav {
-      flex-wrap: wrap;
+      display: grid;
+      grid-template-columns: repeat(4, auto);
       order: 9;
       width: 100%;
       margin: 0;
     }
     nav a {
-      padding: 5px var(--space-2);
+      justify-content: center;
+      padding: 5px 0;
     }
     .product {
       flex: 1;
       max-width: none;
+      font-size: var(--text-m);
     }
     .who {
       display: none;

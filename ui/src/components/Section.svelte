@@ -54,7 +54,7 @@
     border-radius: 0;
     background: none;
   }
-  :global(:is(aside, dialog, .card)) .title {
+  :global(:is(aside, dialog, .card)) section .title {
     font-size: var(--text-m);
   }
 </style>

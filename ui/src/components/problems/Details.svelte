@@ -62,6 +62,8 @@
   <dt>{t.remedy}</dt>
   <dd><Commands text={problem.remedy} /></dd>
   {@render children()}
+  <dt>{t.id}</dt>
+  <dd class="mono">{problem["short-id"]}</dd>
   <dt>{t.code}</dt>
   <dd><span class="mono">{problem.code}</span>, {problem.severity}</dd>
 </Facts></div>
@@ -78,7 +80,7 @@
   }
   @container (min-width: 560px) {
     div {
-      margin-left: calc(12px + 1.75rem + 2 * var(--space-2));
+      margin-left: calc(24px + var(--space-2));
     }
   }
 </style>

@@ -1,4 +1,4 @@
-<!-- One problem: its id, title, age and action, and details on request. Text of users is never formatted. -->
+<!-- One problem: its title, age and action, and details on request. Text of users is never formatted. -->
 <script lang="ts">
   import type { Snippet } from "svelte";
   import { clock } from "../../lib/clock.svelte";
@@ -30,7 +30,6 @@
     <span class="sign" role="img" aria-label={problem.severity} title={problem.severity}>
       <Glyph state={planned ? "maintenance" : signOf(problem)} />
     </span>
-    <span class="id mono dim" title={t.id}>{problem["short-id"]}</span>
     <span class="title">
       {#if printed}
         <strong>{problem.title}</strong>
@@ -61,11 +60,10 @@
   }
   .line {
     display: grid;
-    grid-template-columns: 12px minmax(1.75rem, auto) minmax(0, 1fr) auto;
+    grid-template-columns: 12px minmax(0, 1fr) auto;
     align-items: start;
     gap: 0 var(--space-2);
   }
-  .id,
   .title > * {
     padding: 3px 0;
   }
@@ -73,21 +71,17 @@
     padding-top: 6px;
     line-height: 0;
   }
-  .id {
-    line-height: 1.5;
-  }
   .title {
     display: grid;
-    grid-column: 3 / 5;
-    justify-items: start;
+    grid-column: 2 / 4;
   }
   .action {
-    grid-column: 3;
+    grid-column: 2;
     padding: 3px 0;
     color: var(--text-dim);
   }
   .note {
-    grid-column: 3 / -1;
+    grid-column: 2 / -1;
   }
   .actions {
     display: flex;
@@ -101,14 +95,17 @@
     color: var(--accent);
   }
   .age {
-    margin-left: var(--space-1);
-    white-space: nowrap;
+    max-width: 40%;
+    text-align: right;
   }
   strong {
+    flex: 1;
     font-weight: 500;
   }
   .title > button {
     position: relative;
+    display: flex;
+    gap: var(--space-2);
     padding-left: var(--space-3);
     border: 0;
     background: none;
@@ -135,13 +132,13 @@
   }
   @container (min-width: 780px) {
     .line {
-      grid-template-columns: 12px minmax(1.75rem, auto) minmax(0, 2fr) minmax(0, 1fr) var(--actions, auto);
+      grid-template-columns: 12px minmax(0, 9fr) minmax(0, 4fr) var(--actions, auto);
     }
     .title {
-      grid-column: 3;
+      grid-column: 2;
     }
     .action {
-      grid-column: 4;
+      grid-column: 3;
     }
   }
 </style>

@@ -14,7 +14,7 @@
   <span>{t.legend}:</span>
   {#each WORST_FIRST.toReversed() as state (state)}<span title={texts.meanings[state]}>{SIGNS[state]} {texts.states[state]}</span>{/each}
   <span>{t.emptyCell}</span>
-  {#if flags.length}<span>{t.starred(flags)}</span>{/if}
+  {#if flags.length}<span>{t.starred(flags.map((flag) => t.flags[flag] ?? flag))}</span>{/if}
 </p>
 
 <style>

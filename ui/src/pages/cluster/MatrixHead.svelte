@@ -22,7 +22,7 @@
 <thead>
   <tr aria-rowindex="1">
     <th class="lead" scope="col" aria-colindex="1">
-      {texts.cluster.lun}<span class="count number">{texts.cluster.count(shown, status.rows.size)}</span>
+      {texts.cluster.count(shown, status.rows.size)}
     </th>
     {#if !narrow}
       <th scope="col" class="meta right">{texts.cluster.size}</th>
@@ -49,7 +49,7 @@
           {#if column.head.apply?.error}<Glyph state="failed" />{texts.node.applyShort}
           {:else if group.opens}<button type="button" aria-expanded="true">{texts.cluster.together}</button>
           {:else if ofDaemon}{texts.node.short[column.head.daemon]}
-          {:else if !many && column.spoke !== null}<span class="number">{texts.node.ago(age((clock.now - column.spoke) / 1000))}</span>{/if}
+          {:else if !many && column.spoke !== null}<span class="number">{texts.node.reportAge(age((clock.now - column.spoke) / 1000))}</span>{/if}
         </span>
       </th>
     {/each}
@@ -78,11 +78,6 @@
     left: 0;
     z-index: 3;
     padding-left: var(--gutter);
-  }
-  .count {
-    margin-left: var(--space-2);
-    color: var(--text-dim);
-    font-weight: 400;
   }
   .meta {
     color: var(--text-dim);

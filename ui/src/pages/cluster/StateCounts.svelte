@@ -57,11 +57,10 @@
   }
   @media (max-width: 720px) {
     .counts {
-      margin: 0;
+      width: 100%;
     }
-    .counts :global(.word) {
-      position: absolute;
-      clip-path: inset(50%);
+    .none[aria-pressed="false"] {
+      display: none;
     }
   }
 </style>

@@ -64,8 +64,6 @@
     </Section>
   {/if}
   {#if problems.length}<Section title={texts.problems.title}><LiveList {problems} label={texts.problems.title} /></Section>{/if}
-  {#if advice.length}<Section title={texts.problems.advice}><LiveList problems={advice} label={texts.problems.advice} /></Section>{/if}
-  <NodeIo {node} {traffic} />
   {#if byProxmox}
     <Section title={texts.maps.byProxmox}>
       <Table label={texts.maps.byProxmox} columns={[texts.cluster.lun, texts.maps.state, texts.detail.paths]} rows={[...status.rows.values()].filter((lun) => lun.cells[node])} key={({ wwid }) => wwid}>
@@ -80,5 +78,7 @@
   {:else}
     <NodeMaps {node} {traffic} />
   {/if}
+  <NodeIo {node} {traffic} />
+  {#if advice.length}<Section title={texts.problems.advice}><LiveList problems={advice} label={texts.problems.advice} /></Section>{/if}
   <History of={{ node }} />
 </Page>

@@ -18,7 +18,7 @@
   let maps = $state.raw<Schema["MapRow"][] | null>(null);
   let why = $state("");
   let text = $state("");
-  let limit = $state(30);
+  let limit = $state(20);
   let asOf = $state(0);
   let opened = $state<boolean | null>(null);
 

@@ -15,6 +15,7 @@
   import { status, type Problem } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import { finder } from "../../lib/typed";
+  import Affected from "../cluster/Affected.svelte";
   import Evidence from "../cluster/Evidence.svelte";
 
   const t = texts.problems;
@@ -68,6 +69,7 @@
   <Harm harm={isFiltered ? [] : status.harm} problems={counted}>{#snippet list(problems)}<LiveList {problems} label={t.title} />{/snippet}</Harm>
   {#if status.known && !status.counted.length}<Evidence />{/if}
 </Section>
+{#if !isFiltered}<Affected />{/if}
 {#each failing as each (each.name)}<Notice kind="warning" title={`${t.alert.route} ${each.name}:`}>{resultOf(each)}</Notice>{/each}
 {#each sections as [label, problems] (label)}
   {#if problems.length}<Section title={label}><LiveList {problems} {label} /></Section>{/if}

@@ -19,7 +19,7 @@
 <p>{t.count(Object.keys(fabric.names).length, unnamed.length)}</p>
 {#if unnamed.length}
   <ul>
-    {#each unnamed.slice(0, NAMED) as { id, label, href } (id)}<li><a {href}>{label}</a> <span class="dim mono">{id}</span></li>{/each}
+    {#each unnamed.slice(0, NAMED) as { id, label, href } (id)}<li><a {href} title={id}>{label}</a></li>{/each}
     {#if unnamed.length > NAMED}<li>{texts.fabric.more(unnamed.length - NAMED)}</li>{/if}
   </ul>
 {/if}
