@@ -19,6 +19,7 @@
   import Legend from "./cluster/Legend.svelte";
   import Matrix from "./cluster/Matrix.svelte";
   import Overview from "./cluster/Overview.svelte";
+  import Offer from "./start/Offer.svelte";
 
   /** Rows keep their order while the pointer is over the table, but not longer than this. */
   const HOLD_MS = 8000;
@@ -90,6 +91,7 @@
       <Legend lines={table.lines} />
     {/if}
   </div>
+  <Offer />
   {#snippet panel()}
     {#if lab.known && route.query.has("lab")}<Lab known={lab.known} />{/if}
     {#if open}<Detail row={open} {node} {alike} />{/if}

@@ -44,7 +44,7 @@
     columns.some((group) => group.nodes.length > 1 && lines.some(({ row }) => row && (group.cell(row) ?? group).nodes.length < group.nodes.length)),
   );
   const cell = $derived(Math.max(room, partly ? 148 : Math.min(120, Math.max(narrow ? 76 : 84, longest * 7 + 18))));
-  const [first, last] = $derived(visible(top, height - HEAD, ROW, lines.length, 5));
+  const [first, last] = $derived(visible(top, height - HEAD, ROW, lines.length, 10));
   const [from, to] = $derived(visible(left - meta, width - lead, cell, columns.length, 2));
   const sizes = $derived({ row: ROW, head: HEAD, lead, meta, cell });
   const at = $derived<Place>({
@@ -108,6 +108,7 @@
   bind:clientWidth={width}
   bind:clientHeight={height}
   onscroll={scrolled}
+  onscrollend={() => (tip = placeOf(box?.querySelector("[data-column]:hover") ?? null))}
   onkeydown={keydown}
   onpointermove={onpoint}
   onpointerleave={() => (onleave(), (tip = null))}
@@ -138,8 +139,6 @@
     min-height: 150px;
     overflow: auto;
     contain: strict;
-  }
-  .box:focus-visible {
     outline-offset: -2px;
   }
   .old {

@@ -24,10 +24,14 @@
     .overview {
       grid-template-columns: minmax(0, 2fr) minmax(0, 1fr);
     }
+    /* The history comes late, and must not move the matrix. */
+    .side > :global(:last-child) {
+      min-height: 170px;
+    }
     /* The matrix stays in sight. */
     .overview > :global(*) {
       position: relative;
-      max-height: 46vh;
+      max-height: max(42vh, 300px);
       overflow: auto;
     }
   }

@@ -9,7 +9,6 @@
   import { link, route } from "../../lib/route.svelte";
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
-  import Offer from "../start/Offer.svelte";
   import Evidence from "./Evidence.svelte";
 
   let { chosen }: { chosen: string | null } = $props();
@@ -48,7 +47,6 @@
     {/snippet}
   </Harm>
   {#if status.known && !problems.length}<Evidence />{/if}
-  <Offer />
 </section>
 
 <style>

@@ -1,4 +1,4 @@
-<!-- One line below the problems that leads to the first steps, while one is known to be open. -->
+<!-- One line that leads to the first steps, while one is known to be open. It comes late, so it stands below the matrix. -->
 <script lang="ts">
   import { link } from "../../lib/route.svelte";
   import { texts } from "../../lib/texts";
@@ -29,8 +29,8 @@
     justify-content: space-between;
     gap: var(--space-4);
     min-width: 0;
-    margin-top: auto;
-    padding: 5px var(--space-2);
+    margin-block: calc(-1 * var(--space-1));
+    padding: var(--space-1) var(--gutter);
     border-radius: var(--radius);
     background: var(--accent-soft);
   }
@@ -46,7 +46,10 @@
   strong {
     font-weight: 600;
   }
-  @media (max-width: 720px) {
+  @media (max-width: 900px) {
+    div {
+      order: -1;
+    }
     .open {
       display: none;
     }
