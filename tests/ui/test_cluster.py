@@ -355,7 +355,7 @@ async def test_it_fits_a_phone_without_sideways_scrolling(cluster_page: Page) ->
 
 async def test_the_document_has_only_the_visible_rows(page: Page) -> None:
     maps = {f"36{place:031x}": scene.optimal(place) for place in range(1000)}
-    speeches = {f"node{number:02}": scene.Speech(maps) for number in range(24)}
+    speeches = {f"node{number:02}": scene.Speech(maps, digest=None) for number in range(24)}
     async with site(name="node00", memory=await scene.cluster(speeches, "")) as here:
         await signed_in(page, here)
         await page.get_by_role("button", name="24 healthy").click()
@@ -372,7 +372,7 @@ async def test_the_document_has_only_the_visible_rows(page: Page) -> None:
 
 async def test_nodes_without_luns_are_not_shown_as_healthy(page: Page) -> None:
     maps = {f"36{place:031x}": scene.optimal(place) for place in range(3)}
-    speeches = {f"node{number:02}": scene.Speech(maps if number < 9 else {}) for number in range(12)}
+    speeches = {f"node{number:02}": scene.Speech(maps if number < 9 else {}, digest=None) for number in range(12)}
     async with site(name="node00", memory=await scene.cluster(speeches, "")) as here:
         await signed_in(page, here)
         heads = page.locator("thead th.node")

@@ -45,7 +45,7 @@
   );
   const cell = $derived(Math.max(room, partly ? 148 : Math.min(120, Math.max(narrow ? 76 : 84, longest * 7 + 18))));
   const [first, last] = $derived(visible(top, height - HEAD, ROW, lines.length, 10));
-  const [from, to] = $derived(visible(left - meta, width - lead, cell, columns.length, 2));
+  const [from, to] = $derived(visible(left - meta, width - lead, cell, columns.length, 3));
   const sizes = $derived({ row: ROW, head: HEAD, lead, meta, cell });
   const at = $derived<Place>({
     line: Math.min(Math.max(active.line, 0), lines.length - 1),

@@ -49,7 +49,8 @@
           {#if column.head.apply?.error}<Glyph state="failed" />{texts.node.applyShort}
           {:else if group.opens}<button type="button" aria-expanded="true">{texts.cluster.together}</button>
           {:else if ofDaemon}{texts.node.short[column.head.daemon]}
-          {:else if !many && column.spoke !== null}<span class="number">{texts.node.reportAge(age((clock.now - column.spoke) / 1000))}</span>{/if}
+          {:else if many}{group.calm || !state ? "" : texts.states[state]}
+          {:else if column.spoke !== null}<span class="number">{texts.node.reportAge(age((clock.now - column.spoke) / 1000))}</span>{/if}
         </span>
       </th>
     {/each}
