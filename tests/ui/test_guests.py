@@ -11,7 +11,7 @@ from tests.ui.conftest import accessible_in_both_themes, picture, signed_in
 async def test_a_guest_is_found_with_its_luns_and_problems(page):
     async with site(name="pve1", memory=await with_guest(Fault("break", "switch-a"))) as here:
         await signed_in(page, here, "#/cluster")
-        search, guests = page.get_by_role("searchbox"), page.get_by_role("region", name="Guests")
+        search, guests = page.get_by_role("searchbox"), page.get_by_role("region", name="Guests", exact=True)
         await search.press_sequentially("Wik")
         await expect(guests).to_contain_text("VM 103 (wiki) runs on pve1: degraded")
         await expect(guests).to_contain_text("not pve3 and pve4 (no map)")
