@@ -49,7 +49,7 @@ async def test_a_link_shows_the_answer_of_the_api_and_follows_it(here: Site, pag
     await signed_in(page, here, f"#/cluster?lun={wwid}")
     panel = page.get_by_role("complementary", name="LUN on all nodes")
     problems = panel.get_by_role("list", name="Problems of this LUN").get_by_role("listitem")
-    await expect(problems).to_contain_text([answer["problems"][0]["short-id"] + " Switch 1 of fabric A is down"])
+    await expect(problems).to_contain_text(["Switch 1 of fabric A is down"])
     assert len(answer["nodes"]) == 4
     for node in answer["nodes"]:
         rows = panel.get_by_role("table", name=f"Paths on {node['node']}").locator("tbody tr")

@@ -11,9 +11,8 @@
     /** The number of problems to list. All harm is stated. */
     limit?: number;
     list?: Snippet<[Problem[]]>;
-    children?: Snippet;
   }
-  let { harm, problems = [], limit = Infinity, list, children }: Props = $props();
+  let { harm, problems = [], limit = Infinity, list }: Props = $props();
   const stated = $derived(harm ?? status.harm);
   const parts = $derived(
     (SEVERITIES as Problem["severity"][]).flatMap((severity) => {
@@ -39,14 +38,13 @@
     {#each parts as { severity, lines, below }, place (place)}
       {#if lines.length}
         <div role="group" aria-label={texts.problems.harm}>{#each lines as { text }, at (at)}{@render banner(severity, text)}{/each}</div>
-      {:else if list && below.length && stated.length}
+      {:else if below.length && stated.length}
         {@render banner(severity, texts.problems.further(below.length, place === first, severity))}
       {/if}
       {#if listed.has(below[0]!)}{@render list?.(below.filter((problem) => listed.has(problem)))}{/if}
     {/each}
   </div>
 {/if}
-{@render children?.()}
 
 <style>
   div {

@@ -100,7 +100,7 @@
   }
   strong {
     flex: 1;
-    font-weight: 500;
+    font-weight: 600;
   }
   .title > button {
     position: relative;

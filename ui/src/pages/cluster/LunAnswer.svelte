@@ -22,7 +22,7 @@
 </script>
 
 <Section title={t.problems} level={3}>
-  <Harm harm={found.harm} {problems}><LiveList {problems} label={t.problems} /></Harm>
+  <Harm harm={found.harm} {problems}>{#snippet list(some)}<LiveList problems={some} label={t.problems} />{/snippet}</Harm>
   {#if !found.problems.length}<p>{found.unknown.length || found.unexamined.length ? t.noneKnown : t.noProblems}</p>{/if}
   {#each found.unknown as text (text)}<Notice kind="warning">{texts.fabric.reason(text.replace(/\.$/, ""))}</Notice>{/each}
   {#each found.unexamined as gap, place (place)}<p class="dim">{t.unexamined(gap.what, range(gap.nodes), gap.why)}</p>{/each}

@@ -9,7 +9,7 @@
 
   let { node, map, open, io }: { node: string; map: Schema["MapRow"]; open: boolean; io?: Schema["LunIo"] | undefined } = $props();
 
-  const name = $derived(status.rows.get(map.wwid)?.name ?? map.alias ?? map.wwid);
+  const name = $derived(status.nameOf(map.wwid, map.alias ?? map.wwid));
   const about = $derived([name !== map.alias && map.alias, map.transport, status.rows.get(map.wwid)?.head.array ?? map.product, map.device].filter(Boolean));
   const preset = $derived(open);
   /** A click overrides the preset until that has another value. */
