@@ -38,7 +38,7 @@ async def test_a_healthy_day_and_a_bad_night(page: Page, demo: Running, san_file
     await panel.get_by_role("button", name=re.compile(r"Break array1?-ct0$")).click()
     for harm in ("pve3 has no path", "on their last path"):
         await expect(page.get_by_role("region", name="Problems")).to_contain_text(harm, timeout=SOON_MS)
-    await expect(page.get_by_role("gridcell", name=re.compile("[234]/4"))).to_have_count(0, timeout=SOON_MS)
+    await expect(page.get_by_role("gridcell", name=re.compile("degraded [234]"))).to_have_count(0, timeout=SOON_MS)
     await _visit_all(page, f"{name}-night")
     await page.get_by_role("button", name="Sign out").click()
     await page.get_by_label("Token").wait_for()

@@ -101,3 +101,16 @@ def test_evidence_can_be_had_without_users(kind: str) -> None:
 def test_each_cause_has_a_short_action_of_its_own(state: str) -> None:
     actions = [action_of(replace(broken_switch(), kind=kind, state=state)) for kind in KINDS]
     assert all(0 < len(each) <= 32 and each != "check the part" for each in actions)
+
+
+def test_the_harm_lists_each_guest_once_and_the_problems_below_it() -> None:
+    guests = [User(GUEST, f"VM {number}", frozenset("xy" if number < 15 else "y")) for number in range(1, 16)]
+    columns = {"a": Column("a", True, Published(users=Users(users=(*guests, User(GROUP, "vg", frozenset("x"))))))}
+    found = (
+        problem("luns-failed", "a", "x", severity="error"),
+        problem("luns-degraded", "a", "y"),
+        problem("maintenance-overdue", "", ""),
+    )
+    error, warning = harm(found, Examined(0, columns, noticed=Noticed({"a": {}})))
+    assert (error.kind, error.guests[-1], error.more, error.problems) == ("no-path", "VM 12", 2, ("luns-failed",))
+    assert (warning.guests, warning.more, warning.problems) == (("VM 15",), 0, ("luns-degraded",))

@@ -21,7 +21,7 @@
     <header class:hidden={bare}>
       <h1>{title}</h1>
       {#if tabs}
-        <nav class="page-tabs" aria-label={tabs.label}>
+        <nav aria-label={tabs.label}>
           {#each tabs.links as tab (tab.href)}<a href={tab.href} aria-current={tab.current ? "page" : undefined}>{tab.title}</a>{/each}
         </nav>
       {/if}
@@ -61,5 +61,22 @@
   }
   .controls {
     margin-left: auto;
+  }
+  nav {
+    display: flex;
+    flex-wrap: wrap;
+    gap: 0 var(--space-4);
+    margin-right: auto;
+  }
+  nav a {
+    padding: 3px 0;
+    border-bottom: 2px solid transparent;
+    color: var(--text-dim);
+    text-decoration: none;
+  }
+  nav a[aria-current] {
+    border-bottom-color: var(--accent);
+    color: var(--text);
+    font-weight: 500;
   }
 </style>

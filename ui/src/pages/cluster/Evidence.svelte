@@ -16,7 +16,7 @@
     [t.nodes, t.of(columns.filter(reports).length, columns.length)],
     [t.luns, t.of(optimal, status.rows.size)],
     [t.paths, t.of(paths("usable"), paths("expected"))],
-    [t.oldest, times.length ? age(Math.max(0, clock.now - Math.min(...times)) / 1000) : texts.none],
+    [t.oldest, times.length && times.length === columns.length ? age(Math.max(0, clock.now - Math.min(...times)) / 1000) : texts.states.unknown],
   ]);
 </script>
 

@@ -51,7 +51,7 @@
           <dt>{texts.overview.paths}</dt>
           <dd>{reports(column) ? texts.overview.of(usable, expected) : texts.states.unknown}</dd>
           <dt>{t.terms.report}</dt>
-          <dd class="number">{column.spoke === null ? t.never : t.ago(age((clock.now - column.spoke) / 1000))}</dd>
+          <dd class="number">{column.spoke === null ? (reports(column) ? texts.states.unknown : t.never) : t.ago(age((clock.now - column.spoke) / 1000))}</dd>
         </Facts>
         <Facts
           facts={[

@@ -20,7 +20,7 @@
     {#if why}<p class="dim" title={why}>{t.silent(node)}</p>{/if}
     <Table label={t.title} columns={[t.port, ...Object.values(t.measures), t.pace, t.errors]} rows={ports} key={({ id }) => id} limit={12}>
       {#snippet row({ id, name, series, pace, errors })}
-        <td><a href={link(["fabric"], { part: id })}>{portName(id, name)}</a></td>
+        <td><span class="dim">{id.startsWith("host-port:") ? t.sides.host : t.sides.array}</span> <a href={link(["fabric"], { part: id })}>{portName(id.replace(/^(host-port:[^/]*\/|array-port:)/, ""), name)}</a></td>
         {#each ALL_MEASURES as measure (measure)}<td><Spark {series} {measure} {among} /></td>{/each}
         <td class:bad={pace !== "even" && pace !== "not-measured"}>{t.paces[pace]}</td>
         <td>{t.growth(errors)}</td>

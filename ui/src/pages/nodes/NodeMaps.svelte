@@ -7,10 +7,10 @@
   import { get, type Schema } from "../../lib/api";
   import { time } from "../../lib/format";
   import { route } from "../../lib/route.svelte";
-  import { status } from "../../lib/status.svelte";
+  import { RANK, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import type { Traffic } from "../../lib/traffic.svelte";
-  import { finder } from "../../lib/typed";
+  import { finder, natural } from "../../lib/typed";
   import MapTree from "./MapTree.svelte";
 
   let { node, traffic }: { node: string; traffic: Traffic } = $props();
@@ -25,12 +25,13 @@
   /** The node's column in the matrix. When it changes, the maps are read again. */
   const latest = $derived([...status.rows.values()].map((row) => row.cells[node]));
   const wanted = $derived(route.query.get("map"));
+  const nameOf = ({ wwid, alias }: Schema["MapRow"]) => status.nameOf(wwid, alias ?? wwid);
   const isFound = $derived(finder(text));
   /** The map of the address is first, so that no limit hides it. */
   const found = $derived(
     (maps ?? [])
       .filter(({ wwid, alias, device }) => isFound([wwid, alias, device, status.rows.get(wwid)?.name].join(" ")))
-      .sort((a, b) => Number(b.wwid === wanted) - Number(a.wwid === wanted)),
+      .sort((a, b) => Number(b.wwid === wanted) - Number(a.wwid === wanted) || RANK[a.health] - RANK[b.health] || natural(nameOf(a), nameOf(b))),
   );
   const io = $derived(new Map(traffic.found?.luns.map((lun) => [lun.wwid, lun])));
 
