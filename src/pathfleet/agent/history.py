@@ -16,7 +16,7 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.agent import history_copy
+from pathfleet.agent import history_copy, history_outages
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history_tables import Seen
 from pathfleet.cluster.live import Live
@@ -25,7 +25,10 @@ from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Copy, History, Query, of_cell, of_head
 from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
-from pathfleet.core.view import Change
+from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.episodes import Episodes
+from pathfleet.core.outages import Outages, Wanted
+from pathfleet.core.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable
 from pathfleet.store.sqlite_file import SQLiteFile
 from pathfleet.store.worker import Worker
@@ -51,6 +54,8 @@ ALIVE_SECONDS: Final = 600.0
 
 #: A failed write is tried again after this number of quiet times.
 _AGAIN: Final = 6
+#: While writes fail, this number of ended problems waits in memory.
+_UNWRITTEN: Final = 200
 _DEADLINE_SECONDS: Final = 10.0
 _COPYING: Final = "changes are missing while this node copies the history from another; try again in a moment"
 _HELD: Final = "the latest changes are not in this list yet; try again in a minute"
@@ -106,6 +111,8 @@ class Recorder:
         #: When recording began or went on, and the causes that the last write left for the next one.
         self._began = 0
         self._later: set[str] = set()
+        self._episodes = Episodes()
+        self._problems: tuple[Problem, ...] = ()
 
     async def run(self, on_duty: Mode[bool] | None = None, sources: Callable[[], Iterable[Source]] = tuple) -> None:
         """Record changes until cancelled, or only while `on_duty`. First copy what `sources` recorded meanwhile."""
@@ -128,6 +135,13 @@ class Recorder:
         held = (_HELD,) if _changed(self._changes) else ()
         entries, since = await self._do(lambda: self._file.read(lambda db: tables.find(db, query, now)))
         return History(entries=entries, since=since, trouble=self._trouble or copying or self._moved, unseen=held)
+
+    async def outages(self, wanted: Wanted) -> Outages:
+        """Return recorded outages, without their deliveries. Raises StoreError."""
+        copying, held = _COPYING if self._is_copying else None, (_HELD,) if _changed(self._changes) else ()
+        find = partial(history_outages.find, wanted=wanted, is_recording=self._is_recording)
+        found = await self._do(partial(self._file.read, find))
+        return replace(found, trouble=self._trouble or copying or self._moved, unseen=held)
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""
@@ -191,12 +205,14 @@ class Recorder:
             self._whole |= news is None
             self._changes += ((now, event.change) for event in news or ())
             self._look_at_causes(now)
+            self._look_at_problems(now, None if news is None else (event.change for event in news))
             limit = HELD_SECONDS if self._began else STARTING_SECONDS
             is_old = bool(self._changes) and now - self._changes[0][0] >= limit
             if not is_old and await journal.wait(last, self._patience()):
                 await asyncio.sleep(self._gather_seconds)
                 continue
             self._look_at_causes(self._now())
+            self._look_at_problems(self._now(), None)
             self._allow_time()
             seen = _all(self._live.document(), self._now()) if self._whole else _changed(self._changes)
             self._whole = not await self._write(partial(self._record, seen, self._whole))
@@ -235,6 +251,14 @@ class Recorder:
         )
         self._left = left
 
+    def _look_at_problems(self, now: int, news: Iterable[Change] | None) -> None:
+        """Follow the harm. During a failure the problems come from the `news`, so that no rule runs again."""
+        view = self._live.view
+        for change in [view.findings(now)] if news is None else news:
+            if isinstance(change, ProblemsChange):
+                self._problems = change.problems
+        self._episodes.look(self._problems, view.examined(now), now)
+
     def _unsettled(self, now: int) -> set[str]:
         """Return the causes that began just now."""
         recent = now - self._quiet_seconds  # a clock that was set back must not delay anything for long
@@ -269,7 +293,10 @@ class Recorder:
             if name not in self._later
         ]
         tables.record_causes(db, now, settled, partial(self._end_of, now), self._live.fabric.unresolved)
-        tables.trim(db, now, size_limit=self._size_limit)
+        episodes, self._episodes.ended = [*self._episodes.ended, *self._episodes.current.values()], []
+        history_outages.close_others(db, {episode.id for episode in episodes})
+        history_outages.add(db, episodes, [(self._began, now)])
+        history_outages.trim(db, tables.trim(db, now, size_limit=self._size_limit))
         tables.alive(db, now)
         return True
 
@@ -279,6 +306,7 @@ class Recorder:
         try:
             is_complete = await self._do(lambda: self._file.write(lambda db: work(db, now), kept=False))
         except StoreError as error:
+            del self._episodes.ended[:-_UNWRITTEN]
             why = f"{error.store}: {error.why}" if error.store else str(error)
             if self._trouble is None:
                 log.warning("history-not-recorded error=%s", why)
@@ -325,6 +353,7 @@ class Recorder:
             with suppress(StoreError):
                 self._file.write(last, kept=False)
         self._is_recording, self._changes, self._causes, self._ended, self._began = False, [], {}, [], 0
+        self._episodes = Episodes()
         self._file.close()
 
 

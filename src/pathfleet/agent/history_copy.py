@@ -5,8 +5,10 @@ from __future__ import annotations
 from sqlite3 import Connection
 from typing import Final
 
+from pathfleet.agent import history_outages
 from pathfleet.agent import history_tables as tables
 from pathfleet.core.history import Change, CopiedEntry, Copy, Present
+from pathfleet.core.outages import within
 from pathfleet.decoding import decoded
 
 #: A page ends with the second in which its entries reach this number of names.
@@ -15,7 +17,7 @@ _NAMES: Final = 50_000
 
 def end(db: Connection) -> int:
     """Return the time until which the file is complete, 0 for an empty one."""
-    return int(db.execute("SELECT coalesce(max(time), 0) FROM alive").fetchone()[0])
+    return tables.extent(db)[1]
 
 
 def page(db: Connection, after: int, now: int | None) -> Copy:
@@ -24,7 +26,8 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
     entries, count = list[CopiedEntry](), 0
     for time, change, concerned in tables.after(db, after):
         if count >= _NAMES and time > entries[-1].time:
-            return Copy(entries[-1].time, entries)
+            until = entries[-1].time
+            return Copy(until, entries, episodes=history_outages.ending(db, after, until), watched=[*within(history_outages.watched(db), after, until)])
         about = [[texts[name] for name in names] for names in decoded(concerned, list[list[int]])]
         entries.append(CopiedEntry(time, decoded(change, Change), about))
         count += 1 + sum(map(len, about))
@@ -32,7 +35,11 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
     for node, facts, luns in db.execute("SELECT node, facts, group_concat(lun) FROM present GROUP BY node, facts"):
         nodes.setdefault((facts, luns), []).append(texts[node])
     present = [Present(facts, [texts[int(lun)] for lun in luns.split(",")], of) for (facts, luns), of in nodes.items()]
-    return Copy(now or end(db), entries, present, is_current=now is not None)
+    watched = history_outages.watched(db)
+    if now and watched:
+        watched[-1] = watched[-1][0], now
+    episodes = history_outages.ending(db, after)
+    return Copy(now or end(db), entries, present, now is not None, episodes, [*within(watched, after, now or end(db))])
 
 
 def append(db: Connection, copy: Copy) -> None:
@@ -46,4 +53,5 @@ def append(db: Connection, copy: Copy) -> None:
             luns, nodes = ([ids[name] for name in names] for names in (each.luns, each.nodes))
             for lun in luns:
                 tables.set_present(db, lun, nodes, each.facts)
+    history_outages.add(db, copy.episodes, copy.watched)
     tables.alive(db, copy.until)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cache
 from sqlite3 import Connection
 from typing import Final, NamedTuple
 
@@ -14,6 +15,7 @@ from pathfleet.core import typed
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.fabric.successor import part_of
 from pathfleet.core.history import Change, Entry, Point, Query, completed, grouped, lun_changes, node_changes, steps
+from pathfleet.core.problems import older
 from pathfleet.decoding import decoded
 
 VERSION: Final = 1
@@ -31,6 +33,7 @@ KEPT_SECONDS: Final = 90 * 86400
 SIZE_LIMIT: Final = 190_000_000  # 200 MB with the log of SQLite
 
 _NUMBERS: Final = 16
+_LAST: Final = 1 << 62
 _LUNS_SHOWN: Final = 50
 _TRIMMED: Final = 20
 #: More than one write adds.
@@ -80,7 +83,7 @@ def begin(db: Connection, now: int) -> None:
         jump(db, now, seconds)
     length = "an unknown time" if seconds < -JUMP_SECONDS else f"{'' if ended[1] else 'up to '}{duration(seconds)}"
     marks = (_GAP, _LEAP) if seconds > _LONG_GAP_SECONDS else (_GAP,)
-    add(Ids(db), now, Change("gap", f"not recorded for {length}"), (), (), marks)
+    add(Ids(db), now, Change("gap", f"not recorded for {length}", missed=max(seconds, 0)), (), (), marks)
 
 
 def jump(db: Connection, now: int, seconds: int) -> None:
@@ -93,7 +96,8 @@ def jump(db: Connection, now: int, seconds: int) -> None:
         for number, change, concerned in ahead:
             _insert(db, min((number >> _NUMBERS) + seconds, now), decoded(change, Change), concerned)
     way, marks = ("ahead", (_GAP, _LEAP)) if seconds > 0 else ("back", (_GAP,))
-    add(Ids(db), now, Change("gap", f"the clock of this node jumped {duration(abs(seconds))} {way}"), (), (), marks)
+    text = f"the clock of this node jumped {duration(abs(seconds))} {way}"
+    add(Ids(db), now, Change("gap", text, missed=max(seconds, 0)), (), (), marks)
     alive(db, now)
 
 
@@ -241,21 +245,25 @@ def _ids_in(concerned: str) -> set[int]:
     return {name for names in decoded(concerned, list[list[int]]) for name in names}
 
 
-def trim(db: Connection, now: int, *, size_limit: int) -> None:
+def trim(db: Connection, now: int, *, size_limit: int) -> int:
     """Remove entries older than 90 days, and the oldest ones while the file is too large.
 
     A call removes only a part of many, because a write must not take long. The next calls remove the rest.
     After the clock leaped ahead, the age of earlier entries is unknown, so it counts from the leap.
+    Returns the time before which entries may be gone.
     """
     removed = 0
     expired = now - KEPT_SECONDS if _last_leap(db) >> _NUMBERS < now - KEPT_SECONDS else 0
+    horizon = expired
     while removed < _REMOVED:
         oldest = db.execute("SELECT id, about FROM entry ORDER BY id LIMIT ?", (_TRIMMED,)).fetchall()
         if not is_too_large(db, size_limit):
             oldest = [row for row in oldest if row[0] >> _NUMBERS < expired]
         if not oldest:
-            return
+            break
         removed += _delete(db, oldest)
+        horizon = max(horizon, oldest[-1][0] >> _NUMBERS)
+    return horizon
 
 
 def _delete(db: Connection, entries: Sequence[tuple[int, str]]) -> int:
@@ -291,10 +299,11 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
     An empty file is complete from `now` on.
     """
     since = query.since << _NUMBERS
+    end = _LAST if query.until is None else min(query.until + 1 << _NUMBERS, _LAST)
     choices = [(each, *query.names) for each in query.any_of] or [query.names]
-    rows = [row for names in choices for row in _rows(db, names, since, query.limit)]
+    rows = [row for names in choices for row in _rows(db, names, since, query.limit, end)]
     if any(choices):
-        rows = sorted({*rows, *_rows(db, (_GAP,), since, query.limit)}, reverse=True)[: query.limit]
+        rows = sorted({*rows, *_rows(db, (_GAP,), since, query.limit, end)}, reverse=True)[: query.limit]
     oldest = rows[-1][0] if len(rows) == query.limit else db.execute("SELECT min(id) FROM entry").fetchone()[0]
     ids, same = Ids(db), dict[object, list[_Row]]()
     asked = {ids.get_known(name) for name in query.names}
@@ -303,12 +312,62 @@ def find(db: Connection, query: Query, now: int) -> tuple[tuple[Entry, ...], int
         change = decoded(text, Change)
         # paths of one failure can be lost in several steps, each with other LUNs
         is_step = change.kind == "lun" and change.before != change.after
-        key = (change.before, change.after, tuple(nodes)) if is_step else (change, concerned)
+        key = (change.before, change.after, tuple(nodes)) if is_step else (replace(change, missed=None), concerned)
         same.setdefault(number if query.each else key, []).append(_Row(number, change, nodes, luns))
     texts = _Texts(db)
     return tuple(_entry(texts, alike) for alike in same.values()), max(
         query.since, now if oldest is None else oldest >> _NUMBERS
     )
+
+
+def extent(db: Connection) -> tuple[int | None, int]:
+    """Return the time of the first entry, and the time until which the file is complete."""
+    (first,) = db.execute("SELECT min(id) >> ? FROM entry", (_NUMBERS,)).fetchone()
+    return first, db.execute("SELECT coalesce(max(time), 0) FROM alive").fetchone()[0]
+
+
+def gaps(db: Connection, since: int) -> Iterator[tuple[int, int]]:
+    """Yield the start and the end of each gap that ended after a time."""
+    for number, text, _ in _rows(db, (_GAP,), since << _NUMBERS, _LAST):
+        gap, end = decoded(text, Change), number >> _NUMBERS
+        yield end - (older.gap_seconds(gap.text) if gap.missed is None else gap.missed), end
+
+
+def causes(db: Connection, since: int) -> list[Entry]:
+    """Return the changes of the causes that had not ended by a time, without their LUNs and the oldest first."""
+    texts = _Texts(db)
+
+    @cache
+    def entry(text: str, nodes: str) -> Entry:
+        names = tuple(typed.in_order(texts[node] for node in decoded(nodes, list[int])))
+        return Entry(**asdict(decoded(text, Change)), time=0, first=0, nodes=names)
+
+    later = (
+        "SELECT id, change, substr(about, 2, instr(about, ']') - 1) FROM entry"
+        " WHERE id >= ? AND json_extract(change, '$.kind') = 'cause' ORDER BY id"
+    )
+    found = {number: entry(text, nodes) for number, text, nodes in db.execute(later, (since << _NUMBERS,))}
+    lasted = dict(db.execute("SELECT text, 1 FROM name CROSS JOIN present ON id = lun WHERE node = 0"))
+    lasted |= {change.cause: change.before for change in reversed(found.values())}
+    earlier = (
+        "SELECT id, change, json_extract(entry.about, '$[0]') FROM about CROSS JOIN entry ON id = entry"
+        " WHERE name = ? AND entry < ? AND json_extract(change, '$.cause') = ? ORDER BY entry DESC"
+    )
+    for name in filter(lasted.get, lasted):
+        for number, text, nodes in db.execute(earlier, (Ids(db).get_known(name), since << _NUMBERS, name)):
+            found[number] = entry(text, nodes)
+            if not found[number].before:
+                break
+    return [replace(found[number], time=number >> _NUMBERS, first=number >> _NUMBERS) for number in sorted(found)]
+
+
+def causes_about(db: Connection, names: Iterable[str], since: int) -> set[tuple[str, int]]:
+    """Return the id and the time of each change of a cause that concerns one of these names."""
+    query = (
+        "SELECT json_extract(change, '$.cause') AS cause, id >> ? FROM about CROSS JOIN entry ON id = entry"
+        " WHERE name = ? AND entry >= ? AND cause IS NOT NULL"
+    )
+    return {row for name in names for row in db.execute(query, (_NUMBERS, Ids(db).get_known(name), since << _NUMBERS))}
 
 
 class _Row(NamedTuple):
@@ -323,20 +382,20 @@ def _only(asked: set[int | None], names: list[int]) -> list[int]:
     return [name for name in names if name in asked] or names
 
 
-def _rows(db: Connection, names: Sequence[str], since: int, limit: int) -> list[tuple[int, str, str]]:
+def _rows(db: Connection, names: Sequence[str], since: int, limit: int, end: int = _LAST) -> list[tuple[int, str, str]]:
     """Return the newest entries that concern all of at most three names."""
     if not names:
-        query = "SELECT * FROM entry WHERE id >= ? ORDER BY id DESC LIMIT ?"
-        return db.execute(query, (since, limit)).fetchall()
+        query = "SELECT * FROM entry WHERE id >= ? AND id < ? ORDER BY id DESC LIMIT ?"
+        return db.execute(query, (since, end, limit)).fetchall()
     numbers = [Ids(db).get_known(name) for name in names]
     if None in numbers:
         return []
     query = (
-        "SELECT entry.* FROM about a CROSS JOIN entry ON id = a.entry WHERE a.name = ? AND a.entry >= ?"
+        "SELECT entry.* FROM about a CROSS JOIN entry ON id = a.entry WHERE a.name = ? AND a.entry >= ? AND a.entry < ?"
         " AND EXISTS (SELECT 1 FROM about WHERE name = ? AND entry = a.entry)"
         " AND EXISTS (SELECT 1 FROM about WHERE name = ? AND entry = a.entry) ORDER BY a.entry DESC LIMIT ?"
     )
-    return db.execute(query, (numbers[0], since, numbers[len(numbers) // 2], numbers[-1], limit)).fetchall()
+    return db.execute(query, (numbers[0], since, end, numbers[len(numbers) // 2], numbers[-1], limit)).fetchall()
 
 
 class _Texts(dict[int, str]):

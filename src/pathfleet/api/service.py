@@ -20,6 +20,7 @@ from pathfleet.core.config.drift import Effective
 from pathfleet.core.fabric.report import Pair
 from pathfleet.core.facts import Disk, NodeFacts
 from pathfleet.core.history import Copy, History, Query
+from pathfleet.core.outages import Outages, Wanted
 from pathfleet.core.paths.listing import Answer
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -47,6 +48,9 @@ class Records(Protocol):
 
     async def find(self, query: Query) -> History:
         """Return changes, the newest first. Raises StoreError."""
+
+    async def outages(self, wanted: Wanted) -> Outages:
+        """Return outages, the newest first. Raises StoreError."""
 
     async def names(self) -> list[str]:
         """Return the WWIDs, nodes, ports and causes that changes concern. Raises StoreError."""

@@ -10,6 +10,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import force_setattr, replace
 
+from pathfleet.core.episodes import Episode, Span
 from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.problems import older
@@ -30,6 +31,7 @@ class Change(Struct, frozen=True):
     LUN, the changed property of a node, the title of a cause, or who changed the configuration. `cause` is the id of a
     cause. `unresolved`: it ended without a known repair, and is `no-longer-expected` or only `closed`.
     `tag`: `flags` of a LUN changed, the `presence` of a node or its multipathd did, or a cause is `planned`.
+    `missed`: the seconds before a gap's entry that were not recorded, None from releases up to 0.4.
     """
 
     kind: Kind
@@ -39,6 +41,7 @@ class Change(Struct, frozen=True):
     cause: str | None = None
     unresolved: str | None = None
     tag: str | None = None
+    missed: int | None = None
 
     def __post_init__(self) -> None:
         if self.tag is None:
@@ -106,6 +109,8 @@ class Copy(Struct, frozen=True, rename="kebab"):
     entries: list[CopiedEntry]
     present: list[Present] | None = None
     is_current: bool = False
+    episodes: list[Episode] = []
+    watched: list[Span] = []
 
 
 class Query(Struct, frozen=True):
@@ -120,6 +125,7 @@ class Query(Struct, frozen=True):
     limit: int = 2000
     each: bool = False
     any_of: tuple[str, ...] = ()
+    until: int | None = None
 
 
 class Group(Struct, frozen=True):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
@@ -31,8 +32,7 @@ _OF_NODE: Final = ("report:", "daemon:")
 def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = ()) -> list[Entry]:
     """Return single changes as incidents, both with the newest first. Other changes that repeat are one entry."""
     causes = _paired(each for each in reversed(changes) if each.kind == "cause")
-    causes = [each for each in causes if not _is_left_by_repair(each, causes)]
-    causes = _before_their_harm(causes, changes)
+    causes = _before_their_harm(_without_leftovers(causes), changes)
     planned = [*windows]
     spans = [(each.time - _NEAR_SECONDS, _end(each) + _NEAR_SECONDS, each) for each in causes if each.after]
     rest = [
@@ -49,6 +49,21 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
     ]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
     return sorted((*rest, *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time)
+
+
+def whole_causes(changes: Iterable[Entry]) -> list[Entry]:
+    """Return each cause once from its beginning to its end, whatever states it had. Both have the oldest first."""
+    lasting, ends = set[str | None](), []
+    for change in changes:
+        if not (change.before and change.after and change.cause in lasting):
+            ends.append(change)
+        (lasting.add if change.after else lasting.discard)(change.cause)
+    return _without_leftovers([cause for cause in _paired(ends) if cause.after])
+
+
+def _without_leftovers(causes: Sequence[Entry]) -> list[Entry]:
+    longer = sorted((cause for cause in causes if (cause.seconds or 0) >= SETTLE_SECONDS), key=_end)
+    return [cause for cause in causes if not _is_left_by_repair(cause, longer)]
 
 
 def _paired(changes: Iterable[Entry]) -> list[Entry]:
@@ -89,12 +104,12 @@ def _concerns(cause: Entry, change: Entry) -> bool:
     return has_luns and {*change.nodes}.issubset(cause.nodes)
 
 
-def _is_left_by_repair(cause: Entry, causes: Iterable[Entry]) -> bool:
+def _is_left_by_repair(cause: Entry, longer: Sequence[Entry]) -> bool:
     """Return whether a cause was found only for a moment, while the paths of a longer one returned."""
     if cause.seconds is None or cause.seconds >= SETTLE_SECONDS:
         return False
-    longer = (each for each in causes if (each.seconds or 0) >= SETTLE_SECONDS and each.time < cause.time)
-    repaired = (each for each in longer if -_RETURN_SECONDS <= _end(each) - cause.time <= cause.seconds)
+    low, high = (bisect_left(longer, time, key=_end) for time in (cause.time - _RETURN_SECONDS, _end(cause) + 1))
+    repaired = (other for other in longer[low:high] if other.time < cause.time)
     return {node for each in repaired for node in each.nodes}.issuperset(cause.nodes or [""])
 
 
@@ -130,8 +145,8 @@ def _explains(cause: Entry, change: Entry) -> bool:
 
 
 def _is_return(cause: Entry, change: Entry) -> bool:
-    """Return whether LUNs got paths back at the end of a cause, whose duration already tells that."""
-    is_better = change.before in _LOST and change.after in _OF_PATHS
+    """Return whether LUNs got all paths back at the end of a cause, whose duration already tells that."""
+    is_better = change.before in _LOST and change.after == "optimal"
     is_at_end = abs(change.time - _end(cause)) <= _NEAR_SECONDS
     return is_better and is_at_end and _concerns(cause, change)
 

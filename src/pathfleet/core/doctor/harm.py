@@ -83,6 +83,7 @@ class Headline(Struct, frozen=True):
 #: A kind of harm, and one of `_EXCUSES`.
 _Line = tuple[str, str]
 _Luns = frozenset[str]
+_Group = tuple[str | None, str, Collection[str], Collection[str]]
 
 
 def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = None) -> tuple[Harm, ...]:
@@ -90,7 +91,7 @@ def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = N
 
     A LUN on a node and a user count only under their worst.
     """
-    lines = _worst(_hits(problems, examined, wwid))
+    lines = _worst(_hits(_with_planned(problems, examined), examined, wwid))
     known = reported_users(examined.columns.values()) if lines else {}
     named = set[tuple[str, str, str]]()
     found = [*_of_disks(problems, examined, wwid)]
@@ -110,7 +111,7 @@ def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = N
 
 def headline(problems: Collection[Problem], examined: Examined) -> Headline | None:
     """Return the worst harm of problems that is known and not excused."""
-    lines = _worst(_hits(problems, examined, None))
+    lines = _worst(_hits(_with_planned(problems, examined), examined, None))
     kind = next((kind for kind, excuse in lines if not excuse), "unknown")
     disks = next((lost for lost in _of_disks(problems, examined, None) if lost.severity == "error"), None)
     if disks and _KINDS[kind][0] != "error":
@@ -123,6 +124,16 @@ def headline(problems: Collection[Problem], examined: Examined) -> Headline | No
     guests = count(len(names), "guest") if names[1:] else shortened("".join(names), 40)
     is_partial = names and (incomplete(luns, known) or luns.keys() - known.keys())
     return Headline(_RANKS[kind], kind, _sentence(kind, luns, examined), "at least " * bool(is_partial) + guests)
+
+
+def harmed(problem: Problem, examined: Examined) -> dict[str, dict[str, frozenset[str]]]:
+    """Return the LUNs that one problem harms, by kind of harm and by node. Half of the paths are `fewer`."""
+    found = defaultdict[str, dict[str, _Luns]](dict)
+    for node, hits in _hits(_groups([problem], examined), examined, None).items():
+        for (kind, _), luns in hits:
+            by_node = found["fewer" if kind == "half" else kind]
+            by_node[node] = by_node[node] | luns if node in by_node else luns
+    return found
 
 
 def harms(problem: Problem) -> bool:
@@ -143,7 +154,7 @@ def _excused(severity: Severity, text: str, excuse: str) -> Harm:
 
 def _groups(
     problems: Iterable[Problem], examined: Examined
-) -> Iterator[tuple[str | None, str, Collection[str], Collection[str]]]:
+) -> Iterator[_Group]:
     """Yield a kind of harm, its excuse, nodes and LUNs."""
     unsteady = {cause.id: cause for cause in examined.causes if cause.state == "unsteady"}
     for problem in filter(harms, problems):
@@ -152,13 +163,17 @@ def _groups(
             yield _OF.get(each.reason if problem.cause else problem.code), excuse, each.nodes, each.luns
         if cause := unsteady.get(problem.cause or ""):
             yield "unreliable", excuse, cause.nodes, cause.luns
-    yield from ((_OF[each.effect], "planned", each.nodes, each.luns) for each in examined.planned.cells)
 
 
-def _hits(problems: Iterable[Problem], examined: Examined, only: str | None) -> dict[str, list[tuple[_Line, _Luns]]]:
+def _with_planned(problems: Iterable[Problem], examined: Examined) -> Iterator[_Group]:
+    yield from _groups(problems, examined)
+    yield from ((_OF[cells.effect], "planned", cells.nodes, cells.luns) for cells in examined.planned.cells)
+
+
+def _hits(groups: Iterable[_Group], examined: Examined, only: str | None) -> dict[str, list[tuple[_Line, _Luns]]]:
     """Return the harmed LUNs of each node."""
     found = defaultdict[str, list[tuple[_Line, _Luns]]](list)
-    for kind, excuse, nodes, wwids in _groups(problems, examined):
+    for kind, excuse, nodes, wwids in groups:
         luns = frozenset(wwids if only is None else {only}.intersection(wwids))
         for node in nodes if kind and luns else ():
             parts = _by_paths_left(luns, node, examined) if kind == "fewer" else [(kind or "", luns)]

@@ -1,0 +1,181 @@
+"""The episodes of problems in the history, and the outages that they make together with its causes.
+
+Releases before 0.5 ignore these tables, so the file keeps its version. The tables have their own in their names.
+"""
+
+from __future__ import annotations
+
+import zlib
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import reduce
+from itertools import islice
+from sqlite3 import Connection
+from typing import Final, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from pathfleet.agent import history_tables as tables
+from pathfleet.core.episodes import Episode, Span
+from pathfleet.core.history import Entry
+from pathfleet.core.incidents import whole_causes
+from pathfleet.core.outages import Narrowing, Outage, Outages, Wanted, of_cause, of_episode, uncovered
+from pathfleet.decoding import decoded
+
+_SCHEMA: Final = (
+    # `brief` is the episode as an outage, so that a list need not read each LUN and guest
+    (
+        "CREATE TABLE IF NOT EXISTS episode_1"
+        " (id TEXT, start INTEGER, end INTEGER, is_cause INTEGER, brief BLOB, whole BLOB, UNIQUE (id, start))"
+    ),
+    "CREATE INDEX IF NOT EXISTS episode_1_end ON episode_1 (end, start, id, is_cause)",
+    # the times in which episodes were recorded
+    "CREATE TABLE IF NOT EXISTS watched_1 (start INTEGER PRIMARY KEY, end INTEGER)",
+)
+#: The end of an episode that lasts.
+_OPEN: Final = 1 << 62
+#: A shorter time without episodes is a change of the holder.
+_HANDOVER_SECONDS: Final = 60
+
+
+def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) -> None:
+    """Add episodes in the order of time. Each continues the open one of its problem."""
+    for statement in _SCHEMA:
+        db.execute(statement)
+    for episode in episodes:
+        row = db.execute("SELECT rowid FROM episode_1 WHERE id = ? AND end = ?", (episode.id, _OPEN)).fetchone()
+        old = _whole(db, row[0]) if row else None
+        new = old.continued(episode) if old else episode
+        if new == old:
+            continue
+        db.execute("DELETE FROM episode_1 WHERE id = ? AND end = ?", (new.id, _OPEN))
+        if not new.is_passing:
+            contents = msgspec.json.encode(of_episode(new)), zlib.compress(msgspec.json.encode(new), 1)
+            values = new.id, new.start, new.end or _OPEN, new.is_cause, *contents
+            db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
+    for start, end in watched:  # `trim` can have moved the start
+        if not db.execute("UPDATE watched_1 SET end = max(end, ?) WHERE end >= ? AND start <= ?", (end, start, end)).rowcount:
+            db.execute("INSERT OR REPLACE INTO watched_1 VALUES (?, ?)", (start, end))
+
+
+def close_others(db: Connection, seen: Collection[str]) -> None:
+    """End the open episodes of all problems but these, at the last time that was recorded."""
+    if gone := [row for row in _rows(db, _OPEN) if row.id not in seen]:
+        last = max((end for _, end in watched(db)), default=0)
+        add(db, (replace(_whole(db, row.number).ended(last), is_end_unseen=True) for row in gone), ())
+
+
+def trim(db: Connection, time: int) -> None:
+    """Remove what ended before a time."""
+    db.execute("DELETE FROM episode_1 WHERE end < ?", (time,))
+    db.execute("DELETE FROM watched_1 WHERE end < ?", (time,))
+    db.execute("UPDATE OR REPLACE watched_1 SET start = ? WHERE start < ?", (time, time))
+
+
+def watched(db: Connection) -> list[Span]:
+    """Return the times in which episodes were recorded."""
+    return db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall() if _has_tables(db) else []
+
+
+def ending(db: Connection, after: int, until: int = _OPEN) -> list[Episode]:
+    """Return the episodes that ended in a range. Without `until`, also those that last."""
+    return [_whole(db, row.number) for row in _rows(db, after + 1) if row.end <= until]
+
+
+class _Row(NamedTuple):
+    number: int
+    id: str
+    start: int
+    end: int
+    is_cause: int
+
+
+def _has_tables(db: Connection) -> bool:
+    return db.execute("SELECT 1 FROM sqlite_master WHERE name = 'episode_1'").fetchone() is not None
+
+
+def _rows(db: Connection, since: int) -> list[_Row]:
+    query = "SELECT rowid, id, start, end, is_cause FROM episode_1 WHERE end >= ? ORDER BY end"
+    return [_Row(*row) for row in db.execute(query, (since,))] if _has_tables(db) else []
+
+
+def _whole(db: Connection, number: int) -> Episode:
+    (packed,) = db.execute("SELECT whole FROM episode_1 WHERE rowid = ?", (number,)).fetchone()
+    try:
+        return decoded(zlib.decompress(packed), Episode)
+    except zlib.error as error:
+        raise msgspec.DecodeError(str(error)) from error
+
+
+def find(db: Connection, wanted: Wanted, *, is_recording: bool) -> Outages:
+    """Return the outages of a range, and the times of which less is known."""
+    since, until = wanted.since, wanted.until
+    found = [*islice(_outages(db, wanted), wanted.limit + 1)]
+    cut = min(found.pop().shown_until or until, until) if found[wanted.limit :] else None
+    covered, (first, last) = watched(db), tables.extent(db)
+    first = min([first or until, *(start for start, _ in covered)])
+    gaps = [(0, first), *tables.gaps(db, since), *([] if is_recording else [(last, until)])]
+    partly = uncovered((*gaps, *covered), since, min(until, last))
+    return Outages(
+        since,
+        until,
+        tuple(sorted(found, key=lambda outage: -outage.start)),
+        gaps=tuple(uncovered(uncovered(gaps, since, until), since, until)),  # joins those that overlap
+        only_causes=tuple(span for span in partly if span[1] - span[0] > _HANDOVER_SECONDS or span == (since, until)),
+        cut=cut,
+    )
+
+
+def _outages(db: Connection, wanted: Wanted) -> Iterator[Outage]:
+    """Yield the wanted outages, from the one that ended last."""
+    causes = whole_causes(tables.causes(db, wanted.since))
+    first = min([wanted.since, *(cause.time for cause in causes)])
+    of_cause_id = defaultdict[str | None, list[_Row]](list)
+    candidates: list[tuple[int, int, Entry | None, Sequence[_Row]]] = []
+    for row in _rows(db, first):
+        if row.is_cause:
+            of_cause_id[row.id].append(row)
+        else:
+            candidates.append((row.end, row.start, None, [row]))
+    for cause in causes:
+        end, own = _OPEN if cause.seconds is None else cause.time + cause.seconds, of_cause_id[cause.cause]
+        low, high = (bisect_left(own, time + 1, key=lambda row: row.end) for time in (cause.time, end))
+        candidates.append((end, cause.time, cause, [row for row in own[low : high + 1] if row.start < end]))
+    # the entry with the beginning of a long cause can have expired
+    joined, oldest = {row for *_, rows in candidates for row in rows}, tables.extent(db)[0] or _OPEN
+    expired = (row for own in of_cause_id.values() for row in own if row.start < oldest - _HANDOVER_SECONDS)
+    candidates += ((row.end, row.start, None, [row]) for row in expired if row not in joined)
+    reader = _Reader(db, wanted, first)
+    for end, start, entry, rows in sorted(candidates, key=lambda candidate: candidate[:2], reverse=True):
+        outage = reader.outage(entry, rows) if start <= wanted.until and end >= wanted.since else None
+        if outage and (outage.end or _OPEN) >= wanted.since:
+            yield outage
+
+
+class _Reader:
+    """Reads as much of an outage as its filters need."""
+
+    def __init__(self, db: Connection, wanted: Wanted, since: int) -> None:
+        self._db, self._wanted, self._narrowing = db, wanted, Narrowing(wanted)
+        self._of_part = tables.causes_about(db, wanted.any_of, since)
+        self._of_lun = tables.causes_about(db, [wanted.lun] if wanted.lun else [], since)
+        self._is_narrow = bool(wanted.node or wanted.lun or wanted.guest)
+
+    def outage(self, cause: Entry | None, rows: Sequence[_Row]) -> Outage | None:
+        wanted, key = self._wanted, (cause.cause, cause.time) if cause else None
+        if wanted.any_of and not (key in self._of_part if cause else rows[0].id in wanted.any_of):
+            return None
+        found, has_lun = None, not wanted.lun or key in self._of_lun
+        if len(rows) == 1 and not self._is_narrow and wanted.named == Wanted(0, 0).named:
+            (brief,) = self._db.execute("SELECT brief FROM episode_1 WHERE rowid = ?", (rows[0].number,)).fetchone()
+            found = decoded(brief, Outage)
+        elif rows:
+            episode = self._narrowing.of(reduce(Episode.continued, (_whole(self._db, row.number) for row in rows)))
+            if wanted.guest and not episode.hits:
+                return None
+            found = of_episode(episode, wanted.named)
+            has_lun = has_lun or bool(episode.hits) or wanted.lun in episode.luns
+        found = of_cause(cause, found) if cause else found
+        return found if found and has_lun and wanted.node in (None, *found.nodes) else None

@@ -1,0 +1,232 @@
+"""Outages: past and present problems with their times, their harm, and the alerts about them."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from pathfleet.core.alerts.deliveries import Deliveries, Delivery
+from pathfleet.core.doctor.findings import Severity
+from pathfleet.core.episodes import HARMS, Episode, Hit, Span
+from pathfleet.core.guests.located import Located
+from pathfleet.core.history import Entry
+from pathfleet.core.typed import in_order
+
+#: The node that sends alerts sees a problem within this time of the node that records it.
+_APART_SECONDS: Final = 10
+#: An alert stays open for at most this time after its problem, in case that returns.
+_OPEN_SECONDS: Final = 3600
+
+_Told = Literal["sent", "partly", "unconfirmed", "waiting", "given-up", "none", "not-recorded"]
+_BEST_FIRST: Final[tuple[_Told, ...]] = ("sent", "partly", "unconfirmed", "waiting", "given-up")
+
+
+class PastHarm(Struct, frozen=True, rename="kebab"):
+    """One `kind` of harm, from when it was first seen until it was last over. `text` is the kind in words.
+
+    `luns` and `guests` are the first of those counted. A guest has the node of that time, and only its worst harm.
+    """
+
+    kind: str
+    text: str
+    severity: Severity
+    start: int
+    end: int | None
+    nodes: tuple[str, ...]
+    luns: tuple[str, ...]
+    lun_count: int
+    guests: tuple[tuple[str, str], ...]
+    guest_count: int
+
+
+class Outage(Struct, frozen=True, rename="kebab"):
+    """A cause or another problem from `start` to `end`, which is null while it lasts. Times are epoch seconds.
+
+    `severity` is its worst, `info` if it was planned. `harm` has the worst first. Both are null if not recorded.
+    `guests-unknown`: nodes that did not report all guests. `unresolved`: as in the history, or `unseen` if it ended
+    while nothing was recorded. `alert`: the id of its alerts, or their code. `deliveries`: places in that list.
+    `told`: the best outcome of those that announced it. `shown-until`: when it left `status`.
+    """
+
+    id: str
+    kind: Literal["cause", "problem"]
+    title: str
+    start: int
+    end: int | None
+    nodes: tuple[str, ...]
+    alert: str
+    shown_until: int | None
+    severity: Severity | None = None
+    harm: tuple[PastHarm, ...] | None = None
+    guests_unknown: tuple[str, ...] = ()
+    muted: bool = False
+    unresolved: str | None = None
+    told: _Told = "not-recorded"
+    deliveries: tuple[int, ...] = ()
+
+
+class Outages(Struct, frozen=True, rename="kebab"):
+    """The outages that reach into a range, the newest first. `events`: windows and changes of the configuration.
+
+    Nothing was recorded in the `gaps`. In `only-causes`, an older release recorded no harm and no other problems.
+    Deliveries may be missing in `delivery-gaps`. `cut`: outages that had ended by this time are left out because of
+    the limit. `names`: labels of LUNs by WWID. `trouble`, `unknown` and `unseen` are as in the history.
+    """
+
+    since: int
+    until: int
+    outages: tuple[Outage, ...] = ()
+    events: tuple[Entry, ...] = ()
+    deliveries: tuple[Delivery, ...] = ()
+    gaps: tuple[Span, ...] = ()
+    only_causes: tuple[Span, ...] = ()
+    delivery_gaps: tuple[Span, ...] = ()
+    cut: int | None = None
+    names: dict[str, str] = {}
+    trouble: str | None = None
+    unknown: dict[str, str] = {}
+    unseen: tuple[str, ...] = ()
+
+
+class Wanted(Struct, frozen=True):
+    """The outages to find. `any_of`: ids of problems, parts or ports. `named`: how many LUNs and guests to list."""
+
+    since: int
+    until: int
+    node: str | None = None
+    lun: str | None = None
+    guest: str | None = None
+    any_of: tuple[str, ...] = ()
+    limit: int = 1000
+    named: int = 3
+
+
+def of_episode(episode: Episode, named: int = 3) -> Outage:
+    """Return an episode with counts in the place of long lists."""
+    return Outage(
+        episode.id,
+        "cause" if episode.is_cause else "problem",
+        episode.title,
+        episode.start,
+        episode.over or episode.end,
+        tuple(in_order(episode.nodes)),
+        episode.alert,
+        episode.end,
+        episode.severity,
+        tuple(_harm(episode, named)),
+        tuple(in_order(episode.guests_unknown)),
+        episode.muted,
+        "unseen" if episode.is_end_unseen and not episode.over else None,
+    )
+
+
+def _harm(episode: Episode, named: int) -> Iterator[PastHarm]:
+    worse: list[Hit] = []
+    for kind, (severity, text) in HARMS.items():
+        if (hit := episode.hits.get(kind)) is None:
+            continue
+        guests = sorted(hit.guests.difference(*(other.guests for other in worse)))
+        if guests or not any(hit.nodes <= other.nodes and hit.luns <= other.luns for other in worse):
+            luns = tuple(sorted(hit.luns)[:named]), len(hit.luns)
+            of_guests = tuple(guests[:named]), len({name for name, _ in guests})
+            yield PastHarm(kind, text, severity, hit.start, hit.end, tuple(in_order(hit.nodes)), *luns, *of_guests)
+        worse.append(hit)
+
+
+def of_cause(cause: Entry, recorded: Outage | None) -> Outage:
+    """Return an incident with what was `recorded` of its harm."""
+    name, is_planned = cause.cause or "", cause.tag == "planned"
+    end = None if cause.seconds is None else cause.time + cause.seconds
+    known = recorded or Outage(name, "cause", cause.text, 0, 0, cause.nodes, name, 0, "info" if is_planned else None)
+    title = cause.text if is_planned == (known.severity == "info") else known.title
+    unresolved = cause.unresolved or (known.unresolved if end else None)
+    return replace(known, title=title, start=cause.time, end=end, shown_until=end, unresolved=unresolved)
+
+
+class Narrowing(dict[str, bool]):
+    """Reduces episodes to the wanted node, LUN and guest. It keeps whether each guest's name fits."""
+
+    def __init__(self, wanted: Wanted) -> None:
+        super().__init__()
+        self._wanted = wanted
+
+    def __missing__(self, name: str) -> bool:
+        self[name] = Located(name, "", "unknown", frozenset()).is_called(self._wanted.guest or name)
+        return self[name]
+
+    def of(self, episode: Episode) -> Episode:
+        """Return an episode with only the kinds of harm that these had, or may have had."""
+        node, lun, guest = self._wanted.node, self._wanted.lun, self._wanted.guest
+        hits = {}
+        for kind, hit in episode.hits.items():
+            if (node and node not in hit.nodes) or (lun and lun not in hit.luns):
+                continue
+            guests = frozenset(pair for pair in hit.guests if self[pair[0]] and node in (None, pair[1]))
+            if guests or not guest or hit.nodes & episode.guests_unknown:
+                hits[kind] = replace(hit, guests=guests)
+        if guest and any(hit.guests for hit in hits.values()):
+            hits = {kind: hit for kind, hit in hits.items() if hit.guests}
+        return replace(episode, hits=hits)
+
+
+def within(spans: Iterable[Span], since: int, until: int) -> tuple[Span, ...]:
+    """Return the parts of spans in a range."""
+    return tuple((max(start, since), min(end, until)) for start, end in spans if max(start, since) < min(end, until))
+
+
+def uncovered(spans: Iterable[Span], since: int, until: int) -> Iterator[Span]:
+    """Yield the parts of a range that no span covers."""
+    for start, end in (*sorted(within(spans, since, until)), (until, until)):
+        if start > since:
+            yield since, start
+        since = max(since, end)
+
+
+def with_deliveries(found: Outages, record: Deliveries, now: int, *, only_theirs: bool) -> Outages:
+    """Return outages with the messages about them. Unless `only_theirs`, add the other messages of the range."""
+    by_alert = defaultdict[str, list[Delivery]](list)
+    for sent in sorted(record.entries, key=_due):
+        for name in {*sent.causes, *sent.problems, *(name.partition(":")[0] for name in sent.problems)}:
+            by_alert[name].append(sent)
+    others = () if only_theirs else (sent for sent in record.entries if found.since <= sent.time <= found.until)
+    places = {sent: place for place, sent in enumerate(dict.fromkeys(others))}
+    doubts = Deliveries(tuple(sent for sent in record.entries if sent.more), record.gaps)
+    outages = []
+    for outage in found.outages:
+        end = outage.shown_until or now
+        own = _about(by_alert[outage.alert], outage.start, end)
+        outcomes = {sent.outcome for sent in own if sent.event != "end"}
+        told = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
+        told = told or ("none" if doubts.is_complete(outage.start, end) else "not-recorded")
+        numbers = tuple(places.setdefault(sent, len(places)) for sent in own)
+        outages.append(replace(outage, told=told, deliveries=numbers))
+    gaps = within(record.gaps, found.since, found.until)
+    return replace(found, outages=tuple(outages), deliveries=tuple(places), delivery_gaps=gaps)
+
+
+def _due(delivery: Delivery) -> int:
+    return delivery.due
+
+
+def _about(messages: Sequence[Delivery], start: int, end: int) -> list[Delivery]:
+    """Return those messages of an alert that belong to one of its outages."""
+
+    def between(first: int, last: int) -> Sequence[Delivery]:
+        return messages[bisect_left(messages, first, key=_due) : bisect_left(messages, last + 1, key=_due)]
+
+    own = [*between(start, end + _APART_SECONDS)]
+    while own and own[0].event == "end" and own[0].due <= start + _APART_SECONDS:
+        del own[0]
+    place = bisect_left(messages, start, key=_due)
+    # a problem that returns while its alert is open gets no message of its own
+    if place and (last := messages[place - 1]).event != "end" and not any(sent.event == "begin" for sent in own):
+        is_closed_later = place < len(messages) and messages[place].event != "begin"
+        if is_closed_later or start - last.due <= _OPEN_SECONDS:
+            own[:0] = between(last.due, last.due)
+    later = between(end + _APART_SECONDS + 1, end + _OPEN_SECONDS)
+    return own + [sent for sent in later if own and sent.event == "end" and sent.due == later[0].due]
