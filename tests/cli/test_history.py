@@ -45,7 +45,7 @@ async def cluster() -> AsyncIterator[Site]:
 
 
 async def test_a_repeated_change_is_one_line_with_its_number(cluster: Site) -> None:
-    lines = (await ask(cluster)).out.splitlines()
+    lines = [line for line in (await ask(cluster)).out.splitlines() if line.split()[2] != "problem"]
     assert "recording starts" in lines[-3]
     assert "2 LUNs on b  degraded -> optimal  4 of 4 paths" in lines[-2]
     assert "2 LUNs on b  optimal -> degraded  2 of 4 paths  (2 times since " in lines[-1]

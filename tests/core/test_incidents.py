@@ -50,6 +50,11 @@ def test_luns_that_failed_stay_with_each_outage_and_their_return_is_its_end():
     assert [time for time, _, _ in folded(*failure(1000), *failure(2000))] == [1000, 1005, 2000, 2005]
 
 
+def test_a_return_of_only_some_paths_stays():
+    entries = *outage(1000), change(1005, "degraded", "failed"), change(1101, "failed", "degraded")
+    assert [time for time, _, _ in folded(*entries)] == [1000, 1005, 1101]
+
+
 def test_a_cause_is_not_later_than_the_luns_that_it_made_fail():
     assert folded(*outage(1000), change(999, "degraded", "failed")) == [(999, 1, 101), (999, 1, None)]
     (_, first) = incidents([*reversed(outage(1000)), change(999, "degraded", "failed")])

@@ -1,18 +1,24 @@
-"""What changed: one calm line on the cluster page, lists for a LUN, a node and a port, and the configuration's own."""
+"""The page History, the short lists that link to it, and the configuration's own."""
 
 from __future__ import annotations
 
+import re
+import tempfile
 import time
+from collections.abc import AsyncIterator
+from pathlib import Path
 
 import pytest
-from playwright.async_api import Page, expect
+from playwright.async_api import Locator, Page, expect
 
-from pathfleet.cluster import config
+from pathfleet.cluster import alert_deliveries, config
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.author import written_by
+from pathfleet.core.alerts.record import Record
 from pathfleet.core.config import configuration
 from pathfleet.core.history import Query
-from tests.api.site import Site
+from tests.agent import outages
+from tests.api.site import Site, site
 from tests.ui import scene
 from tests.ui.conftest import accessible, accessible_in_both_themes, picture, signed_in
 
@@ -33,36 +39,93 @@ async def flapping(here: Site) -> Site:
     return here
 
 
-async def test_the_number_of_changes_today_opens_their_list(flapping: Site, page: Page) -> None:
-    # noon, so that the test does not run over midnight
+@pytest.fixture
+async def morning(page: Page) -> AsyncIterator[Site]:
+    """A healthy cluster after a bad night. For the browser it is between 07:00 and 08:00."""
+    now = int(time.time())
     devtools = await page.context.new_cdp_session(page)
-    zone = f"Etc/GMT{time.gmtime().tm_hour - 12:+d}"
+    zone = f"Etc/GMT{(time.gmtime(now).tm_hour + 5) % 24 - 12:+d}"
     await devtools.send("Emulation.setTimezoneOverride", {"timezoneId": zone})
-    await signed_in(page, flapping)
-    await page.get_by_role("button", name="changes today").click()
-    changes = page.get_by_role("dialog").get_by_role("listitem")
-    await expect(changes.filter(has_text=f"{scene.NAMES[5]} on pve2").first).to_contain_text("2 times since")
-    await expect(changes.filter(has_text="changed by ann: less queueing")).to_have_count(1)
+    await page.set_viewport_size({"width": 1366, "height": 768})
+    midnight = now - now % 3600 - 7 * 3600
+    with tempfile.TemporaryDirectory() as directory:
+        with outages.opened(Path(directory)) as file:
+            sent = file.write(lambda db: outages.night(db, midnight, now))
+        memory = await scene.cluster({node: scene.Speech(scene.HEALTHY) for node in outages.NODES})
+        async with site(name="pve1", memory=memory, directory=Path(directory)) as served:
+            await alert_deliveries.add(served.store, sent, None, Record(), now)
+            yield served
+
+
+def row(page: Page, text: str) -> Locator:
+    return page.get_by_role("table", name="Outages").get_by_role("row").filter(has_text=text)
+
+
+async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_was_told(morning, page):
+    await signed_in(page, morning)
+    await page.get_by_role("region", name="Last 7 days").get_by_role("link", name="hba1 of pve3").click()
+    await expect(row(page, "hba1 of pve3")).to_contain_text(
+        re.compile(r"23:48 · 9 min.*no path.*VM 103.*pager", re.DOTALL)
+    )
+    panel = page.get_by_role("complementary")
+    for text in ("VM 115 (ci)", "Sent: pager", "23:48:19", "Not delivered: mail", "Switch san-a is down"):
+        await expect(panel).to_contain_text(text)
     await accessible_in_both_themes(page)
     await picture(page, "history-dark")
     await page.emulate_media(color_scheme="light")
+    await page.keyboard.press("Escape")
     await picture(page, "history")
     await page.set_viewport_size({"width": 390, "height": 800})
+    await accessible(page)
     await picture(page, "phone-history")
+
+
+async def test_the_keyboard_selects_zooms_and_filters_and_the_address_has_it_all(morning, page):
+    await signed_in(page, morning, "#/history")
+    button = row(page, "hba1 of pve3").get_by_role("button")
+    await button.press("Enter")
+    await expect(page.get_by_role("link", name="Zoom to outage")).to_be_focused()
+    await page.keyboard.press("Enter")
+    await expect(page.get_by_label("From")).to_have_value(re.compile("T23:43"))
+    await expect(row(page, "Switch san-a")).to_contain_text("22:10")
+    await picture(page, "history-zoomed")
     await page.keyboard.press("Escape")
-    await picture(page, "phone-cluster-today")
+    await expect(button).to_be_focused()
+    await page.get_by_label("Guest").fill("web")
+    await page.keyboard.press("Enter")
+    await page.reload()
+    await expect(row(page, "Switch san-a")).to_contain_text("VM 101 (web)")
+    await expect(button).to_have_count(0)
+    start = await page.get_by_label("From").input_value()
+    await page.get_by_label("From").fill(start.replace("23:43", "20:00"))
+    await page.get_by_label("To", exact=True).fill(start.replace("23:43", "21:00"))
+    await expect(page.get_by_text("have no guest 'web'")).to_be_visible()
+    await page.get_by_role("button", name="Clear filters").click()
+    await expect(page.get_by_text("No outage.")).to_be_visible()
 
 
-async def test_a_lun_on_a_node_and_the_node_have_their_own_changes(flapping: Site, page: Page) -> None:
+async def test_a_week_has_a_bar_of_seconds_and_shows_what_was_not_recorded(morning, page):
+    await signed_in(page, morning, "#/history?range=7d")
+    await expect(row(page, "Switch san-b").get_by_role("cell").nth(1)).to_have_text("Not recorded")
+    await expect(page.get_by_text("Not recorded for 5 h of this time.")).to_be_visible()
+    await expect(page.get_by_text("an older release recorded only causes")).to_be_visible()
+    await picture(page, "history-week")
+    bars = row(page, "Controller 1").locator(".bar")
+    await expect(bars).to_have_count(4)
+    await bars.last.click()
+    await expect(page.get_by_role("complementary")).to_contain_text(re.compile(r"30 s.*sent no alert", re.DOTALL))
+
+
+async def test_a_lun_on_a_node_links_to_its_own_changes(flapping: Site, page: Page) -> None:
     await signed_in(page, flapping, f"#/cluster?lun={LUN}&node=pve2")
+    await page.get_by_role("complementary").get_by_role("link", name="Open History").click()
+    await page.get_by_text("Single changes").click()
     changes = page.get_by_role("list", name="Changes")
-    await page.get_by_text("Changes in the last 7 days").click()
     await expect(changes).to_contain_text("2 times since")
     await expect(changes).not_to_contain_text("less queueing")
-    await picture(page, "history-cell")
-    await page.goto(f"{flapping.url}/#/nodes/pve2")
-    await page.get_by_text("Changes in the last 7 days").click()
-    await expect(changes).to_contain_text(scene.NAMES[5])
+    await page.get_by_role("button", name="Clear filters").click()
+    await expect(page.get_by_role("table", name="Alerts, maintenance")).to_contain_text("by ann: less queueing")
+    await accessible(page)
 
 
 async def test_a_change_of_the_configuration_can_be_reverted(flapping: Site, page: Page) -> None:

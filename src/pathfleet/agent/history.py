@@ -20,13 +20,13 @@ from pathfleet.agent import history_copy, history_outages
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history_tables import Seen
 from pathfleet.cluster.live import Live
+from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.episodes import Episodes
 from pathfleet.core.fabric.causes import STALLED
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Copy, History, Query, of_cell, of_head
 from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
-from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.episodes import Episodes
 from pathfleet.core.outages import Outages, Wanted
 from pathfleet.core.view import Change, ProblemsChange
 from pathfleet.errors import PathfleetError, StoreError, StoreUnavailable

@@ -27,7 +27,12 @@ def page(db: Connection, after: int, now: int | None) -> Copy:
     for time, change, concerned in tables.after(db, after):
         if count >= _NAMES and time > entries[-1].time:
             until = entries[-1].time
-            return Copy(until, entries, episodes=history_outages.ending(db, after, until), watched=[*within(history_outages.watched(db), after, until)])
+            return Copy(
+                until,
+                entries,
+                episodes=history_outages.ending(db, after, until),
+                watched=[*within(history_outages.watched(db), after, until)],
+            )
         about = [[texts[name] for name in names] for names in decoded(concerned, list[list[int]])]
         entries.append(CopiedEntry(time, decoded(change, Change), about))
         count += 1 + sum(map(len, about))

@@ -56,7 +56,9 @@ def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) ->
             values = new.id, new.start, new.end or _OPEN, new.is_cause, *contents
             db.execute("INSERT OR REPLACE INTO episode_1 VALUES (?, ?, ?, ?, ?, ?)", values)
     for start, end in watched:  # `trim` can have moved the start
-        if not db.execute("UPDATE watched_1 SET end = max(end, ?) WHERE end >= ? AND start <= ?", (end, start, end)).rowcount:
+        if not db.execute(
+            "UPDATE watched_1 SET end = max(end, ?) WHERE end >= ? AND start <= ?", (end, start, end)
+        ).rowcount:
             db.execute("INSERT OR REPLACE INTO watched_1 VALUES (?, ?)", (start, end))
 
 

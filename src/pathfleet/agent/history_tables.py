@@ -382,7 +382,9 @@ def _only(asked: set[int | None], names: list[int]) -> list[int]:
     return [name for name in names if name in asked] or names
 
 
-def _rows(db: Connection, names: Sequence[str], since: int, limit: int, end: int = _LAST) -> list[tuple[int, str, str]]:
+def _rows(
+    db: Connection, names: Sequence[str], since: int, limit: int, end: int = _LAST
+) -> list[tuple[int, str, str]]:
     """Return the newest entries that concern all of at most three names."""
     if not names:
         query = "SELECT * FROM entry WHERE id >= ? AND id < ? ORDER BY id DESC LIMIT ?"
@@ -391,7 +393,8 @@ def _rows(db: Connection, names: Sequence[str], since: int, limit: int, end: int
     if None in numbers:
         return []
     query = (
-        "SELECT entry.* FROM about a CROSS JOIN entry ON id = a.entry WHERE a.name = ? AND a.entry >= ? AND a.entry < ?"
+        "SELECT entry.* FROM about a CROSS JOIN entry ON id = a.entry WHERE a.name = ? AND a.entry >= ?"
+        " AND a.entry < ?"
         " AND EXISTS (SELECT 1 FROM about WHERE name = ? AND entry = a.entry)"
         " AND EXISTS (SELECT 1 FROM about WHERE name = ? AND entry = a.entry) ORDER BY a.entry DESC LIMIT ?"
     )

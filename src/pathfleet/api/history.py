@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Annotated
@@ -13,17 +13,21 @@ from msgspec.structs import replace
 
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
-from pathfleet.cluster import config_revert
+from pathfleet.cluster import alert_deliveries, config_revert
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.evidence import Grounds
+from pathfleet.core.fabric.maintenance import MaintenanceWindow
 from pathfleet.core.history import Copy, Entry, History, Query
-from pathfleet.core.incidents import incidents
+from pathfleet.core.incidents import incidents, of_window
+from pathfleet.core.outages import Outages, Wanted, with_deliveries
 from pathfleet.core.wire import Time
-from pathfleet.errors import Malformed, NotFound, StoreError, Unreachable
+from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
 from pathfleet.store import Store
+
+_Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
 
 
 class HistoryQuery(Struct, frozen=True):
@@ -32,15 +36,35 @@ class HistoryQuery(Struct, frozen=True):
     `since` is in epoch seconds, or a time such as `90min` or `2026-12-24T09:12:00Z`. `lun` is a WWID or a name,
     `cause` the id of a cause or the name of a port. `each`: return repeated changes one by one. `limit`: the number of
     changes to read. `incidents`: return a cause or a maintenance window as one entry with its duration.
+    `until`: leave out later changes.
     """
 
-    since: Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None = None
+    since: _Moment = None
     lun: str | None = None
     node: str | None = None
     cause: str | None = None
     each: bool = False
     limit: Annotated[int, Meta(ge=1, le=10_000)] = 2000
     incidents: bool = False
+    until: _Moment = None
+
+
+class OutagesQuery(Struct, frozen=True):
+    """The outages to return. `since`, `until`, `lun`, `node` and `cause` are as in the history.
+
+    `guest`: a name or an ID; outages whose guests are not recorded stay in the list. `id`: that of an outage, in the
+    place of `cause`. `named`: the number of LUNs and guests to list for each harm.
+    """
+
+    since: _Moment = None
+    until: _Moment = None
+    lun: str | None = None
+    node: str | None = None
+    cause: str | None = None
+    guest: str | None = None
+    id: str | None = None
+    limit: Annotated[int, Meta(ge=1, le=10_000)] = 1000
+    named: Annotated[int, Meta(ge=1, le=10_000)] = 3
 
 
 @operation(
@@ -56,41 +80,89 @@ async def history(call: Call, query: HistoryQuery) -> History:
     The same change of the same LUNs and nodes is one entry with the number of `times`. Entries of the kind `gap` show
     when nothing was recorded.
     """
-    live, relay = call.service.live, call.service.relay
-    if relay and not relay.holders.on_duty.value:
-        holders = ", ".join(relay.holders.names) or "none yet"
-        raise Unreachable(f"cannot reach the nodes that record the history ({holders}); try again in 90 s")
+    live, (since, until) = _recording(call), _range(query)
     is_narrow = bool(query.lun or query.node or query.cause)
     meant = _Meant(live, await call.service.history.names() if is_narrow else ())
     names = tuple(find(text) for find, text in ((meant.lun, query.lun), (meant.node, query.node)) if text)
     causes = meant.causes(query.cause) if query.cause else ()
     found = await call.service.history.find(
-        Query(_since(query.since), names, query.limit, query.each or query.incidents, causes)
+        Query(since, names, query.limit, query.each or query.incidents, causes, until)
     )
     columns, luns = live.columns.values(), {wwid for entry in found.entries for wwid in entry.luns}
     aliases = {wwid: next(filter(None, (column.name_of(wwid) for column in columns)), None) for wwid in luns}
-    entries, trouble, unseen = found.entries, found.trouble, found.unseen
-    if silent := [each.node for each in columns if each.doubt and (not query.node or each.node in names)]:
-        unseen += (Grounds.of(silent, "changes are not seen now on").text(),)
+    entries, unseen = found.entries, (*found.unseen, *_silent(live, names if query.node else ()))
     if query.incidents:
-        windows = () if live.fabric.windows_trouble else live.fabric.all_windows()
-        recent = (each for each in windows if each.ended is None or each.ended >= found.since)
-        asked = {*causes, *(f"node:{name}" for name in names)}
-        entries = tuple(incidents(entries, (e for e in recent if not is_narrow or asked.intersection(e.components))))
-    if not is_narrow:
-        try:
-            entries += tuple(await _configured(call.service.store, found.since))
-        except (StoreError, Malformed) as error:
-            trouble = "; ".join(filter(None, (trouble, f"changes of the configuration are missing: {error}")))
+        asked = {*causes, *(f"node:{name}" for name in names)} if is_narrow else None
+        entries = tuple(incidents(entries, _windows(live, found.since, asked)))
+    changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, found.since)
     return replace(
         found,
-        entries=tuple(sorted(entries, key=lambda entry: -entry.time)),
-        trouble=trouble,
+        entries=tuple(_until((*entries, *changes), until)),
+        trouble="; ".join(filter(None, (found.trouble, trouble))) or None,
         unseen=unseen,
         unknown=meant.unknown,
         names={wwid: alias for wwid, alias in aliases.items() if alias},
         given_names={wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns},
     )
+
+
+@operation(
+    "GET",
+    "/cluster/multipath/history/outages",
+    needs=Role.AUDITOR,
+    summary="Problems of a time range with their harm and their alerts",
+    tag="cluster",
+)
+async def outages(call: Call, query: OutagesQuery) -> Outages:
+    """Return the outages that reach into a range, with windows, changes of the configuration and sent alerts."""
+    live, (since, until), now = _recording(call), _range(query), int(time.time())
+    if since > now:
+        return Outages(since, until or since, gaps=((since, until or since),))
+    until = now if until is None else min(until, now)
+    is_narrow = bool(query.lun or query.node or query.cause or query.guest or query.id)
+    meant = _Meant(live, await call.service.history.names() if is_narrow else ())
+    node, lun = meant.node(query.node) if query.node else None, meant.lun(query.lun) if query.lun else None
+    causes = (query.id,) if query.id else meant.causes(query.cause) if query.cause else ()
+    wanted = Wanted(since, until, node, lun, query.guest, causes, query.limit, query.named)
+    found = await call.service.history.outages(wanted)
+    harms = [harm for outage in found.outages for harm in outage.harm or ()]
+    if query.guest and not any(harm.guests for harm in harms) and not (await live.find_guests(query.guest)).guests:
+        meant.unknown["guest"] = f"the cluster and these outages have no guest {query.guest[:127]!r}"
+    changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
+    windows = _windows(live, since, {*causes, f"node:{node}"} if is_narrow else None)
+    labels = live.view.examined(now).labels
+    return replace(
+        with_deliveries(found, await alert_deliveries.read(call.service.store, now), now, only_theirs=is_narrow),
+        events=tuple(_until((*map(of_window, windows), *changes), until)),
+        names={wwid: labels[wwid] for harm in harms for wwid in harm.luns if wwid in labels},
+        trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
+        unknown=meant.unknown,
+        unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else (),
+    )
+
+
+def _recording(call: Call) -> Live:
+    """Return the view of this node. Raises Unreachable if it does not record."""
+    relay = call.service.relay
+    if relay and not relay.holders.on_duty.value:
+        holders = ", ".join(relay.holders.names) or "none yet"
+        raise Unreachable(f"cannot reach the nodes that record the history ({holders}); try again in 90 s")
+    return call.service.live
+
+
+def _silent(live: Live, nodes: Collection[str]) -> tuple[str, ...]:
+    silent = [node for node, column in live.columns.items() if column.doubt and (not nodes or node in nodes)]
+    return (Grounds.of(silent, "changes are not seen now on").text(),) if silent else ()
+
+
+def _windows(live: Live, since: int, parts: set[str] | None) -> list[MaintenanceWindow]:
+    windows = () if live.fabric.windows_trouble else live.fabric.all_windows()
+    recent = (window for window in windows if window.ended is None or window.ended >= since)
+    return [window for window in recent if parts is None or parts.intersection(window.components)]
+
+
+def _until(entries: Iterable[Entry], until: int | None) -> list[Entry]:
+    return sorted((entry for entry in entries if until is None or entry.time <= until), key=lambda entry: -entry.time)
 
 
 @operation(
@@ -117,8 +189,12 @@ def sources(holders: Holders, peers: Peers) -> list[Callable[[int], Awaitable[Co
     return [partial(ask, node) for node in nodes if node != holders.node]
 
 
-async def _configured(store: Store, since: int) -> list[Entry]:
-    """Return the changes of the configuration, which the store records. Raises StoreError, Malformed."""
+async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None]:
+    """Return the changes of the configuration, which the store records, or why they are missing."""
+    try:
+        changes = await config_revert.changes(store)
+    except (StoreError, Malformed) as error:
+        return [], f"changes of the configuration are missing: {error}"
     return [
         Entry(
             "configuration",
@@ -129,12 +205,19 @@ async def _configured(store: Store, since: int) -> list[Entry]:
             first=change.time,
             nodes=(change.node,) if change.node else (),
         )
-        for change in await config_revert.changes(store)
+        for change in changes
         if change.time >= since
-    ]
+    ], None
 
 
-def _since(given: int | str | None) -> int:
+def _range(query: HistoryQuery | OutagesQuery) -> tuple[int, int | None]:
+    since, until = _moment(query.since), None if query.until is None else _moment(query.until)
+    if until is not None and until < since:
+        raise BadRequest({"until": "the end of the range is before its start"})
+    return since, until
+
+
+def _moment(given: int | str | None) -> int:
     text = "1d" if given is None else str(given)
     return quantities.moment(f"@{text}" if text.isdecimal() else text, int(time.time()))
 
@@ -186,4 +269,4 @@ class _Meant:
         self.unknown[parameter] = f"the cluster and its history have no {what}"
 
 
-OPERATIONS = (history, copy)
+OPERATIONS = (history, outages, copy)

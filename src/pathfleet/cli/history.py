@@ -7,23 +7,27 @@ import csv
 import io
 import re
 import time
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 import click
 
 from pathfleet.agent.history_tables import duration
-from pathfleet.cli import local, render
+from pathfleet.cli import history_outages, local, render
 from pathfleet.cli.client import Client
 from pathfleet.cli.maps import complete_wwid
 from pathfleet.cli.render import STYLES, Line
 from pathfleet.core import quantities
 from pathfleet.core.history import Entry, History
+from pathfleet.core.outages import Outage, Outages
 from pathfleet.core.words import count, listed
 from pathfleet.errors import BadValue, NotFound
 
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")
 #: A long change continues beside the times.
 _INDENT = 21
+_PATH = ("cluster", "multipath", "history")
 
 
 class Moment(click.ParamType[int]):
@@ -41,14 +45,17 @@ class Moment(click.ParamType[int]):
 
 @click.command()
 @click.option("--since", type=Moment(), default="1d", show_default=True, help="Start at a time, or 90min or 7d ago.")
+@click.option("--until", type=Moment(), help="End at a time, or 90min or 7d ago.")
 @click.option("--lun", shell_complete=complete_wwid, help="Show changes of this LUN (WWID or name).")
 @click.option("--node", help="Show changes on this node.")
+@click.option("--guest", help="Show the outages that touched this guest (name or ID). Implies --outages.")
 @click.option("--cause", help="Show this cause, or the causes that concern this port.")
 @click.option(
     "--limit", type=click.IntRange(1, 10_000), default=2000, show_default=True, help="Read this number of changes."
 )
 @click.option("--each", is_flag=True, help="Show all changes one by one.")
 @click.option("--incidents", is_flag=True, help="Fold JSON and CSV into incidents, as the table does.")
+@click.option("--outages", is_flag=True, help="Leave out single changes, and name every guest.")
 @render.output_option("csv")
 @click.pass_context
 def history(
@@ -62,16 +69,24 @@ def history(
     each: bool,
     output: str,
     incidents: bool = False,
+    until: int | None = None,
+    guest: str | None = None,
+    outages: bool = False,
 ) -> None:
     """Show what changed in the cluster, and how often.
 
-    The agent on this node records changes for 90 days. The latest change is the last line. A cause or a
-    maintenance window is one line with its duration, and so is a change that repeats.
+    The agent on this node records changes for 90 days. The latest change is the last line. A problem is one
+    entry with its duration, its worst harm, the guests of that time, and who was told.
 
     Exit code: 0; 69 if the agent does not respond, or if a name is unknown.
     """
     if each and incidents:
         raise click.UsageError("--each and --incidents exclude each other")
+    outages = outages or guest is not None
+    if outages and (each or incidents or output == "csv"):
+        raise click.UsageError("--outages and --guest exclude --each, --incidents and CSV")
+    if until is not None and until < since:
+        raise click.UsageError("--until is before --since, whose default is 1d")
     client = Client(local.settings(ctx).api_socket_file)
     asked = {
         "since": str(since),
@@ -79,45 +94,89 @@ def history(
         "lun": lun,
         "node": node,
         "cause": cause,
-        "each": "1" if each else None,
-        "incidents": "1" if incidents or (output == "table" and not each) else None,
+        "until": None if until is None else str(until),
+        "guest": guest,
+        "named": "10000" if outages else None,
     }
     query = {name: value for name, value in asked.items() if value is not None}
-    found = asyncio.run(client.get(("cluster", "multipath", "history"), History, query))
+    is_folded, past = output == "table" and not each, Outages(since, since)
+    if outages:
+        past = asyncio.run(client.get((*_PATH, "outages"), Outages, query))
+        found = History(
+            entries=past.events, since=since, trouble=past.trouble, unknown=past.unknown, unseen=past.unseen
+        )
+    else:
+        form = {"each": "1"} if each else {"incidents": "1"} if incidents or is_folded else {}
+        found = asyncio.run(client.get(_PATH, History, query | form))
+        if is_folded:
+            with suppress(NotFound):  # an agent before release 0.5
+                past = asyncio.run(client.get((*_PATH, "outages"), Outages, query))
     if found.unknown:
         raise NotFound("; ".join(filter(None, (*found.unknown.values(), found.trouble))))
     if output == "csv":
         render.put(_csv(found, (*_COLUMNS, "seconds") if incidents else _COLUMNS).rstrip("\n"))
     else:
-        render.show(found, output, lambda: _print(found, since))
+        render.show(past if outages else found, output, lambda: _print(found, since, past, is_alone=outages))
     for text in filter(None, (found.trouble, *found.unseen)):
         render.say(f"warning: {text}", err=True)
 
 
-def _print(found: History, since: int) -> None:
+def _print(found: History, since: int, past: Outages, *, is_alone: bool) -> None:
     width = render.terminal_width()
-    render.print_lines(part for line in lines(found, since) for part in render.hanging(line, width, _INDENT))
+    shown = _lines(found, since, past, is_alone=is_alone, is_piped=width is None)
+    render.print_lines(part for line in shown for part in render.hanging(line, width, _INDENT))
 
 
 def lines(found: History, since: int) -> Iterator[Line]:
     """Yield the changes, the latest last, and where the list begins."""
+    return _lines(found, since, Outages(since, since), is_alone=False, is_piped=True)
+
+
+def _lines(found: History, since: int, past: Outages, *, is_alone: bool, is_piped: bool) -> Iterator[Line]:
+    """Yield changes and outages. `is_alone`: `found` has no causes and no gaps. In a pipe, an entry is one line."""
     if found.since > since:
         yield [(f"changes before {_moment(found.since)} are not in this list", "dim")]
-    names = found.names | found.given_names
+    if past.cut:
+        yield [(f"outages that ended by {_moment(past.cut)} are not in this list; raise --limit", "dim")]
+    rows = sorted(_rows(found, past, is_alone=is_alone), key=lambda row: row[0])
+    for moment, text, own in rows:
+        head, notes = [(f"{_moment(moment)}  ", ""), *text], history_outages.notes(own, past, is_whole=is_alone)
+        if is_piped:
+            yield [*head, *((f"; {note}", style) for note, style in notes)]
+        else:
+            yield from (head, *([(" " * _INDENT + note, style)] for note, style in notes))
+    if not rows:
+        yield [(f"no {'outage' if is_alone else 'change'} was recorded since {_moment(max(found.since, since))}", "")]
+
+
+def _rows(found: History, past: Outages, *, is_alone: bool) -> Iterator[tuple[int, Line, Sequence[Outage]]]:
+    """Yield a time, a text, and the outages that it stands for."""
+    names, left = found.names | found.given_names, defaultdict[str | None, list[Outage]](list)
+    for outage in past.outages:
+        left[outage.id].append(outage)
     for entry in reversed(found.entries):
-        before, after = _words(entry)
-        details = _details(entry)
-        times = f"  ({entry.times} times since {_moment(entry.first)})" if entry.times > 1 else ""
-        if entry.seconds is not None:
-            details += f", for {duration(entry.seconds)}{' in total' if times else ''}"
-            details += f", then {_ending(entry)}" if entry.unresolved else ""
-        yield [
-            (f"{_moment(entry.time)}  {_subject(entry, names)}", ""),
-            *([(before, STYLES.get(before, "")), (" -> ", ""), (after, STYLES.get(after, ""))] if before else []),
-            (f"{'  ' if before and details else ''}{details}{times}", ""),
-        ]
-    if not found.entries:
-        yield [(f"no change was recorded since {_moment(max(found.since, since))}", "")]
+        same = left[entry.cause] if entry.after else []
+        own = [outage for outage in same if history_outages.is_in(outage, entry)]
+        same[:] = (outage for outage in same if not history_outages.is_in(outage, entry))
+        yield entry.time, _line(entry, names), own
+    for outage in (outage for same in left.values() for outage in same if is_alone or outage.severity != "info"):
+        yield outage.start, [(history_outages.title(outage), "")], [outage]
+    for moment, text in history_outages.others(past, with_gaps=is_alone):
+        yield moment, [(text, "")], ()
+
+
+def _line(entry: Entry, names: dict[str, str]) -> Line:
+    before, after = _words(entry)
+    details = _details(entry)
+    times = f"  ({entry.times} times since {_moment(entry.first)})" if entry.times > 1 else ""
+    if entry.seconds is not None:
+        details += f", for {duration(entry.seconds)}{' in total' if times else ''}"
+        details += f", then {_ending(entry)}" if entry.unresolved else ""
+    return [
+        (_subject(entry, names), ""),
+        *([(before, STYLES.get(before, "")), (" -> ", ""), (after, STYLES.get(after, ""))] if before else []),
+        (f"{'  ' if before and details else ''}{details}{times}", ""),
+    ]
 
 
 def _words(entry: Entry) -> tuple[str, str]:

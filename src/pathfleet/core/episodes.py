@@ -57,6 +57,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
     """A problem for as long as `status` showed it. `alert`: the id of its alerts, or their code.
 
     `hits` are by kind of harm. `over`: the end of failed I/O, which is shown for longer. `muted`: all the time.
+    `is_near_cause`: a cause began or ended at its time.
     """
 
     id: str
@@ -73,13 +74,16 @@ class Episode(Struct, frozen=True, rename="kebab"):
     muted: bool = False
     over: Time | None = None
     is_end_unseen: bool = False
+    is_near_cause: bool = False
 
     @property
     def is_passing(self) -> bool:
         """Whether it was too short to be an outage of its own."""
         if self.end is None or self.is_cause or self.over or self.is_end_unseen:
             return False
-        return self.end - self.start < _PASSING_SECONDS[self.severity]
+        return (self.is_near_cause or self.severity != "error") and self.end - self.start < _PASSING_SECONDS[
+            self.severity
+        ]
 
     def ended(self, time: int) -> Episode:
         """Return it with an end."""
@@ -117,6 +121,8 @@ class Episodes:
     def __init__(self) -> None:
         self.current: dict[str, Episode] = {}
         self.ended: list[Episode] = []
+        self._causes: set[str] = set()
+        self._causes_changed = 0
 
     def look(self, problems: Iterable[Problem], examined: Examined, now: int) -> None:
         """Take all problems of a moment."""
@@ -125,12 +131,16 @@ class Episodes:
             if problem.cause or problem.severity != "info":
                 new = _of_problem(problem, examined, users, now)
                 self.current[new.id] = before.pop(new.id).continued(new) if new.id in before else new
+        if (causes := {cause.id for cause in examined.causes}) != self._causes:
+            self._causes, self._causes_changed = causes, now
         for gone in before.values():
             # a node that stops reporting takes its problems with it
             is_unseen = not gone.is_cause and any(
                 examined.columns[node].doubt for node in gone.nodes if node in examined.columns
             )
-            ended = gone.ended(now)
+            ended = replace(
+                gone.ended(now), is_near_cause=gone.start - self._causes_changed <= _PASSING_SECONDS["error"]
+            )
             self.ended.append(replace(ended, is_end_unseen=is_unseen and not ended.is_passing))
 
 

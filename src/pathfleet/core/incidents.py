@@ -48,7 +48,7 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
         *_merged((each for each in rest if each.kind != "lun" or each.after not in _LOST), 1),
     ]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
-    return sorted((*rest, *_merged(unplanned, _APART), *map(_of_window, planned)), key=lambda each: -each.time)
+    return sorted((*rest, *_merged(unplanned, _APART), *map(of_window, planned)), key=lambda each: -each.time)
 
 
 def whole_causes(changes: Iterable[Entry]) -> list[Entry]:
@@ -113,7 +113,8 @@ def _is_left_by_repair(cause: Entry, longer: Sequence[Entry]) -> bool:
     return {node for each in repaired for node in each.nodes}.issuperset(cause.nodes or [""])
 
 
-def _of_window(window: MaintenanceWindow) -> Entry:
+def of_window(window: MaintenanceWindow) -> Entry:
+    """Return a maintenance window as an entry with its duration."""
     notes = ["started by force"] * window.forced + ["ended with paths missing"] * window.abandoned
     notes += ["ended without an outage"] * bool(window.ended and window.never_down)
     text = "; ".join((f"{window.subject}: {window.purpose}", *notes))

@@ -168,7 +168,8 @@ class Narrowing(dict[str, bool]):
                 continue
             guests = frozenset(pair for pair in hit.guests if self[pair[0]] and node in (None, pair[1]))
             if guests or not guest or hit.nodes & episode.guests_unknown:
-                hits[kind] = replace(hit, guests=guests)
+                nodes = [node] if node else [place for _, place in guests if guest]
+                hits[kind] = replace(hit, guests=guests, nodes=frozenset(nodes) or hit.nodes)
         if guest and any(hit.guests for hit in hits.values()):
             hits = {kind: hit for kind, hit in hits.items() if hit.guests}
         return replace(episode, hits=hits)
@@ -219,9 +220,9 @@ def _about(messages: Sequence[Delivery], start: int, end: int) -> list[Delivery]
     def between(first: int, last: int) -> Sequence[Delivery]:
         return messages[bisect_left(messages, first, key=_due) : bisect_left(messages, last + 1, key=_due)]
 
+    closings = (sent.due + 1 for sent in between(start, start + _APART_SECONDS) if sent.event == "end")
+    start = max(closings, default=start)
     own = [*between(start, end + _APART_SECONDS)]
-    while own and own[0].event == "end" and own[0].due <= start + _APART_SECONDS:
-        del own[0]
     place = bisect_left(messages, start, key=_due)
     # a problem that returns while its alert is open gets no message of its own
     if place and (last := messages[place - 1]).event != "end" and not any(sent.event == "begin" for sent in own):

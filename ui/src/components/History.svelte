@@ -1,31 +1,62 @@
-<!-- The changes of the last week of a LUN, a node or a part of the SAN. They are read when the list opens. -->
+<!-- The last outages of the cluster, or of a LUN, a node or a part. Each links to the page History. -->
 <script lang="ts">
-  import { get } from "../lib/api";
-  import { Question } from "../lib/question.svelte";
+  import { age } from "../lib/format";
+  import { type Filters, follow, keyOf, lanes, length, missed, sortOf, when } from "../lib/outages.svelte";
+  import { link } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
-  import Notice from "./Notice.svelte";
-  import Timeline from "./Timeline.svelte";
+  import Glyph from "./Glyph.svelte";
+  import Section from "./Section.svelte";
 
-  let { of }: { of: { lun?: string; node?: string; cause?: string } } = $props();
-  const WEEK_SECONDS = 7 * 86_400;
-  const question = new Question(() =>
-    get("/cluster/multipath/history", { query: { ...of, incidents: true, since: Math.floor(Date.now() / 1000) - WEEK_SECONDS } }),
-  );
-  const { found, why } = $derived(question);
+  let { of = {}, level = 3 }: { of?: Filters; level?: 2 | 3 } = $props();
+  const ROWS = 4;
+  const t = texts.history;
+  const answer = follow(() => ({ ...of, since: "7d", limit: 100 }));
+  const { found, why } = $derived(answer);
+  const doubt = $derived(why ? `${t.unread}: ${why}` : found && (found.trouble ?? (missed(found) ? t.gaps(age(missed(found))) : "")));
+  const rows = $derived(lanes(found?.outages.filter(({ severity, muted }) => severity !== "info" && !muted) ?? [], 1).slice(0, doubt ? ROWS - 1 : ROWS));
+
+  function address(more: Record<string, string> = {}): string {
+    const { cause, ...others } = of;
+    return link(["history"], { range: "7d", ...others, ...(cause && { part: cause }), ...more });
+  }
 </script>
 
-<details ontoggle={(event) => event.currentTarget.open && question.ask()}>
-  <summary>{texts.history.week}</summary>
-  {#if why}<Notice kind="error" title={texts.history.unread}>{why}</Notice>{/if}
-  {#if found}<Timeline {found} />{:else if !why}<p class="dim">{texts.loading}</p>{/if}
-</details>
+<Section title={t.week} {level}>
+  {#snippet actions()}<a href={address()}>{t.open}</a>{/snippet}
+  <ul>
+    {#each rows as { worst, all } (keyOf(worst))}
+      <li>
+        <Glyph state={sortOf(worst)} /><span class="hidden">{t.sorts[sortOf(worst)]}</span>
+        <span class="dim number">{when(worst.start)}</span>
+        <a href={address({ outage: keyOf(worst), ...(found && found.until - worst.start < 80_000 && { range: "24h" }) })} title={worst.title}>{worst.title}</a>
+        <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end)}</span>
+      </li>
+    {:else}
+      {#if !why}<li class="dim">{!found ? texts.loading : found.outages.length ? t.noneUnplanned : t.noneRecorded}</li>{/if}
+    {/each}
+    {#if doubt}<li class="dim"><Glyph state="unknown" />{doubt}</li>{/if}
+  </ul>
+</Section>
 
 <style>
-  details {
-    margin: var(--space-3) 0;
+  li {
+    position: relative;
+    display: flex;
+    align-items: center;
+    gap: var(--space-2);
+    min-height: var(--row);
   }
-  summary {
-    cursor: pointer;
-    font-weight: 600;
+  li span {
+    flex: none;
+  }
+  li a {
+    flex: 1;
+    overflow: hidden;
+    color: inherit;
+    text-overflow: ellipsis;
+    white-space: nowrap;
+  }
+  li a:not(:hover) {
+    text-decoration: none;
   }
 </style>

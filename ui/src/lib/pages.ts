@@ -3,6 +3,7 @@ import type { Component } from "svelte";
 import Cluster from "../pages/Cluster.svelte";
 import Configuration from "../pages/Configuration.svelte";
 import Fabric from "../pages/Fabric.svelte";
+import History from "../pages/History.svelte";
 import Nodes from "../pages/Nodes.svelte";
 import Problems from "../pages/Problems.svelte";
 import Start from "../pages/Start.svelte";
@@ -19,6 +20,7 @@ export interface Page {
 export const pages: Record<string, Page> = {
   cluster: { title: texts.nav.cluster, component: Cluster },
   problems: { title: texts.problems.title, component: Problems },
+  history: { title: texts.history.page, component: History },
   fabric: { title: texts.nav.fabric, component: Fabric },
   configuration: { title: texts.nav.configuration, component: Configuration },
   nodes: { title: texts.nav.nodes, component: Nodes },

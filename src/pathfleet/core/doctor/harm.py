@@ -152,9 +152,7 @@ def _excused(severity: Severity, text: str, excuse: str) -> Harm:
     return Harm("info", f"{excuse}: {text}") if excuse else Harm(severity, text)
 
 
-def _groups(
-    problems: Iterable[Problem], examined: Examined
-) -> Iterator[_Group]:
+def _groups(problems: Iterable[Problem], examined: Examined) -> Iterator[_Group]:
     """Yield a kind of harm, its excuse, nodes and LUNs."""
     unsteady = {cause.id: cause for cause in examined.causes if cause.state == "unsteady"}
     for problem in filter(harms, problems):

@@ -1,11 +1,11 @@
 <!-- Recorded changes, the newest first. -->
 <script lang="ts">
-  import type { Schema } from "../lib/api";
-  import { age, moment } from "../lib/format";
-  import type { State } from "../lib/status.svelte";
-  import { texts } from "../lib/texts";
-  import Notice from "./Notice.svelte";
-  import StateWord from "./StateWord.svelte";
+  import type { Schema } from "../../lib/api";
+  import { age, moment } from "../../lib/format";
+  import type { State } from "../../lib/status.svelte";
+  import { texts } from "../../lib/texts";
+  import Notice from "../../components/Notice.svelte";
+  import StateWord from "../../components/StateWord.svelte";
 
   let { found }: { found: Schema["History"] } = $props();
   type Entry = Schema["History"]["entries"][number];

@@ -1,0 +1,83 @@
+"""The words of `pathfleet history` for outages: their harm, their guests, and who was told."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+
+from pathfleet.agent.history_tables import duration
+from pathfleet.cli.render import STYLES
+from pathfleet.core.alerts.deliveries import Delivery
+from pathfleet.core.episodes import HARMS
+from pathfleet.core.history import Entry
+from pathfleet.core.outages import Outage, Outages, PastHarm
+from pathfleet.core.words import and_more, count, listed
+
+_OUTCOMES = {
+    "sent": "told",
+    "partly": "told some of",
+    "unconfirmed": "not confirmed for",
+    "waiting": "not delivered yet to",
+    "given-up": "not delivered to",
+}
+_RANKS = {kind: rank for rank, kind in enumerate(HARMS)}
+#: An incident can have the time of its first failed LUN, which is earlier by up to this time.
+_EARLY_SECONDS = 3
+
+
+def is_in(outage: Outage, incident: Entry) -> bool:
+    """Return whether an incident of the same cause stands for an outage."""
+    return incident.first <= outage.start <= incident.time + _EARLY_SECONDS
+
+
+def title(outage: Outage) -> str:
+    """Return an outage with its duration."""
+    length = "not over" if outage.end is None else f"for {duration(outage.end - outage.start)}"
+    ending = f", then {outage.unresolved.replace('-', ' ')}" if outage.unresolved else ""
+    return f"{outage.kind}  {outage.title}, {length}{ending}"
+
+
+def notes(outages: Sequence[Outage], past: Outages, *, is_whole: bool) -> list[tuple[str, str]]:
+    """Return the harm and the alerts of the worst outage, each with a style. `is_whole`: also lesser harm."""
+    if not outages:
+        return []
+    worst = min(outages, key=lambda outage: _RANKS.get(outage.harm[0].kind, 0) if outage.harm else len(_RANKS))
+    found = [("harm not recorded", "dim")] if worst.harm is None else []
+    shown = (worst.harm or ())[: None if is_whole else 1]
+    found += ((_harm(harm, past), STYLES["failed"] if harm.severity == "error" else "") for harm in shown)
+    if worst.guests_unknown:
+        found.append((f"not all guests on {listed(worst.guests_unknown)} are recorded", "dim"))
+    first: dict[tuple[str, str], Delivery] = {}
+    for sent in (past.deliveries[place] for outage in (worst, *outages) for place in outage.deliveries):
+        if sent.event != "end":
+            first.setdefault((sent.route, sent.outcome), sent)
+    told = ", ".join(f"{_told(sent)} at {_clock(sent.time, worst.start)}" for sent in first.values())
+    return [*found, (told or ("no alert sent" if worst.told == "none" else "alerts not recorded"), "dim")]
+
+
+def others(past: Outages, *, with_gaps: bool) -> Iterator[tuple[int, str]]:
+    """Yield the messages that belong to no outage and what was not recorded, each with its time."""
+    joined = {place for outage in past.outages for place in outage.deliveries}
+    for place, sent in enumerate(past.deliveries):
+        if place not in joined:
+            yield sent.time, f"alert  {sent.subject}; {_told(sent)}"
+    if with_gaps:
+        yield from ((start, f"not recorded for the next {duration(end - start)}") for start, end in past.gaps)
+        yield from ((start, f"only causes for the next {duration(end - start)}") for start, end in past.only_causes)
+
+
+def _harm(harm: PastHarm, past: Outages) -> str:
+    luns = past.names.get(harm.luns[0], harm.luns[0]) if harm.lun_count == 1 else count(harm.lun_count, "LUN")
+    nodes = count(len(harm.nodes), "node") if harm.nodes[3:] else listed(harm.nodes)
+    guests = dict.fromkeys(name for name, _ in harm.guests)
+    users = f", used by {', '.join(guests)}{and_more(harm.guest_count - len(guests))}" if guests else ""
+    return f"{harm.text}: {luns} on {nodes}{users}"
+
+
+def _told(sent: Delivery) -> str:
+    return f"{_OUTCOMES[sent.outcome]} {sent.route}" + (f" ({', '.join(sent.targets)})" if sent.targets else "")
+
+
+def _clock(seconds: int, start: int) -> str:
+    moment = time.localtime(seconds)
+    return time.strftime("%T" if moment[:3] == time.localtime(start)[:3] else "%F %T", moment)

@@ -1,0 +1,125 @@
+"""Outages in a range: their filters, what is unknown, their alerts, and their way to another node."""
+
+import sqlite3
+from contextlib import closing
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from pathfleet.agent import history_copy, history_outages
+from pathfleet.agent import history_tables as tables
+from pathfleet.core.alerts.deliveries import Deliveries
+from pathfleet.core.history import Change, Copy
+from pathfleet.core.outages import Wanted, with_deliveries
+from tests.agent.outages import DAY, LUNS, delivery, episode, night, record
+
+NOW = 200 * DAY
+
+
+def empty():
+    db = sqlite3.connect(":memory:")
+    db.executescript(";".join(tables.SCHEMA))
+    return closing(db)
+
+
+@pytest.fixture
+def db():
+    with empty() as opened:
+        yield opened
+
+
+def find(db, since=0, until=NOW, **filters):
+    return history_outages.find(db, Wanted(since, until, **filters), is_recording=True)
+
+
+def ids(db, *times, **filters):
+    return "".join(sorted(outage.id for outage in find(db, *times, **filters).outages))
+
+
+@pytest.mark.parametrize("harm", ["fewer", None])
+def test_a_range_has_all_that_reach_into_it_and_a_cut_keeps_those_that_last(db, harm):
+    for name, start, end in (("a", 100, 200), ("b", 100, 900), ("c", 100, None), ("d", 450, 480), ("e", 700, 800)):
+        record(db, name, "", start, end, harm=harm)
+    assert [(outage.start, outage.end) for outage in find(db, 400, 500).outages] == [
+        (450, 480),
+        (100, None),
+        (100, 900),
+    ]
+    assert (ids(db, limit=2), find(db, limit=2).cut, find(db, limit=5).cut) == ("bc", 800, None)
+
+
+def test_filters_use_the_guests_of_that_time_and_keep_what_is_not_recorded(db):
+    record(db, "a", "", 100, 200, nodes=("pve1",), luns=LUNS[:1])
+    record(db, "b", "", 300, 400, nodes=("pve2",), guests=[("VM 101 (web)", "pve2")])
+    record(db, "c", "", 500, 600, nodes=("pve1",), guests=[])
+    record(db, "d", "", 700, 800, harm=None)
+    assert [ids(db, guest="101"), ids(db, node="pve1"), ids(db, lun=LUNS[1]), ids(db, any_of=("b",))] == [
+        "abd",
+        "acd",
+        "bcd",
+        "b",
+    ]
+
+
+def test_times_without_a_record_are_unknown_also_in_an_older_file(db):
+    assert find(db).gaps == ((0, NOW),)
+    record(db, "a", "", 100, 200, harm=None)
+    tables.add(tables.Ids(db), 1000, Change("gap", "not recorded for up to 5 min"), (), (), ("(gap)",))
+    tables.alive(db, 2000)
+    found = history_outages.find(db, Wanted(0, 3000), is_recording=False)
+    assert found.gaps == ((0, 100), (641, 1000), (2000, 3000))
+    assert found.only_causes == ((100, 641), (1000, 2000))
+
+
+def test_after_a_restart_a_problem_goes_on_or_has_an_unseen_end(db):
+    history_outages.add(db, [episode(name, "", 100, None, harm="no-path") for name in "ab"], [(50, 200)])
+    history_outages.close_others(db, {"a"})
+    history_outages.add(db, [episode("a", "", 300, None)], [(300, 310)])
+    lasting, gone = find(db).outages
+    assert (lasting.start, lasting.end, lasting.harm[0].kind) == (100, None, "no-path")
+    assert (gone.end, gone.unresolved) == (200, "unseen")
+
+
+def test_an_error_of_seconds_is_an_outage_unless_a_cause_came_or_went(db):
+    brief = episode("a", "", 100, 103, harm="no-path")
+    history_outages.add(db, [brief, replace(brief, id="b", is_near_cause=True), episode("c", "", 100, 103)], ())
+    assert ids(db) == "a"
+
+
+def test_only_outages_that_ended_expire(db):
+    record(db, "a", "", 100, 200)
+    record(db, "b", "", 100, None)
+    history_outages.trim(db, tables.trim(db, NOW, size_limit=tables.SIZE_LIMIT))
+    assert ids(db) == "b"
+
+
+def test_a_copy_in_pages_has_the_same_outages(db, monkeypatch):
+    monkeypatch.setattr(history_copy, "_NAMES", 40)
+    night(db, NOW - DAY // 3, NOW)
+    with empty() as other:
+        while (end := history_copy.end(other)) < NOW:
+            sent = msgspec.json.encode(history_copy.page(db, end, NOW))
+            history_copy.append(other, msgspec.json.decode(sent, type=Copy))
+        assert find(other) == find(db)
+
+
+@pytest.mark.parametrize(
+    ("sent", "gaps", "told"),
+    [
+        ([], (), "none"),
+        ([], ((0, 1050),), "not-recorded"),
+        ([delivery(1020, "a")], ((0, 1050),), "sent"),
+        ([delivery(1020, "a:wwid")], (), "sent"),
+        ([delivery(1020, "b")], (), "none"),
+        ([replace(delivery(1020, "b"), more=1)], (), "not-recorded"),
+        ([delivery(1020, "a", outcome="unconfirmed")], (), "unconfirmed"),
+        ([delivery(1020, "a", outcome="given-up"), delivery(1160, "a", event="end")], (), "given-up"),
+        ([delivery(500, "a"), delivery(700, "a", event="end"), delivery(1500, "a")], (), "none"),
+        ([delivery(500, "a"), delivery(1002, "a", event="end")], (), "none"),
+        ([delivery(500, "a"), delivery(1160, "a", event="end")], (), "sent"),
+    ],
+)
+def test_who_was_told_needs_evidence(db, sent, gaps, told):
+    record(db, "a", "", 1000, 1100)
+    assert with_deliveries(find(db), Deliveries(tuple(sent), gaps), NOW, only_theirs=True).outages[0].told == told

@@ -1,0 +1,49 @@
+"""After a bad night in the lab, the history has each outage with its harm, its guests and its alerts."""
+
+import asyncio
+
+from tests.truth.admin import rehearse, site
+
+
+async def accept(reader, writer):
+    head = (await reader.readuntil(b"\r\n\r\n")).lower()
+    await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
+    writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+    writer.close()
+
+
+def test_a_node_loses_its_last_port_while_a_switch_is_down():
+    async def work(admin):
+        async with await asyncio.start_server(accept, "127.0.0.1", 0) as server:
+            await admin.types(f"alerts routes add pager json://127.0.0.1:{server.sockets[0].getsockname()[1]}")
+            await admin.breaks("switch-a", wait=150)
+            await admin.breaks("pve2-hba1", wait=200)
+            await admin.repairs("pve2-hba1", wait=90)
+            await admin.restarts("pve1")
+            await asyncio.sleep(30)
+            await admin.repairs("switch-a", wait=120)
+            await admin.breaks("vm1", "suspend", "pve3", wait=120)
+            await admin.repairs("vm1", "suspend", "pve3", wait=90)
+            await admin.breaks("pve3-hba0")
+            await admin.repairs("pve3-hba0")
+        print((await admin.types("history")).out, (await admin.types("history --outages")).out)
+        found = (await admin.reads("history --outages"))["outages"]
+        worst = [(outage["harm"][0], outage["told"]) for outage in reversed(found)]
+        mail, wiki = [["VM 102 (mail)", "pve2"]], [["VM 103 (wiki)", "pve3"]]
+        assert [(harm["kind"], harm["guests"], told) for harm, told in worst] == [
+            ("no-path", mail, "sent"),
+            ("no-path", mail, "sent"),
+            ("io-failed", mail, "sent"),
+            ("suspended", wiki, "sent"),
+            ("fewer", wiki, "none"),
+        ]
+        assert 190 < worst[0][0]["end"] - worst[0][0]["start"] < 220
+        text = (await admin.types("history")).out
+        assert "no path: 3 LUNs on pve2, used by VM 102 (mail); told pager at " in text
+        (of_web,) = (await admin.reads("history --guest web"))["outages"]
+        assert [harm["kind"] for harm in of_web["harm"]] == ["fewer"]
+        assert "suspended" not in (await admin.types("history --until 6min")).out
+        assert "no guest 'wbe'" in (await admin.types("history --guest wbe", code=69)).err
+        await admin.types("history --until 2d", code=64)
+
+    rehearse(site(), work)

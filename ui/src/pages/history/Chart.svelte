@@ -1,0 +1,130 @@
+<!-- Outages, windows, changes and alerts on one time axis. -->
+<script lang="ts">
+  import { lanes, type Outage, type Outages, when } from "../../lib/outages.svelte";
+  import { texts } from "../../lib/texts";
+  import Bar from "./Bar.svelte";
+  import Lane from "./Lane.svelte";
+  import Legend from "./Legend.svelte";
+  import { happenings, ticks } from "./model";
+  import Track from "./Track.svelte";
+
+  let { found, chosen }: { found: Outages; chosen: Outage | undefined } = $props();
+  const t = texts.history;
+  const [STEP, APART, TICK_PIXELS] = [25, 3, 56];
+  let limit = $state(STEP);
+  let width = $state(480);
+  const marks = $derived(ticks(found, Math.max(Math.floor(width / TICK_PIXELS), 2)));
+  const gaps = $derived<Outages["gaps"]>([...found.gaps, ...found["only-causes"], ...(found.cut ? [[found.since, found.cut] as [number, number]] : [])]);
+  const axis = $derived({ found, marks, gaps, chosen });
+  const rows = $derived(lanes(found.outages, APART));
+  const shown = $derived(rows.filter(({ all }, at) => at < limit || (chosen && all.includes(chosen))));
+  const others = $derived(happenings(found));
+</script>
+
+<div class="chart">
+  <table aria-label={t.outages}>
+    <thead>
+      <tr>
+        <th scope="col">{t.columns.what}</th>
+        <th scope="col" class="line">
+          <span class="hidden">{t.columns.line}</span>
+          <div aria-hidden="true" bind:clientWidth={width}>
+            {#each marks as { at, label, isDay }, number (number)}<span class:isDay style:left="{at}%">{label}</span>{/each}
+          </div>
+        </th>
+        <th scope="col">{t.columns.harm}</th>
+        <th scope="col">{t.columns.told}</th>
+      </tr>
+    </thead>
+    <tbody>
+      {#each shown as row, number (number)}
+        <Lane {axis} {...row} />
+      {:else}
+        <tr><th scope="row" class="dim">{t.outages}</th><td class="line"><Track {...axis} /></td></tr>
+      {/each}
+      {#each Object.entries(t.lanes) as [kind, title] (kind)}
+        {@const own = others.filter((other) => other.kind === kind)}
+        {#if own.length}
+          <tr>
+            <th scope="row" class="dim">{title}</th>
+            <td class="line">
+              <Track {...axis} gaps={kind === "alert" ? found["delivery-gaps"] : []}>
+                {#each own as { start, end, text, outcome, isBad }, number (number)}
+                  <Bar {found} {start} {end} sort={isBad ? "undelivered" : kind} title={[when(start), text, outcome].filter(Boolean).join(" · ")} />
+                {/each}
+              </Track>
+            </td>
+          </tr>
+        {/if}
+      {/each}
+    </tbody>
+  </table>
+  {#if shown.length < rows.length}
+    <p class="dim">
+      {texts.table.shown(shown.length, rows.length)}
+      <button type="button" class="link" onclick={() => (limit += 4 * STEP)}>{texts.table.more(Math.min(4 * STEP, rows.length - shown.length))}</button>
+    </p>
+  {/if}
+  <Legend {found} />
+</div>
+
+<style>
+  .chart {
+    --hatched: repeating-linear-gradient(135deg, var(--line-strong) 0 1px, transparent 1px 6px);
+    container-type: inline-size;
+    margin-inline: calc(-1 * var(--inset));
+  }
+  :is(table, thead, tbody) {
+    display: block;
+  }
+  thead {
+    position: sticky;
+    top: calc(-1 * var(--space-3));
+    z-index: 2;
+    background: var(--surface);
+    color: var(--text-dim);
+    font-size: var(--text-s);
+  }
+  table :global(tr) {
+    display: grid;
+    grid-template-columns: 27% minmax(0, 1fr) 21% 7.5rem;
+    column-gap: var(--space-2);
+    padding-inline: var(--inset);
+    border-bottom: 1px solid var(--line);
+  }
+  table :global(tr > *) {
+    position: relative;
+    padding: 6px 0;
+    font-weight: 400;
+    text-align: left;
+  }
+  th div {
+    position: absolute;
+    inset: 6px var(--space-3);
+  }
+  th div span {
+    position: absolute;
+    translate: -50%;
+    white-space: nowrap;
+  }
+  .isDay {
+    color: var(--text);
+    font-weight: 600;
+  }
+  p {
+    padding: var(--space-2) var(--inset) 0;
+  }
+  @container (max-width: 700px) {
+    table :global(tr) {
+      grid-template-columns: minmax(0, 1fr) 7rem;
+    }
+    table :global(tr > :is(th, .line)) {
+      grid-column: 1 / -1;
+      min-height: 26px;
+    }
+    thead th:not(.line) {
+      position: absolute;
+      clip-path: inset(50%);
+    }
+  }
+</style>

@@ -1,0 +1,51 @@
+<!-- One kind of harm of an outage, with its guests on the nodes of that time, and its LUNs. -->
+<script lang="ts">
+  import type { Schema } from "../../lib/api";
+  import { sharing } from "../../lib/format";
+  import { exactly, length } from "../../lib/outages.svelte";
+  import { texts } from "../../lib/texts";
+  import { address } from "./model";
+
+  let { harm, names }: { harm: Schema["PastHarm"]; names: Record<string, string> } = $props();
+  const t = texts.history;
+  const OPEN_UP_TO = 12;
+  const guests = $derived(sharing(harm.guests.map(([name, node]) => [node, name])));
+  const isFew = $derived(harm["guest-count"] <= OPEN_UP_TO);
+</script>
+
+<div class={harm.severity}>
+  <p><strong>{t.on(harm.text, harm.nodes)}</strong></p>
+  <p class="dim number">{exactly(harm.start)} · {length(harm.start, harm.end)}</p>
+  {#if guests.size}
+    <details open={isFew}>
+      <summary>{t.guestCount(harm["guest-count"])}</summary>
+      <ul>{#each guests as [guest, nodes] (guest)}<li><a href={address({ guest })}>{guest}</a><span class="dim">{nodes.join(", ")}</span></li>{/each}</ul>
+    </details>
+  {/if}
+  <details>
+    <summary>{t.luns(harm["lun-count"])}</summary>
+    <ul>{#each harm.luns as lun (lun)}<li><a href={address({ lun })} title={lun}>{names[lun] ?? lun}</a></li>{/each}</ul>
+  </details>
+</div>
+
+<style>
+  div {
+    padding-left: var(--space-3);
+    border-left: 3px solid var(--degraded);
+  }
+  .error {
+    border-color: var(--failed);
+  }
+  p::first-letter {
+    text-transform: uppercase;
+  }
+  summary {
+    cursor: pointer;
+  }
+  li {
+    display: flex;
+    justify-content: space-between;
+    gap: var(--space-2);
+    padding-left: var(--space-3);
+  }
+</style>

@@ -1,0 +1,62 @@
+/** The address of the page History, its time axis, and what stands on it besides outages. */
+import { day, type Filters, length, minute, type Outages } from "../../lib/outages.svelte";
+import { link, route } from "../../lib/route.svelte";
+import { texts } from "../../lib/texts";
+
+const t = texts.history;
+const given = <T>(values: Record<string, T>) => Object.fromEntries(Object.entries(values).filter(([, value]) => value));
+
+/** Return the query of the API for that of the page. */
+export function asked(query: URLSearchParams): Filters & { since: string; until?: string } {
+  const { range, since, until, node, lun, guest, part } = Object.fromEntries(query);
+  return { since: since || range || "24h", ...given({ until, node, lun, guest, cause: part }) };
+}
+
+/** Return the address of the page with other values. An empty one is removed. */
+export const address = (changes: Record<string, string>) => link(["history"], given({ ...Object.fromEntries(route.query), ...changes }));
+
+/** Return the place of a time on the axis in percent. Null is its end. */
+export function place({ since, until }: Outages, time: number | null): number {
+  return Math.min(Math.max((100 * ((time ?? until) - since)) / Math.max(until - since, 1), 0), 100);
+}
+
+const DAY_MINUTES = 1440;
+const STEP_MINUTES = [1, 2, 5, 10, 15, 30, 60, 120, 180, 240, 360, 720];
+
+/** Return up to `most` round local times. Midnight has its date. */
+export function ticks(found: Outages, most: number): { at: number; label: string; isDay: boolean }[] {
+  const least = (found.until - found.since) / 60 / most;
+  const step = STEP_MINUTES.find((minutes) => minutes >= least) ?? Math.ceil(least / DAY_MINUTES) * DAY_MINUTES;
+  const first = new Date(found.since * 1000);
+  const passed = Math.floor((first.getHours() * 60 + first.getMinutes()) / step);
+  return Array.from({ length: most + 1 }, (_, number) => {
+    const minutes = (passed + number + 1) * step;
+    const time = new Date(first).setHours(0, minutes, 0, 0) / 1000;
+    const isDay = minutes % DAY_MINUTES === 0;
+    return { at: place(found, time), label: (isDay ? day : minute)(time), isDay };
+  }).filter(({ at }) => at > 3 && at < 97);
+}
+
+export interface Happening {
+  kind: keyof typeof t.kinds;
+  start: number;
+  end: number | null;
+  text: string;
+  outcome: string;
+  isBad: boolean;
+}
+
+/** Return the alerts, windows and changes of the configuration in the range, the newest first. */
+export function happenings({ events, deliveries, since, until }: Outages): Happening[] {
+  const sent = deliveries
+    .filter(({ time }) => since <= time && time <= until)
+    .map(({ time, subject, outcome, route, targets }): Happening => {
+      return { kind: "alert", start: time, end: time, text: subject, outcome: `${t.told[outcome]}: ${t.route(route, targets)}`, isBad: outcome !== "sent" };
+    });
+  const done = events.map(({ kind, time, seconds, text }): Happening => {
+    if (kind !== "maintenance") return { kind: "configuration", start: time, end: time, text, outcome: "", isBad: false };
+    const end = seconds === null ? null : time + seconds;
+    return { kind, start: time, end, text, outcome: length(time, end), isBad: false };
+  });
+  return [...sent, ...done].sort((one, other) => other.start - one.start);
+}
