@@ -2,30 +2,26 @@
 
 import asyncio
 
+from pathfleet import member
+from tests.api.site import delivered
 from tests.truth.admin import rehearse, site
 
 
-async def accept(reader, writer):
-    head = (await reader.readuntil(b"\r\n\r\n")).lower()
-    await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
-    writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
-    writer.close()
+def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
+    monkeypatch.setattr(member, "deliver_with", lambda _, *arguments: delivered(*arguments))
 
-
-def test_a_node_loses_its_last_port_while_a_switch_is_down():
     async def work(admin):
-        async with await asyncio.start_server(accept, "127.0.0.1", 0) as server:
-            await admin.types(f"alerts routes add pager json://127.0.0.1:{server.sockets[0].getsockname()[1]}")
-            await admin.breaks("switch-a", wait=150)
-            await admin.breaks("pve2-hba1", wait=200)
-            await admin.repairs("pve2-hba1", wait=90)
-            await admin.restarts("pve1")
-            await asyncio.sleep(30)
-            await admin.repairs("switch-a", wait=120)
-            await admin.breaks("vm1", "suspend", "pve3", wait=120)
-            await admin.repairs("vm1", "suspend", "pve3", wait=90)
-            await admin.breaks("pve3-hba0")
-            await admin.repairs("pve3-hba0")
+        await admin.types("alerts routes add pager json://pager.invalid --no-test")
+        await admin.breaks("switch-a", wait=150)
+        await admin.breaks("pve2-hba1", wait=200)
+        await admin.repairs("pve2-hba1", wait=90)
+        await admin.restarts("pve1")
+        await asyncio.sleep(30)
+        await admin.repairs("switch-a", wait=120)
+        await admin.breaks("vm1", "suspend", "pve3", wait=120)
+        await admin.repairs("vm1", "suspend", "pve3", wait=90)
+        await admin.breaks("pve3-hba0")
+        await admin.repairs("pve3-hba0")
         print((await admin.types("history")).out, (await admin.types("history --outages")).out)
         found = (await admin.reads("history --outages"))["outages"]
         worst = [(outage["harm"][0], outage["told"]) for outage in reversed(found)]

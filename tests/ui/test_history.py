@@ -41,7 +41,7 @@ async def flapping(here: Site) -> Site:
 
 @pytest.fixture
 async def morning(page: Page) -> AsyncIterator[Site]:
-    """A healthy cluster after a bad night. For the browser it is between 07:00 and 08:00."""
+    """A cluster after a bad night. For the browser it is between 07:00 and 08:00."""
     now = int(time.time())
     devtools = await page.context.new_cdp_session(page)
     zone = f"Etc/GMT{(time.gmtime(now).tm_hour + 5) % 24 - 12:+d}"

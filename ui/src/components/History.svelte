@@ -1,7 +1,7 @@
 <!-- The last outages of the cluster, or of a LUN, a node or a part. Each links to the page History. -->
 <script lang="ts">
   import { age } from "../lib/format";
-  import { type Filters, follow, keyOf, lanes, length, missed, sortOf, when } from "../lib/outages.svelte";
+  import { type Filters, follow, keyOf, lanes, length, missed, type Outage, sortOf, when } from "../lib/outages.svelte";
   import { link } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
   import Glyph from "./Glyph.svelte";
@@ -13,7 +13,14 @@
   const answer = follow(() => ({ ...of, since: "7d", limit: 100 }));
   const { found, why } = $derived(answer);
   const doubt = $derived(why ? `${t.unread}: ${why}` : found && (found.trouble ?? (missed(found) ? t.gaps(age(missed(found))) : "")));
-  const rows = $derived(lanes(found?.outages.filter(({ severity, muted }) => severity !== "info" && !muted) ?? [], 1).slice(0, doubt ? ROWS - 1 : ROWS));
+  const isRecent = ({ end }: Outage) => end === null || (found?.until ?? 0) - end < 23 * 3600;
+  const rows = $derived.by(() => {
+    const all = lanes(found?.outages.filter(({ severity, muted }) => severity !== "info" && !muted) ?? [], 1);
+    // later warnings must not displace the errors of last night
+    const grave = all.filter(({ worst }) => worst.harm?.[0]?.severity === "error" && isRecent(worst));
+    const kept = [...new Set([...grave, ...all])].slice(0, doubt ? ROWS - 1 : ROWS);
+    return all.filter((lane) => kept.includes(lane));
+  });
 
   function address(more: Record<string, string> = {}): string {
     const { cause, ...others } = of;
@@ -28,7 +35,7 @@
       <li>
         <Glyph state={sortOf(worst)} /><span class="hidden">{t.sorts[sortOf(worst)]}</span>
         <span class="dim number">{when(worst.start)}</span>
-        <a href={address({ outage: keyOf(worst), ...(found && found.until - worst.start < 80_000 && { range: "24h" }) })} title={worst.title}>{worst.title}</a>
+        <a href={address({ outage: keyOf(worst), ...(isRecent(worst) && { range: "24h" }) })} title={worst.title}>{worst.title}</a>
         <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end)}</span>
       </li>
     {:else}

@@ -52,14 +52,19 @@ export function sortOf({ severity, harm }: Outage): keyof typeof t.sorts {
   return !severity || harm?.[0]?.kind === "unknown" ? "unknown" : "degraded";
 }
 
-/** Group the outages of each problem that occurred more than `apart` times. The latest of the worst stands for them. */
+const isHarmless = ({ harm }: Outage) => harm?.length === 0;
+
+/**
+ * Group the outages of each problem that occurred more than `apart` times. The latest of the worst stands for them.
+ * The newest group is first, and those without harm are last.
+ */
 export function lanes(outages: readonly Outage[], apart: number): { worst: Outage; all: Outage[] }[] {
   const byId = new Map<string, Outage[]>();
   for (const outage of outages) byId.get(outage.id)?.push(outage) ?? byId.set(outage.id, [outage]);
   const rank = (outage: Outage) => ["info", null, "warning", "error"].indexOf(outage.severity);
   return [...byId.values()]
     .flatMap((same) => (same.length <= apart ? same.map((outage) => [outage]) : same[0]!.end === null && same[1] ? [same.slice(0, 1), same.slice(1)] : [same]))
-    .sort((one, other) => other[0]!.start - one[0]!.start)
+    .sort((one, other) => Number(one.every(isHarmless)) - Number(other.every(isHarmless)) || other[0]!.start - one[0]!.start)
     .map((all) => ({ all, worst: all.reduce((worst, outage) => (rank(outage) > rank(worst) ? outage : worst)) }));
 }
 

@@ -15,7 +15,7 @@
   const NAMES = ["guest", "node", "lun", "part"] as const;
   const ENDS = ["since", "until"] as const;
   const id = $props.id();
-  const fabric = new Question(async () => new Model(await get("/cluster/multipath/fabric")).parts);
+  const fabric = new Question(async () => new Model(await get("/cluster/multipath/fabric"), [], [], status.columns).parts);
   const isNarrow = $derived(NAMES.some((name) => route.query.get(name)));
   let focused = $state("");
   let isShown = $state(false);

@@ -33,7 +33,7 @@
       {#each all as outage, number (number)}
         {@const { start, end } = outage}
         {@const grave = outage.severity === "error" ? (outage.harm ?? []).filter(({ severity }) => severity === "error") : []}
-        <Bar {found} {start} {end} sort={grave.length ? "degraded" : sortOf(outage)} title="{when(start)} · {length(start, end)}" isChosen={outage === chosen} onclick={(event) => choose(event, outage)} />
+        <Bar {found} {start} {end} sort={grave.length ? "degraded" : sortOf(outage)} title="{when(start)} · {length(start, end)}" isChosen={all.length > 1 && outage === chosen} onclick={(event) => choose(event, outage)} />
         {#each grave.filter((part) => part.start <= found.until && (part.end ?? Infinity) >= found.since) as part (part.kind)}
           <Bar {found} start={part.start} end={part.end} sort="failed" />
         {/each}
