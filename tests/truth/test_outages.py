@@ -9,20 +9,20 @@ from tests.truth.admin import rehearse, site
 
 def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
     monkeypatch.setattr(member, "deliver_with", lambda _, *arguments: delivered(*arguments))
+    monkeypatch.setattr("pathfleet.cli.alerts.deliver", delivered)
 
     async def work(admin):
-        await admin.types("alerts routes add pager json://pager.invalid --no-test")
+        await admin.types("alerts routes add pager json://127.0.0.1:1")
         await admin.breaks("switch-a", wait=150)
         await admin.breaks("pve2-hba1", wait=200)
         await admin.repairs("pve2-hba1", wait=90)
         await admin.restarts("pve1")
         await asyncio.sleep(30)
         await admin.repairs("switch-a", wait=120)
-        await admin.breaks("vm1", "suspend", "pve3", wait=120)
+        await admin.breaks("vm1", "suspend", "pve3", wait=150)
         await admin.repairs("vm1", "suspend", "pve3", wait=90)
         await admin.breaks("pve3-hba0")
         await admin.repairs("pve3-hba0")
-        print((await admin.types("history")).out, (await admin.types("history --outages")).out)
         found = (await admin.reads("history --outages"))["outages"]
         worst = [(outage["harm"][0], outage["told"]) for outage in reversed(found)]
         mail, wiki = [["VM 102 (mail)", "pve2"]], [["VM 103 (wiki)", "pve3"]]

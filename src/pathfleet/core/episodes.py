@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
 from pathfleet.core.doctor.harm import harmed
 from pathfleet.core.doctor.problems import Problem
+from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures
 from pathfleet.core.fabric.users import incomplete
 from pathfleet.core.guests import last_known
@@ -34,6 +35,9 @@ HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
     "unreliable": ("warning", "unreliable paths"),
     "unknown": ("warning", "unknown state"),
 }
+#: The id of the alert about any failure of the store.
+STORE: Final = "store"
+_OF_STORE: Final = tuple(rule.code for rule in RULES if rule.cause == STORE)
 #: While paths go or return, their LUNs can have a problem without a cause for this time.
 _PASSING_SECONDS: Final[Mapping[Severity, int]] = {"error": 10, "warning": 25, "info": 25}
 #: A node with a wrong clock can date its failed I/O back by at most this time.
@@ -169,12 +173,13 @@ def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users]
         for kind, by_node in luns.items()
     }
     is_by_lun = problem.cells and not problem.cause and problem.id != f"{problem.code}:{problem.subject}"
+    alert = problem.code if is_by_lun and not problem.mute else problem.id
     return Episode(
         problem.id,
         bool(problem.cause),
         problem.title,
         problem.severity,
-        problem.code if is_by_lun and not problem.mute else problem.id,
+        STORE if problem.code in _OF_STORE else alert,
         start,
         nodes=frozenset(problem.nodes),
         luns=frozenset(() if problem.cause else problem.luns),

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.deliveries import Deliveries, Delivery
 from pathfleet.core.doctor.findings import Severity
-from pathfleet.core.episodes import HARMS, Episode, Hit, Span
+from pathfleet.core.episodes import HARMS, STORE, Episode, Hit, Span
 from pathfleet.core.guests.located import Located
 from pathfleet.core.history import Entry
 from pathfleet.core.typed import in_order
@@ -203,7 +203,9 @@ def with_deliveries(found: Outages, record: Deliveries, now: int, *, only_theirs
         own = _about(by_alert[outage.alert], outage.start, end)
         outcomes = {sent.outcome for sent in own if sent.event != "end"}
         told = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
-        told = told or ("none" if doubts.is_complete(outage.start, end) else "not-recorded")
+        # a message about the store is listed only if its sender still runs when the store is back
+        is_sure = outage.alert != STORE and doubts.is_complete(outage.start, end)
+        told = told or ("none" if is_sure else "not-recorded")
         numbers = tuple(places.setdefault(sent, len(places)) for sent in own)
         outages.append(replace(outage, told=told, deliveries=numbers))
     gaps = within(record.gaps, found.since, found.until)
