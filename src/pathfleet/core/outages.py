@@ -202,10 +202,10 @@ def with_deliveries(found: Outages, record: Deliveries, now: int, *, only_theirs
         end = outage.shown_until or now
         own = _about(by_alert[outage.alert], outage.start, end)
         outcomes = {sent.outcome for sent in own if sent.event != "end"}
-        told = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
+        best = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
         # a message about the store is listed only if its sender still runs when the store is back
         is_sure = outage.alert != STORE and doubts.is_complete(outage.start, end)
-        told = told or ("none" if is_sure else "not-recorded")
+        told: _Told = best or ("none" if is_sure else "not-recorded")
         numbers = tuple(places.setdefault(sent, len(places)) for sent in own)
         outages.append(replace(outage, told=told, deliveries=numbers))
     gaps = within(record.gaps, found.since, found.until)

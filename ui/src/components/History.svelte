@@ -1,4 +1,4 @@
-<!-- The last outages of the cluster, or of a LUN, a node or a part. Each links to the page History. -->
+<!-- The last outages of the cluster, a LUN, a node or a part that are over. Each links to the page History. -->
 <script lang="ts">
   import { age } from "../lib/format";
   import { type Filters, follow, keyOf, lanes, length, missed, type Outage, sortOf, when } from "../lib/outages.svelte";
@@ -9,13 +9,15 @@
 
   let { of = {}, level = 3 }: { of?: Filters; level?: 2 | 3 } = $props();
   const ROWS = 4;
+  const RESTART_SECONDS = 60;
   const t = texts.history;
-  const answer = follow(() => ({ ...of, since: "7d", limit: 100 }));
+  const isNarrow = $derived(Object.keys(of).length > 0);
+  const answer = follow(() => ({ ...of, since: "7d", limit: isNarrow ? 20 : 100 }));
   const { found, why } = $derived(answer);
-  const doubt = $derived(why ? `${t.unread}: ${why}` : found && (found.trouble ?? (missed(found) ? t.gaps(age(missed(found))) : "")));
+  const doubt = $derived(why ? `${t.unread}: ${why}` : found && (found.trouble ?? (missed(found) > RESTART_SECONDS ? t.gaps(age(missed(found))) : "")));
   const isRecent = ({ end }: Outage) => end === null || (found?.until ?? 0) - end < 23 * 3600;
   const rows = $derived.by(() => {
-    const all = lanes(found?.outages.filter(({ severity, muted }) => severity !== "info" && !muted) ?? [], 1);
+    const all = lanes(found?.outages.filter(({ severity, muted, end }) => end !== null && severity !== "info" && !muted) ?? [], 1);
     // later warnings must not displace the errors of last night
     const grave = all.filter(({ worst }) => worst.harm?.[0]?.severity === "error" && isRecent(worst));
     const kept = [...new Set([...grave, ...all])].slice(0, doubt ? ROWS - 1 : ROWS);
@@ -28,7 +30,7 @@
   }
 </script>
 
-<Section title={t.week} {level}>
+<Section title={isNarrow ? t.ownWeek : t.week} {level}>
   {#snippet actions()}<a href={address()}>{t.open}</a>{/snippet}
   <ul>
     {#each rows as { worst, all } (keyOf(worst))}
@@ -39,7 +41,7 @@
         <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end)}</span>
       </li>
     {:else}
-      {#if !why}<li class="dim">{!found ? texts.loading : found.outages.length ? t.noneUnplanned : t.noneRecorded}</li>{/if}
+      {#if !why}<li class="dim">{!found ? texts.loading : found.outages.length ? t.noneOver : t.noneRecorded}</li>{/if}
     {/each}
     {#if doubt}<li class="dim"><Glyph state="unknown" />{doubt}</li>{/if}
   </ul>

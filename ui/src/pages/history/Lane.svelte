@@ -49,7 +49,7 @@
     {/if}
   </td>
   <td>
-    <p class={worst.told === "sent" ? "" : sent.length ? "error" : "dim"}>{worst.told === "sent" ? routes : t.told[worst.told]}</p>
+    <p class={worst.told === "sent" ? "" : sent.length ? "error" : "dim"}>{worst.told === "sent" ? `${t.told.sent}: ${routes}` : t.told[worst.told]}</p>
     {#if sent[0]}<p class="dim number">{worst.told === "sent" ? when(sent[0].time) : routes}</p>{/if}
   </td>
 </tr>
@@ -78,7 +78,7 @@
     cursor: pointer;
     overflow-wrap: anywhere;
   }
-  td p {
+  td p + p {
     overflow: hidden;
     text-overflow: ellipsis;
     white-space: nowrap;
