@@ -80,9 +80,7 @@ def test_a_report_names_the_port_whose_paths_the_kernel_removed(tmp_path, files)
     later = {name: text.replace("Blocked", "Not Present").replace(MAPS, listing(UP)) for name, text in files().items()}
     (tmp_path / "report").write_bytes(archive(later))
     title = "Host port 21:00:00:00:00:00:00:08 on db1 is down"
-    assert title in [
-        each.title for each in read_captures(tmp_path).problems
-    ]
+    assert title in [each.title for each in read_captures(tmp_path).problems]
 
 
 def test_pvereport_has_ports_but_cannot_clear_one(tmp_path):

@@ -36,10 +36,30 @@ def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
         assert 190 < worst[0][0]["end"] - worst[0][0]["start"] < 220
         text = (await admin.types("history")).out
         assert "no path: 3 LUNs on pve2, used by VM 102 (mail); told pager at " in text
+        assert admin.wwid("vm1") not in text
+        assert "suspended I/O: vm1 on pve3" in (await admin.types("history --lun vm1")).out
         (of_web,) = (await admin.reads("history --guest web"))["outages"]
         assert [harm["kind"] for harm in of_web["harm"]] == ["fewer"]
         assert "suspended" not in (await admin.types("history --until 6min")).out
         assert "no guest 'wbe'" in (await admin.types("history --guest wbe", code=69)).err
         await admin.types("history --until 2d", code=64)
+
+    rehearse(site(), work)
+
+
+def test_a_silent_node_has_its_last_guests_and_they_stay_after_a_move():
+    async def work(admin):
+        await admin.breaks("pve2", "agent", wait=90)
+        await admin.repairs("pve2", "agent")
+        for volume in (
+            volume for group in admin.demo.san.groups.by_name.values() for volume in group.volumes.values()
+        ):
+            volume.active = {"pve3"}
+        await asyncio.sleep(120)
+        await admin.breaks("pve3-hba0")
+        await admin.repairs("pve3-hba0")
+        found = (await admin.reads("history --guest 102"))["outages"]
+        harms = [(harm["kind"], harm["guests"]) for outage in found for harm in outage["harm"]]
+        assert harms == [("fewer", [["VM 102 (mail)", "pve3"]]), ("unknown", [["VM 102 (mail)", "pve2"]])]
 
     rehearse(site(), work)

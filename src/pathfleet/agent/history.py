@@ -20,7 +20,6 @@ from pathfleet.agent import history_copy, history_outages
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history_tables import Seen
 from pathfleet.cluster.live import Live
-from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.episodes import Episodes
 from pathfleet.core.fabric.causes import STALLED
 from pathfleet.core.fabric.document import CauseEntry
@@ -112,7 +111,6 @@ class Recorder:
         self._began = 0
         self._later: set[str] = set()
         self._episodes = Episodes()
-        self._problems: tuple[Problem, ...] = ()
 
     async def run(self, on_duty: Mode[bool] | None = None, sources: Callable[[], Iterable[Source]] = tuple) -> None:
         """Record changes until cancelled, or only while `on_duty`. First copy what `sources` recorded meanwhile."""
@@ -254,10 +252,9 @@ class Recorder:
     def _look_at_problems(self, now: int, news: Iterable[Change] | None) -> None:
         """Follow the harm. During a failure the problems come from the `news`, so that no rule runs again."""
         view = self._live.view
-        for change in [view.findings(now)] if news is None else news:
-            if isinstance(change, ProblemsChange):
-                self._problems = change.problems
-        self._episodes.look(self._problems, view.examined(now), now)
+        changes = [view.findings(now)] if news is None else news
+        if found := [change for change in changes if isinstance(change, ProblemsChange)]:
+            self._episodes.look(found[-1].problems, view.examined(now), now)
 
     def _unsettled(self, now: int) -> set[str]:
         """Return the causes that began just now."""

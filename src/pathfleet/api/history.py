@@ -19,6 +19,7 @@ from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.evidence import Grounds
+from pathfleet.core.fabric.lookup import by_label
 from pathfleet.core.fabric.maintenance import MaintenanceWindow
 from pathfleet.core.history import Copy, Entry, History, Query
 from pathfleet.core.incidents import incidents, of_window
@@ -103,6 +104,7 @@ async def history(call: Call, query: HistoryQuery) -> History:
         unknown=meant.unknown,
         names={wwid: alias for wwid, alias in aliases.items() if alias},
         given_names={wwid: name for wwid, name in live.notes.lun_names.items() if wwid in luns},
+        labels={wwid: label for wwid, label in live.labels.items() if wwid in luns},
     )
 
 
@@ -130,7 +132,7 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         meant.unknown["guest"] = f"the cluster and these outages have no guest {query.guest[:127]!r}"
     changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
     windows = _windows(live, since, {*causes, f"node:{node}"} if is_narrow else None)
-    labels = live.view.examined(now).labels
+    labels = live.labels
     return replace(
         with_deliveries(found, await alert_deliveries.read(call.service.store, now), now, only_theirs=is_narrow),
         events=tuple(_until((*map(of_window, windows), *changes), until)),
@@ -239,6 +241,8 @@ class _Meant:
         if found not in known:
             found = typed.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
         if found not in known and found not in self._recorded:
+            if labeled := by_label(text, self._live.labels):
+                return labeled
             self._miss("lun", f"LUN {text[:127]!r}{typed.lun_hint(text, names)}")
         return found
 

@@ -75,6 +75,7 @@ class History(Struct, frozen=True, kw_only=True, rename="kebab"):
     `trouble`: why changes are missing, or are not recorded now. `names`: aliases of the LUNs by WWID.
     `unknown`: a sentence for each parameter whose name neither the cluster nor its history has.
     `unseen`: which changes may be missing although the recording works. `given-names`: those that admins gave.
+    `labels`: what texts call the LUNs.
     """
 
     entries: tuple[Entry, ...] = ()
@@ -84,6 +85,7 @@ class History(Struct, frozen=True, kw_only=True, rename="kebab"):
     unknown: dict[str, str] = {}
     unseen: tuple[str, ...] = ()
     given_names: dict[str, str] = {}
+    labels: dict[str, str] = {}
 
 
 class CopiedEntry(Struct, frozen=True):

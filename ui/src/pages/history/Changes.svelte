@@ -14,7 +14,7 @@
 
   function subject(entry: Entry): string {
     const [first = ""] = entry.luns;
-    const luns = entry["lun-count"] === 1 ? (found["given-names"][first] ?? found.names[first] ?? first) : t.luns(entry["lun-count"]);
+    const luns = entry["lun-count"] === 1 ? (found.labels?.[first] ?? found["given-names"][first] ?? found.names[first] ?? first) : t.luns(entry["lun-count"]);
     return entry.kind === "lun" ? t.on(luns, entry.nodes) : entry.kind === "node" ? t.node(entry.nodes, entry.text) : entry.kind === "configuration" ? t.configuration : entry.kind === "maintenance" ? texts.maintenance.title : "";
   }
   const isChange = ({ kind, before, after }: Entry) => (kind === "lun" || kind === "node") && before !== after;
