@@ -51,9 +51,7 @@ def test_a_silent_node_has_its_last_guests_and_they_stay_after_a_move():
     async def work(admin):
         await admin.breaks("pve2", "agent", wait=90)
         await admin.repairs("pve2", "agent")
-        for volume in (
-            volume for group in admin.demo.san.groups.by_name.values() for volume in group.volumes.values()
-        ):
+        for volume in (volume for group in admin.demo.groups.by_name.values() for volume in group.volumes.values()):
             volume.active = {"pve3"}
         await asyncio.sleep(120)
         await admin.breaks("pve3-hba0")

@@ -63,7 +63,10 @@ def row(page: Page, text: str) -> Locator:
 
 async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_was_told(morning, page):
     await signed_in(page, morning)
-    await page.get_by_role("region", name="Last 7 days").get_by_role("link", name="hba1 of pve3").click()
+    lately = page.get_by_role("region", name="Last 7 days").get_by_role("link", name="hba1 of pve3")
+    await expect(lately).to_be_visible()
+    await picture(page, "history-lately")
+    await lately.click()
     await expect(row(page, "hba1 of pve3")).to_contain_text(
         re.compile(r"23:48 · 9 min.*no path.*VM 103.*pager", re.DOTALL)
     )
