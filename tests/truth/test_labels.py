@@ -86,6 +86,13 @@ async def test_a_label_follows_the_use_and_outlasts_an_outage(site):
 
 
 @in_lab()
+async def test_a_lun_without_a_published_vendor_has_that_of_the_luns_at_its_ports(site):
+    first, second = site.live.document().luns
+    found = clues_of([first, LunHead(second.wwid, None, State.OPTIMAL)], site.live.columns.values(), NO_NOTES, {})
+    assert found[second.wwid].array == first.array.split()[0]
+
+
+@in_lab()
 async def test_a_change_refuses_a_label_and_names_the_wwid(site):
     lun = site.live.document().luns[0]
     hint = f"does not work for changes; did you mean {lun.wwid}"

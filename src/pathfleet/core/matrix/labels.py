@@ -77,6 +77,7 @@ def clues_of(
 ) -> dict[str, Clues]:
     """Return the clues by WWID. The last report of a silent node counts. `storage_of` is by volume group."""
     numbers, arrays, seen = defaultdict[str, set[int]](set), dict[str, str](), set[tuple[str, str]]()
+    vendors = {lun.wwid: lun.array.partition(" ")[0] for lun in luns if lun.array}
     for column in sorted(columns, key=lambda column: column.node):
         report = column.published.fabric
         if report and report.numbers and (report.of, report.numbers) not in seen:  # most nodes report the same
@@ -84,27 +85,33 @@ def clues_of(
             seen |= {(report.of, report.numbers)} if wwids else set()
             for wwid, number in numbers_of(report, wwids):
                 numbers[wwid].add(number)
-            arrays |= _named_arrays(report, wwids, notes)
+            arrays |= _arrays(report, wwids, notes, vendors)
     users = {user for column in columns if column.published.users for user in column.published.users.users}
     uses = _uses(luns, users, storage_of)
     return {
         lun.wwid: Clues(
             *uses.get(lun.wwid, ("", False)),
-            arrays.get(lun.wwid) or (lun.array or "").partition(" ")[0],
+            arrays.get(lun.wwid) or vendors.get(lun.wwid, ""),
             frozenset(numbers.get(lun.wwid, ())),
         )
         for lun in luns
     }
 
 
-def _named_arrays(report: FabricReport, wwids: tuple[str, ...], notes: Notes) -> dict[str, str]:
-    """Return by WWID the names that admins gave to the arrays of a node's LUNs."""
-    found: dict[str, str] = {}
-    for profile, luns in profiles_of(report, wwids) if notes.names else ():
+def _arrays(report: FabricReport, wwids: tuple[str, ...], notes: Notes, vendors: Mapping[str, str]) -> dict[str, str]:
+    """Return by WWID the given name or the vendor of the array behind the target ports of a node's LUNs.
+
+    If WWIDs begin with random digits, nodes publish the `vendors` of only some LUNs.
+    """
+    behind, found = defaultdict[frozenset[str], list[str]](list), dict[str, str]()
+    for profile, luns in profiles_of(report, wwids):
         over = zip(report.nexuses, profile, strict=True)
-        ids = notes.arrays_of(report.targets[target].name for (_, target, _), letter in over if letter != NO_PATH)
-        if named := ids & notes.names.keys():
-            found |= dict.fromkeys(luns, notes.names[min(named)])
+        behind[frozenset(report.targets[target].name for (_, target, _), letter in over if letter != NO_PATH)] += luns
+    for ports, of_ports in behind.items():
+        if named := notes.arrays_of(ports) & notes.names.keys():
+            found |= dict.fromkeys(of_ports, notes.names[min(named)])
+        elif ports and len(known := {vendors[wwid] for wwid in of_ports if wwid in vendors}) == 1:
+            found |= dict.fromkeys(of_ports, known.pop())
     return found
 
 
