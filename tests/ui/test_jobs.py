@@ -13,6 +13,7 @@ from playwright.async_api import Locator, Page, expect
 from tests.core.fabric.san import topology
 from tests.ui.conftest import accessible, accessible_in_both_themes, picture
 from tests.ui.test_lab import SOON_MS, Running, all_are, demo
+from tests.ui.test_maintenance import submit
 
 __all__ = ["demo"]
 
@@ -97,6 +98,8 @@ async def test_an_import_writes_what_it_previewed_and_the_command_would(
     await expect(dialog).to_contain_text('no_path_retry "12"')
     (file,) = await asyncio.to_thread(lambda: [*tmp_path.glob("lab/**/pve1/**/etc/multipath.conf")])
     more = b'# caf\xe9\ndefaults {\n polling_interval 7\n reservation_key 0xabc123\n}\nblacklist {\n wwid "\xe9"\n}\n'
+    wwid = next(lun.wwid for lun in topology("demo").luns if lun.name == "vm3")
+    more += f"multipaths {{\n multipath {{\n wwid {wwid}\n alias ledger\n }}\n}}\n".encode()
     file.write_bytes(file.read_bytes() + more)
     await press(dialog, "Save and roll out")
     await expect(dialog.get_by_role("alert")).to_contain_text("have changed since the preview")
@@ -109,7 +112,10 @@ async def test_an_import_writes_what_it_previewed_and_the_command_would(
     await expect(dialog).not_to_contain_text("abc123")
     await picture(page, "job-import")
     await accessible(page)
-    await press(dialog, "Save and roll out")
+    await expect(dialog.get_by_label("Rename these maps")).not_to_be_checked()
+    async with page.expect_request("**/import") as sent:
+        await press(dialog, "Save and roll out")
+    assert '"renames":[]' in ((await sent.value).post_data or "")
     await expect(page.get_by_role("table", name="Allowed LUNs")).to_contain_text("vm-prod")
     await expect(page.get_by_text("Not managed yet")).to_have_count(0)
     await picture(page, "job-imported")
@@ -148,3 +154,20 @@ async def test_a_lun_grows_and_retires_from_its_panel(page: Page, demo: Running,
     await press(dialog, "Retire on all nodes")
     await expect(page.locator("aside")).to_have_count(0, timeout=SOON_MS)
     await expect(dialog).to_contain_text("Unmap it on the array now.")
+
+
+async def test_the_panel_of_a_failed_lun_has_its_array_its_guests_and_the_time_left(
+    page: Page, demo: Running, tmp_path: Path
+) -> None:
+    await visit(page, demo, "#/fabric")
+    await page.get_by_role("button", name=re.compile("^Array ")).click()
+    await submit(page, "Set name", Name="vault")
+    await page.evaluate("wwid => { location.hash = `#/cluster?lun=${wwid}` }", topology("demo").luns[0].wwid)
+    panel = page.get_by_role("complementary")
+    await expect(panel).to_contain_text(re.compile(r"Guests\s*VM 101.*Array\s*vault.*LUN number\s*\d", re.DOTALL))
+    for switch in ("switch-a", "switch-b"):
+        await run(tmp_path, f"lab break {switch}")
+    await expect(panel).to_contain_text(re.compile(r"I/O waits .*\d+ s more"), timeout=SOON_MS)
+    await expect(panel.get_by_role("cell", name="optimized")).to_have_count(0)
+    await picture(page, "job-failed")
+    await accessible_in_both_themes(page)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from msgspec import field
 from msgspec.structs import asdict, replace
 
 from pathfleet.api.config_change import Change, carried_out
@@ -38,7 +39,7 @@ class ImportedFiles(Changed, frozen=True, rename="kebab"):
     """
 
     left: tuple[Left, ...] = ()
-    effective: dict[str, list[Difference] | str] = {}
+    effective: dict[str, list[Difference] | str] = field(default_factory=dict)
 
 
 @operation("POST", "/cluster/multipath/import", needs=Role.ADMIN, summary="Import the files of a node", tag="config")

@@ -541,6 +541,7 @@ export const texts = {
     titleOfAll: "LUN on all nodes",
     allNodes: "Show on all nodes",
     guests: "Guests",
+    number: "LUN number",
     settings: "Settings",
     copy: { offered: "Copy", done: "Copied", selected: "Selected" },
     noSuch: (wwid: string) => `The LUN ${wwid} of this link is not known.`,

@@ -8,7 +8,7 @@
   import { get } from "../../lib/api";
   import { clock } from "../../lib/clock.svelte";
   import { feed } from "../../lib/feed.svelte";
-  import { age } from "../../lib/format";
+  import { age, range, sharing } from "../../lib/format";
   import { Question } from "../../lib/question.svelte";
   import { link, route } from "../../lib/route.svelte";
   import { status, type Row } from "../../lib/status.svelte";
@@ -29,6 +29,8 @@
 
   /** No event reports a change of users. */
   const AGAIN_MS = 10_000;
+  /** While a queue counts down. */
+  const SOON_MS = 3000;
   const t = texts.detail;
   const column = $derived(status.columns.get(node));
   const cell = $derived(column?.cell(row));
@@ -36,18 +38,23 @@
   const questionOf = (name: string) => new Question(() => get("/cluster/multipath/lun", { query: { name } }));
   const question = $derived(questionOf(row.wwid));
   const found = $derived(question.why ? null : question.found);
+  const holds = $derived(feed.state === "lost" ? [] : (found?.nodes ?? []).filter((here) => here["hold-reason"] && (!column || here.node === node)));
+  const pause = $derived(holds.some(({ hold }) => hold?.seconds) ? SOON_MS : AGAIN_MS);
 
   $effect(() => {
     void [row.head, row.cells, node, status.problems, status.warnings, feed.state];
     const { renew } = question;
     untrack(() => void renew());
-    const timer = setInterval(renew, AGAIN_MS);
+    const timer = setInterval(renew, pause);
     return () => clearInterval(timer);
   });
 </script>
 
 <Panel title={row.name} label={column ? t.title : t.titleOfAll} wide onclose={() => route.set({ lun: undefined, node: undefined })}>
   {#key row.wwid}
+    {#each sharing(holds.map((here) => [here.node, here["hold-reason"]!])) as [reason, nodes] (reason)}
+      <p class="hold"><strong>{range(nodes)}:</strong> {reason}</p>
+    {/each}
     <LunFacts {row} {found} />
     <LunActions {row} />
     {#each row.head.warnings as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}
@@ -74,3 +81,11 @@
     {/if}
   {/key}
 </Panel>
+
+<style>
+  .hold {
+    padding: var(--space-2) var(--space-3);
+    border-radius: var(--radius);
+    background: var(--failed-soft);
+  }
+</style>

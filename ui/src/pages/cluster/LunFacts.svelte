@@ -2,8 +2,9 @@
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
   import StateWord from "../../components/StateWord.svelte";
-  import type { Schema } from "../../lib/api";
+  import { get, type Schema } from "../../lib/api";
   import { bytes } from "../../lib/format";
+  import { Question } from "../../lib/question.svelte";
   import { link } from "../../lib/route.svelte";
   import type { Row } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -16,6 +17,11 @@
   const users = $derived((found?.nodes ?? []).flatMap((here) => here.users).filter(({ kind }) => kind === "guest" || kind === "stopped-guest"));
   const guests = $derived([...new Set(users.map(({ kind, name }) => (t.userKinds[kind] ?? "") + name))]);
   const isKnown = $derived(Boolean(found && !found.unknown.length && found.nodes.every((here) => here["users-known"])));
+  const fabric = new Question(() => get("/cluster/multipath/fabric"));
+  void fabric.ask();
+  const targets = $derived(new Set(found?.nodes.flatMap((here) => here.paths.map((path) => path["array-port"]))));
+  const arrays = $derived([...new Set(fabric.found?.["array-ports"].filter(({ id }) => targets.has(id)).map(({ array }) => array))]);
+  const array = $derived([...arrays.flatMap((id) => fabric.found?.names[id] ?? []), head.array].filter(Boolean).join(", "));
 
   async function copy() {
     try {
@@ -37,7 +43,8 @@
     <dt>{t.storages}</dt>
     <dd>{#each head.storages as storage, at (storage)}{at ? ", " : ""}<a href={link(["storage", storage])}>{storage}</a>{/each}</dd>
   {/if}
-  {#if head.array}<dt>{t.array}</dt><dd>{head.array}</dd>{/if}
+  {#if array}<dt>{t.array}</dt><dd>{array}</dd>{/if}
+  {#if typeof head.number === "number"}<dt>{t.number}</dt><dd>{head.number}</dd>{/if}
   {#if head.size !== null}<dt>{t.size}</dt><dd>{bytes(head.size)}</dd>{/if}
   {#if head.transport}<dt>{t.transport}</dt><dd>{head.transport}</dd>{/if}
   {#if head.alias && head.alias !== row.name}<dt>{t.alias}</dt><dd>{head.alias}</dd>{/if}

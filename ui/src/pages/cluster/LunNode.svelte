@@ -41,7 +41,7 @@
     <StateWord {state} />
     {#if state !== "unknown" && here["paths-total"] !== null}<span class="number">{here["paths-active"]}/{here["paths-total"]}</span>{/if}
   </header>
-  {#if state !== "optimal" || flags.length}<p>{here.reason}</p>{/if}
+  {#if !here["hold-reason"] && (state !== "optimal" || flags.length)}<p>{here.reason}</p>{/if}
   <p><span class="dim">{texts.problems.terms.users}</span> {t.users(here.users.map(({ kind, name }) => (t.userKinds[kind] ?? "") + name), Boolean(here["users-known"]))}</p>
   <Table label={t.pathsOn(node)} columns={t.pathHeads} rows={paths} key={(path) => paths.indexOf(path)}>
     {#snippet row(path)}

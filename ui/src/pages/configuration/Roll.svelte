@@ -25,7 +25,9 @@
     if (about(node, "config-not-applied", "rollout")) return head.apply?.error ? "failed" : "pending";
     // the server judges only current reports, so for others the lack of a problem proves nothing
     const isJudged = head.online === 1 && head.apply?.error === null && (head["maps-known"] || head.daemon === "not-running");
-    return isBlind || !isJudged || about(node, "executor-not-running") ? "unknown" : "applied";
+    if (isBlind || !isJudged || about(node, "executor-not-running")) return "unknown";
+    // the problem of a first rollout arrives a moment after the save
+    return current.wanted && !head.apply?.digest ? "pending" : "applied";
   }
   function why({ node, head }: Column, state: Standing): string {
     const trouble = head.apply?.error ?? (state === "applied" ? "" : (about(node, "executor-not-running", "config-not-applied")?.detail ?? head.reason ?? t.meanings[state]));

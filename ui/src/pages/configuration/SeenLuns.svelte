@@ -95,7 +95,14 @@
   {#if about}<p class="dim">{about}</p>{/if}
   {#if status.known && !isQuick && !found && !asking}<p class="dim">{t.unasked}</p>{/if}
   {#if why}<Notice kind="error" title={t.unread}>{why}</Notice>{/if}
-  {#each silent as [reason, nodes] (reason)}<Notice kind="warning" title={t.silent(nodes)}>{reason}</Notice>{/each}
+  {#if silent.size}
+    <Notice kind="warning" title={t.silent([...silent.values()].flat())}>
+      <details open={silent.size === 1}>
+        <summary>{texts.detail.reason}</summary>
+        {#each silent as [reason, nodes] (reason)}<p>{texts.some(nodes)}: {reason}</p>{/each}
+      </details>
+    </Notice>
+  {/if}
   {#if found?.unreported.length}<Notice kind="warning" title={t.unreported(found.unreported)}>{t.unreportedWhy}</Notice>{/if}
   <Table label={t.seen} {columns} {rows} key={({ wwid }) => wwid} limit={20}>
     {#snippet row(lun)}

@@ -80,7 +80,7 @@
   .picture {
     position: relative;
     display: grid;
-    grid-template-columns: minmax(220px, 30%) minmax(126px, 18%) minmax(220px, 30%);
+    grid-template-columns: minmax(220px, 30%) minmax(126px, 22%) minmax(220px, 30%);
     grid-template-rows: 1fr auto;
     justify-content: space-between;
     align-self: start;
