@@ -19,6 +19,7 @@ from pathfleet.cli.grid import grid
 from pathfleet.cli.problem_lines import problem_lines
 from pathfleet.cli.remarks import number, tally
 from pathfleet.cli.render import Line
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.words import listed
 
 _RESULTS = {"healthy": (0, "green"), "warning": (1, "yellow"), "error": (2, "red"), "unknown": (3, "magenta")}
@@ -153,7 +154,8 @@ def _changes(found: Audit, most: int | None) -> Iterator[Line]:
     names = {lun.wwid: lun.label for lun in found.luns}
     for each in found.changes[:most]:
         luns = f" of {listed(names.get(wwid, wwid) for wwid in each.luns)}" if each.luns else ""
-        yield from _indented(f"{listed(each.nodes)}: {each.what}{luns}: {each.before} -> {each.after}", ("  - ", ""))
+        before, after = (", ".join(map(port_name, value.split(", "))) for value in (each.before, each.after))
+        yield from _indented(f"{listed(each.nodes)}: {each.what}{luns}: {before} -> {after}", ("  - ", ""))
     yield from _more(len(found.changes), most, "change")
 
 

@@ -5,6 +5,7 @@
   import Harm from "../components/problems/Harm.svelte";
   import List from "../components/problems/List.svelte";
   import type { Schema } from "../lib/api";
+  import { portName } from "../lib/names";
   import { status } from "../lib/status.svelte";
   import { texts } from "../lib/texts";
   import { Model, type Fabric } from "../pages/fabric/model";
@@ -63,7 +64,7 @@
     {#if audit.changes.length}
       {@render table(
         t.changeHeads,
-        audit.changes.map((each) => [nodes(each.nodes), luns(each.luns), each.what, each.before, each.after]),
+        audit.changes.map((each) => [nodes(each.nodes), luns(each.luns), each.what, portName(each.before), portName(each.after)]),
       )}
     {:else}<p>{t.noChanges}</p>{/if}
   {/if}
