@@ -4,6 +4,7 @@ import re
 
 from playwright.async_api import expect
 
+from pathfleet.core.fabric.notes import port_name
 from pathfleet.lab.faults import inflict
 from tests.cli.commands import run_beside
 from tests.lab.test_demo import running
@@ -38,7 +39,7 @@ async def test_a_slow_port_shows_everywhere(page, tmp_path, monkeypatch):
         address = demo.address("pve1")
         await page.goto(f"{address}/#/?once={demo.link.secret}")
         await page.get_by_role("link", name="Nodes").click()
-        row = page.get_by_role("table", name="I/O").get_by_role("row", name=port)
+        row = page.get_by_role("table", name="I/O").get_by_role("row", name=port_name(port))
         await expect(row).to_contain_text("slow")
         await page.locator("summary", has_text="data").click()
         await expect(page.locator("details[open]")).to_contain_text("I/O fails after 36 s")
