@@ -248,7 +248,7 @@ async def test_the_settings_show_where_a_lun_is_expected(page: Page, tmp_path: P
         dialog = page.get_by_role("dialog")
         expected = dialog.get_by_role("listitem").filter(has_text="expected on")
         for name in ("san", "off", "bare", "dead", "vms"):
-            await page.get_by_role("link", name=name, exact=True).click()
+            await page.get_by_role("table", name="Storages").get_by_role("link", name=name, exact=True).click()
             await page.get_by_role("region", name=name, exact=True).get_by_role("button", name="Settings").click()
             await expect(dialog.get_by_text(f"Changes {name} in storage.cfg")).to_be_visible()
             await expect(expected).to_have_count(1 if name == "vms" else 0)
