@@ -8,7 +8,7 @@ from contextlib import closing
 import msgspec
 import pytest
 
-from pathfleet.agent import history_tables
+from pathfleet.agent import history_outages, history_tables
 from pathfleet.agent.baseline import Baseline
 from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.cli.apply import follower_of
@@ -18,6 +18,7 @@ from pathfleet.core.config import applied, rollout
 from pathfleet.core.fabric import report as fabric
 from pathfleet.core.fabric.observation import Memory
 from pathfleet.core.history import Query
+from pathfleet.core.outages import Wanted
 from pathfleet.core.report import node
 from pathfleet.settings import load
 from pathfleet.store import open_store
@@ -136,5 +137,9 @@ def test_the_history_stays(data):
     )
     with closing(file):
         entries, _ = file.read(lambda db: tables.find(db, Query(0), shown["time"]))
+        past = file.read(lambda db: history_outages.find(db, Wanted(0, shown["time"]), is_recording=False))
+    assert {(outage.id, outage.harm) for outage in past.outages} == {
+        (entry.cause, None) for entry in entries if entry.cause
+    }
     # changes of the configuration come from the store
     assert_whole(entries, [each for each in shown["history"]["entries"] if not each["text"].startswith("changed by")])

@@ -123,7 +123,7 @@ def find(db: Connection, wanted: Wanted, *, is_recording: bool) -> Outages:
     return Outages(
         since,
         until,
-        tuple(sorted(found, key=lambda outage: -outage.start)),
+        tuple(sorted(found, key=lambda outage: (-outage.start, outage.kind == "cause"))),
         gaps=tuple(uncovered(uncovered(gaps, since, until), since, until)),  # joins those that overlap
         only_causes=tuple(span for span in partly if span[1] - span[0] > _HANDOVER_SECONDS or span == (since, until)),
         cut=cut,

@@ -152,7 +152,7 @@ def _lines(found: History, since: int, past: Outages, *, is_alone: bool, is_pipe
 def _rows(found: History, past: Outages, *, is_alone: bool) -> Iterator[tuple[int, Line, Sequence[Outage]]]:
     """Yield a time, a text, and the outages that it stands for."""
     names, left = found.names | found.given_names | found.labels, defaultdict[str | None, list[Outage]](list)
-    for outage in past.outages:
+    for outage in reversed(past.outages):
         left[outage.id].append(outage)
     for entry in reversed(found.entries):
         same = left[entry.cause] if entry.after else []

@@ -1,7 +1,6 @@
 <!-- The last outages of the cluster, a LUN, a node or a part that are over. Each links to the page History. -->
 <script lang="ts">
-  import { age } from "../lib/format";
-  import { type Filters, follow, keyOf, lanes, length, missed, type Outage, sortOf, when } from "../lib/outages.svelte";
+  import { type Filters, follow, keyOf, lanes, length, missed, type Outage, sortOf, unrecorded, when } from "../lib/outages.svelte";
   import { link } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
   import Glyph from "./Glyph.svelte";
@@ -14,7 +13,7 @@
   const isNarrow = $derived(Object.keys(of).length > 0);
   const answer = follow(() => ({ ...of, since: "7d", limit: isNarrow ? 20 : 100 }));
   const { found, why } = $derived(answer);
-  const doubt = $derived(why ? `${t.unread}: ${why}` : found && (found.trouble ?? (missed(found) > RESTART_SECONDS ? t.gaps(age(missed(found))) : "")));
+  const doubt = $derived(why ? `${t.unread}: ${why}` : found && (found.trouble ?? (missed(found) > RESTART_SECONDS ? unrecorded(found) : "")));
   const isRecent = ({ end }: Outage) => end === null || (found?.until ?? 0) - end < 23 * 3600;
   const rows = $derived.by(() => {
     const all = lanes(found?.outages.filter(({ severity, muted, end }) => end !== null && severity !== "info" && !muted) ?? [], 1);

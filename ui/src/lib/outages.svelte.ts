@@ -70,6 +70,10 @@ export function lanes(outages: readonly Outage[], apart: number): { worst: Outag
 
 export const length = (start: number, end: number | null) => (end === null ? t.lasts(age(Math.max(Date.now() / 1000 - start, 0))) : age(end - start));
 export const missed = ({ gaps }: Outages) => gaps.reduce((sum, [start, end]) => sum + end - start, 0);
+export function unrecorded(found: Outages): string {
+  const [first, second] = found.gaps;
+  return first?.[0] === found.since && !second ? t.before(when(first[1])) : t.gaps(age(missed(found)));
+}
 
 function format(options: Intl.DateTimeFormatOptions): (seconds: number) => string {
   let made: Intl.DateTimeFormat | undefined;

@@ -88,6 +88,7 @@ export const texts = {
     noneOver: "The latest outages are not over, or were expected.",
     notRecorded: "Not recorded",
     gaps: (time: string) => `Not recorded for ${time} of this time.`,
+    before: (moment: string) => `Not recorded before ${moment}.`,
     onlyCauses: (until: string) => `Until ${until}, an older release recorded only causes. Other problems may be missing.`,
     cut: (until: string) => `The list is cut: it lacks outages that ended by ${until}.`,
     earlier: "Show earlier outages",

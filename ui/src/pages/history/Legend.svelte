@@ -1,8 +1,7 @@
 <!-- The colors of the time line, and what it may lack. -->
 <script lang="ts">
   import Glyph from "../../components/Glyph.svelte";
-  import { age } from "../../lib/format";
-  import { missed, type Outages, when } from "../../lib/outages.svelte";
+  import { type Outages, unrecorded, when } from "../../lib/outages.svelte";
   import { texts } from "../../lib/texts";
 
   let { found }: { found: Outages } = $props();
@@ -12,7 +11,7 @@
 
 <ul class="dim">
   {#each ["failed", "degraded", "maintenance", "unknown"] as const as sort (sort)}<li><Glyph state={sort} />{t.sorts[sort]}</li>{/each}
-  {#if found.gaps.length}<li><i></i>{t.gaps(age(missed(found)))}</li>{/if}
+  {#if found.gaps.length}<li><i></i>{unrecorded(found)}</li>{/if}
   {#if older}<li><i></i>{t.onlyCauses(when(older[1]))}</li>{/if}
   {#each found.unseen as text (text)}<li>{text}</li>{/each}
 </ul>

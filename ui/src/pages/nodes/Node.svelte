@@ -80,5 +80,5 @@
   {/if}
   <NodeIo {node} {traffic} />
   {#if advice.length}<Section title={texts.problems.advice}><LiveList problems={advice} label={texts.problems.advice} /></Section>{/if}
-  <History of={{ node }} />
+  <History of={{ node }} level={2} />
 </Page>
