@@ -26,7 +26,7 @@
     }
     /* The history comes late, and must not move the matrix. */
     .side > :global(:last-child) {
-      min-height: 170px;
+      min-height: 167px;
     }
     /* The matrix stays in sight. */
     .overview > :global(*) {
