@@ -1,19 +1,28 @@
-"""The pictures of the README, from a demo and a recorded night. Only `make screenshots` runs this, because it writes docs/images."""
+"""The pictures of the README. Only `make screenshots` runs this, because it writes docs/images."""
 
 from __future__ import annotations
 
 import re
+from functools import partial
 from pathlib import Path
 
+import pytest
 from playwright.async_api import Page, expect
 
 from tests.api.site import Site
+from tests.ui import scene
 from tests.ui.conftest import signed_in
 from tests.ui.test_history import morning
 from tests.ui.test_lab import SOON_MS, Running, all_are, demo, opened
 
 __all__ = ["demo", "morning"]
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
+
+
+@pytest.fixture(autouse=True)
+def _without_a_configuration(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep problems of the configuration out of the morning."""
+    monkeypatch.setattr(scene, "Speech", partial(scene.Speech, digest=None))
 
 
 async def test_a_switch_and_then_a_host_port_fail(page: Page, demo: Running) -> None:
@@ -32,7 +41,9 @@ async def test_a_switch_and_then_a_host_port_fail(page: Page, demo: Running) -> 
     await expect(page.get_by_role("button", name=re.compile("^Host port .* is down"))).to_be_visible(timeout=SOON_MS)
     await expect(page.get_by_role("gridcell", name="failed 0/4")).to_have_count(11, timeout=SOON_MS)
     await page.get_by_role("link", name="Cluster", exact=True).click()
-    await expect(page.get_by_role("region", name="Last 7 days")).not_to_contain_text("Reading")
+    await page.reload()
+    await expect(page.get_by_role("region", name="Last 7 days")).to_contain_text("Not recorded")
+    await expect(page.get_by_role("gridcell", name="failed 0/4")).to_have_count(11)
     await save(page, "cluster")
 
 

@@ -86,6 +86,7 @@ async def test_a_node_lists_some_of_many_maps_and_finds_the_others(page: Page, h
 
 async def test_no_page_scrolls_sideways_on_a_phone(page: Page, here: Site) -> None:
     await page.set_viewport_size({"width": 360, "height": 800})
+    await page.route("**/history/outages*", lambda route: route.fulfill(status=503, json={"message": "/long" * 30}))
     await signed_in(page, here, token=here.tokens[Role.ADMIN])
     for address in PAGES:
         await page.goto(f"{here.url}/#/{address}")

@@ -34,6 +34,9 @@
     gap: var(--space-2);
     padding: var(--space-3) var(--inset);
   }
+  section > :global(:is(p, ul)) {
+    overflow-wrap: anywhere;
+  }
   header {
     display: flex;
     flex-wrap: wrap;

@@ -286,11 +286,14 @@ class Status {
   }
 }
 
-/** Compare rows by state, then by name, as the API does. */
+/** Compare the labels of LUNs: `PURE#2` is before `PURE#11`. */
+export const byLabel = new Intl.Collator("en", { numeric: true }).compare;
+
+/** Compare rows by state, then by name. */
 export function compare(a: Row, b: Row): number {
   const worse = RANK[a.head["cluster-state"]] - RANK[b.head["cluster-state"]];
   if (worse) return worse;
-  if (a.name !== b.name) return a.name < b.name ? -1 : 1;
+  if (a.name !== b.name) return byLabel(a.name, b.name);
   return a.wwid < b.wwid ? -1 : 1;
 }
 

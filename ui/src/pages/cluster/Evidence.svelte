@@ -43,4 +43,9 @@
     font-size: var(--text-xl);
     font-weight: 500;
   }
+  @media (max-width: 720px) {
+    dd {
+      font-size: var(--text-l);
+    }
+  }
 </style>

@@ -18,6 +18,8 @@
   /** Planned work is no problem, but it explains cells of the matrix. */
   const problems = $derived([...status.counted, ...status.problems.filter((problem) => (problem.cause || isWindow(problem)) && !problem.mute && problem.severity === "info")]);
   const muted = $derived(status.all.filter((each) => each.mute && !each.advice).length);
+  /** The list of guests beside it makes the card higher than a few lines need. */
+  const hasRoom = $derived(problems.length + status.harm.length <= SHOWN && status.harm.some(({ guests }) => guests.length));
   const urgent = $derived(status.openAdvice.filter(({ severity }) => severity !== "info").length);
   const { sign, text } = $derived(verdict(feed.state === "lost"));
 </script>
@@ -46,7 +48,7 @@
       </LiveList>
     {/snippet}
   </Harm>
-  {#if status.known && !problems.length}<Evidence />{/if}
+  {#if status.known && (!problems.length || hasRoom)}<Evidence />{/if}
 </section>
 
 <style>

@@ -7,10 +7,10 @@
   import { get, type Schema } from "../../lib/api";
   import { time } from "../../lib/format";
   import { route } from "../../lib/route.svelte";
-  import { RANK, status } from "../../lib/status.svelte";
+  import { byLabel, RANK, status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import type { Traffic } from "../../lib/traffic.svelte";
-  import { finder, natural } from "../../lib/typed";
+  import { finder } from "../../lib/typed";
   import MapTree from "./MapTree.svelte";
 
   let { node, traffic }: { node: string; traffic: Traffic } = $props();
@@ -31,7 +31,7 @@
   const found = $derived(
     (maps ?? [])
       .filter(({ wwid, alias, device }) => isFound([wwid, alias, device, status.rows.get(wwid)?.name].join(" ")))
-      .sort((a, b) => Number(b.wwid === wanted) - Number(a.wwid === wanted) || RANK[a.health] - RANK[b.health] || natural(nameOf(a), nameOf(b))),
+      .sort((a, b) => Number(b.wwid === wanted) - Number(a.wwid === wanted) || RANK[a.health] - RANK[b.health] || byLabel(nameOf(a), nameOf(b))),
   );
   const io = $derived(new Map(traffic.found?.luns.map((lun) => [lun.wwid, lun])));
 
@@ -54,7 +54,7 @@
 
 <Section title={texts.maps.title(node)} about={asOf ? `${texts.maps.count(maps?.length ?? 0)}, ${texts.maps.asOf(time(asOf))}` : ""}>
   {#snippet actions()}
-    <input type="search" bind:value={text} placeholder={texts.maps.search} aria-label={texts.maps.search} />
+    <input type="search" size="12" bind:value={text} placeholder={texts.maps.search} aria-label={texts.maps.search} />
     <Button onclick={() => (opened = !opened)}>{opened ? texts.maps.nothing : texts.maps.all}</Button>
     <Button onclick={read}>{texts.maps.refresh}</Button>
   {/snippet}
