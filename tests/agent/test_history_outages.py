@@ -123,3 +123,16 @@ def test_a_copy_in_pages_has_the_same_outages(db, monkeypatch):
 def test_who_was_told_needs_evidence(db, sent, gaps, told):
     record(db, "a", "", 1000, 1100)
     assert with_deliveries(find(db), Deliveries(tuple(sent), gaps), NOW, only_theirs=True).outages[0].told == told
+
+
+@pytest.mark.parametrize("whole", [False, True])
+def test_a_failed_switch_takes_few_statements_however_many_luns_it_has(db, whole):
+    def cells(facts):
+        return [(100, lun, node, facts) for lun in luns for node in "ab"]
+
+    luns, statements = tuple(map(str, range(1000))), []
+    db.set_trace_callback(statements.append)
+    tables.record(db, 50, cells(b'["optimal",4,4]'), whole=True)
+    tables.record(db, 100, cells(b'["degraded",2,4]'), whole=whole)
+    record(db, "switch:A/1", "", 100, None, luns=luns)
+    assert len(statements) < 100

@@ -26,7 +26,7 @@ def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
         found = (await admin.reads("history --outages"))["outages"]
         worst = [
             (outage["harm"][0], outage["told"])
-            for outage in sorted(reversed(found), key=lambda outage: outage["kind"])
+            for outage in sorted(found, key=lambda outage: (outage["kind"], outage["start"]))
         ]
         mail, wiki = [["VM 102 (mail)", "pve2"]], [["VM 103 (wiki)", "pve3"]]
         assert [(harm["kind"], harm["guests"], told) for harm, told in worst] == [

@@ -1,4 +1,7 @@
-"""The tables of the history: entries by time, the names that they concern, and the last known facts."""
+"""The tables of the history: entries by time, the names that they concern, and the last known facts.
+
+The thread waits for a busy interpreter after each row and each statement, so many LUNs go into one of these.
+"""
 
 from __future__ import annotations
 
@@ -63,10 +66,22 @@ class Ids(dict[str, int]):
         self[name] = known or self.db.execute("INSERT INTO name (text) VALUES (?)", (name,)).lastrowid or 0
         return self[name]
 
+    def load(self, names: Iterable[str]) -> None:
+        """Read or make the ids of many names at once."""
+        # the JSON of SQLite ends a text at a null character
+        if new := [name for name in dict.fromkeys(names) if name not in self and "\0" not in name]:
+            self.db.execute("INSERT OR IGNORE INTO name (text) SELECT value FROM json_each(?)", (_json(new),))
+            query = "SELECT json_group_object(text, name.id) FROM json_each(?) CROSS JOIN name ON text = value"
+            self.update(decoded(self.db.execute(query, (_json(new),)).fetchone()[0], dict[str, int]))
+
     def get_known(self, name: str) -> int | None:
         """Return the id of a name, None for an unknown one."""
         row = self.db.execute("SELECT id FROM name WHERE text = ?", (name,)).fetchone()
         return row[0] if row else None
+
+
+def _json(value: object) -> str:
+    return msgspec.json.encode(value).decode()
 
 
 def begin(db: Connection, now: int) -> None:
@@ -120,12 +135,14 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
     is_first = db.execute("SELECT 1 FROM present LIMIT 1").fetchone() is None
     if is_first and not whole:
         return False
-    known = _present(db) if whole else {}
     ids, found = Ids(db), list[tuple[int, str, str, Change]]()
+    names = dict.fromkeys(name for _, lun, node, _ in seen for name in (lun, node))
+    ids.load(names)
+    known = _present(db, None if whole else [ids[name] for name in names])
     fresh = dict[tuple[int, bytes], list[int]]()
-    for (lun, node), each in _of_whole(db, now, seen, known) if whole else _points(seen).items():
+    for (lun, node), each in _of_whole(ids, now, seen, known) if whole else _points(seen).items():
         key = ids[lun], ids[node]
-        before = old = known.get(key[1], {}).get(key[0]) if whole else _facts(db, *key)
+        before = old = known.get(key[1], {}).get(key[0])
         for time, seen_then in steps(old, each) if lun and not whole else each:
             facts = seen_then if lun else completed(before, seen_then)
             if not is_first:
@@ -136,8 +153,11 @@ def record(db: Connection, now: int, seen: Sequence[Seen], *, whole: bool) -> bo
             db.execute("DELETE FROM present WHERE lun = ? AND node = ?", key)
         elif before != old:
             fresh.setdefault((key[0], before), []).append(key[1])
+    alike = dict[tuple[bytes, str], list[int]]()
     for (number, same), nodes in fresh.items():
-        set_present(db, number, nodes, same)
+        alike.setdefault((same, _json(nodes)), []).append(number)
+    query = "INSERT OR REPLACE INTO present SELECT lun.value, node.value, ? FROM json_each(?) node, json_each(?) lun"
+    db.executemany(query, ((*shared, _json(luns)) for shared, luns in alike.items()))
     if is_first:
         add(ids, now, Change("gap", "recording starts"), (), (), (_GAP,))
     for group in grouped(found):
@@ -154,11 +174,11 @@ def _points(seen: Iterable[Seen]) -> dict[tuple[str, str], list[Point]]:
 
 
 def _of_whole(
-    db: Connection, now: int, seen: Iterable[Seen], known: dict[int, dict[int, bytes]]
+    ids: Ids, now: int, seen: Iterable[Seen], known: dict[int, dict[int, bytes]]
 ) -> Iterator[tuple[tuple[str, str], list[Point]]]:
     """Yield the facts of one moment that differ from the `known` ones. Those that are not `seen` are gone."""
-    texts = _Texts(db)
-    texts[0] = ""
+    texts = _Texts(ids.db)
+    texts.update((number, name) for name, number in ids.items())
     left = {texts[node]: {texts[lun]: facts for lun, facts in luns.items()} for node, luns in known.items()}
     for time, lun, node, facts in seen:
         if node not in left or left[node].pop(lun, None) != facts:
@@ -167,25 +187,27 @@ def _of_whole(
     yield from (((lun, node), gone) for node, luns in left.items() for lun in luns)
 
 
-def _facts(db: Connection, lun: int, node: int) -> bytes | None:
-    row = db.execute("SELECT facts FROM present WHERE lun = ? AND node = ?", (lun, node)).fetchone()
-    return row[0] if row else None
-
-
-def _present(db: Connection) -> dict[int, dict[int, bytes]]:
-    """Return all facts by node and LUN. In few rows, because the thread waits for the interpreter after each."""
+def _present(db: Connection, names: Sequence[int] | None) -> dict[int, dict[int, bytes]]:
+    """Return the facts by node and LUN: all, or those whose LUN and node are among `names`."""
+    every = (
+        "SELECT facts, nodes, group_concat(lun) FROM (SELECT lun, facts, group_concat(node) AS nodes FROM present"
+        " WHERE node != 0 GROUP BY lun, facts) GROUP BY facts, nodes"
+    )
+    # the plus keeps SQLite from trying each pair of names
+    some = every.replace("node != 0", "node != 0 AND lun IN named AND +node IN named")
+    named = "WITH named AS (SELECT value FROM json_each(?)) "
     found: dict[int, dict[int, bytes]] = {}
-    query = "SELECT lun, facts, group_concat(node) FROM present WHERE node != 0 GROUP BY lun, facts"
-    for lun, facts, nodes in db.execute(query):
+    for facts, nodes, luns in db.execute(every) if names is None else db.execute(named + some, (_json(names),)):
+        by_lun = dict.fromkeys(map(int, luns.split(",")), facts)
         for node in nodes.split(","):
-            found.setdefault(int(node), {})[lun] = facts
+            found.setdefault(int(node), {}).update(by_lun)
     return found
 
 
 def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) -> None:
     """Set the last known facts of a LUN on several nodes."""
     query = "INSERT OR REPLACE INTO present SELECT ?, value, ? FROM json_each(?)"
-    db.execute(query, (lun, facts, msgspec.json.encode(nodes).decode()))
+    db.execute(query, (lun, facts, _json(nodes)))
 
 
 def record_causes(
@@ -229,7 +251,9 @@ def record_causes(
 
 def add(ids: Ids, time: int, change: Change, *concerned: Iterable[str]) -> None:
     """Add an entry that concerns nodes, LUNs and other names."""
-    _insert(ids.db, time, change, msgspec.json.encode([[ids[name] for name in names] for names in concerned]).decode())
+    lists = [[*names] for names in concerned]
+    ids.load(name for names in lists for name in names)
+    _insert(ids.db, time, change, _json([[ids[name] for name in names] for names in lists]))
 
 
 def _insert(db: Connection, time: int, change: Change, concerned: str) -> None:
@@ -238,7 +262,7 @@ def _insert(db: Connection, time: int, change: Change, concerned: str) -> None:
     while db.execute("SELECT 1 FROM entry WHERE id = ?", (number,)).fetchone():
         number += 1
     db.execute("INSERT INTO entry VALUES (?, ?, ?)", (number, msgspec.json.encode(change).decode(), concerned))
-    db.executemany("INSERT INTO about VALUES (?, ?)", ((name, number) for name in _ids_in(concerned)))
+    db.execute("INSERT INTO about SELECT value, ? FROM json_each(?)", (number, _json(_ids_in(concerned))))
 
 
 def _ids_in(concerned: str) -> set[int]:

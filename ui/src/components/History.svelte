@@ -40,7 +40,7 @@
         <span class="dim number">{all.length > 1 ? t.repeated(all.length) : length(worst.start, worst.end)}</span>
       </li>
     {:else}
-      {#if !why}<li class="dim">{!found ? texts.loading : found.outages.length ? t.noneOver : t.noneRecorded}</li>{/if}
+      {#if !why}<li class="dim">{!found ? texts.loading : found.outages.some(({ end }) => end !== null) ? t.expected : t.noneEarlier}</li>{/if}
     {/each}
     {#if doubt}<li class="dim"><Glyph state="unknown" />{doubt}</li>{/if}
   </ul>
