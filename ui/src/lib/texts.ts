@@ -462,7 +462,7 @@ export const texts = {
     nodes: (shown: number, all = shown) => (shown === all ? counted(all, "node") : `${shown} of ${counted(all, "node")}`),
     legend: "Usable/expected paths",
     emptyCell: "empty: not mapped",
-    starred: (flags: string[]) => `* ${flags.slice(0, NAMED).join("; ")}`,
+    starred: (flags: string[]) => `* ${flags.slice(0, NAMED).join(", or ")}`,
     flags: {
       queueing: "I/O is queued",
       marginal: "unreliable paths",
