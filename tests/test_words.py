@@ -20,7 +20,7 @@ OLD_HEADS = {"FLAGS", "COMPONENT", "INITIATOR"}
 
 
 def helps(command: click.Command, parent: click.Context | None = None) -> Iterator[str]:
-    context = click.Context(command, parent, info_name=command.name)
+    context = click.Context(command, parent, info_name=command.name, **command.context_settings)
     yield " ".join(command.get_help(context).split())
     if isinstance(command, click.Group):
         for name in command.list_commands(context):

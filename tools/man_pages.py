@@ -20,7 +20,7 @@ FILES = {
 
 def pages() -> Iterator[tuple[str, str]]:
     """Return the name and the text of each page."""
-    root = click.Context(pathfleet, info_name="pathfleet")
+    root = click.Context(pathfleet, info_name="pathfleet", **pathfleet.context_settings)
     commands = [f".SS {title}\n" + "".join(map(_entry, group.items())) for title, group in COMMANDS.items()]
     own_page = "Each command has its own page, for example pathfleet-status(1).\n"
     files = map(_entry, FILES.items())

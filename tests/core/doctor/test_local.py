@@ -107,7 +107,7 @@ def test_nodes_compare_identities_settings_keys_and_names():
         ["reservation-key-shared"],
     )
     assert codes(problems(other)) == ["duplicate-wwid", "iscsi-initiator-name-shared"]
-    assert advice(other)[0].detail.startswith("'5' on a; 'queue' on b")
+    assert advice(other)[0].detail.startswith("no_path_retry is '5' on a; 'queue' on b")
 
 
 def test_a_thousand_luns_fit_with_all_their_traits():

@@ -50,7 +50,7 @@
     {why ? t.cannotTell(why) : found ? found.summary || t.answers[found.answer] : texts.loading}
   </p>
   {#if found}
-    {#each found.summary ? cautions : [t.reason(found.reason), ...found.affected, ...found.limits] as text, at (at)}<p><Commands {text} /></p>{/each}
+    {#each found.summary ? cautions : [t.reason(found.reason), ...found.affected, ...found.limits] as text, at (at)}<p>{text}</p>{/each}
     {#each found["after-reboot"] ?? [] as each, place (place)}
       <Notice kind="warning"><p>{t.reason(each.text)}</p><p><Commands text={each.remedy} /></p></Notice>
     {/each}
