@@ -113,8 +113,9 @@ async def partly(url: str, reached: tuple[str, ...] = (), seconds: float = BUSY_
     return raised.value.reached
 
 
-async def test_only_a_receiver_that_is_refused_for_now_gets_another_try(server: Server) -> None:
-    url, server.later = f"{server.route.url},nobody@example.com&bcc=b@example.com", {"b@example.com": "450 later"}
+@pytest.mark.parametrize("reply", ["450 later", "552 5.5.3 too many recipients"])
+async def test_only_a_receiver_that_is_refused_for_now_gets_another_try(server: Server, reply: str) -> None:
+    url, server.later = f"{server.route.url},nobody@example.com&bcc=b@example.com", {"b@example.com": reply}
     assert await partly(url, await partly(url)) == ()
     assert server.receivers == ["you@example.com", "b@example.com"]
 

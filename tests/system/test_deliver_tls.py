@@ -8,6 +8,7 @@ from contextlib import closing, suppress
 import pytest
 from aiosmtpd.smtp import SMTP
 
+from pathfleet.system import deliver
 from tests.system.test_deliver import Server, here
 
 
@@ -44,3 +45,11 @@ async def test_only_the_authority_of_the_site_is_trusted(tls, tmp_path, monkeypa
                 monkeypatch.setenv(variable, str(tmp_path / f"{trusted}.pem"))
             error = await here(url)
             assert (error is None) == (trusted == "ca"), error
+
+
+def test_webhooks_find_the_authorities_without_the_old_links_of_rhel_and_fedora(monkeypatch):
+    bundle = "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
+    with monkeypatch.context() as patch:
+        patch.setattr("pathlib.Path.exists", lambda path: str(path) == bundle)
+        environment = deliver._environment()
+    assert environment["REQUESTS_CA_BUNDLE"] == bundle

@@ -6,6 +6,10 @@ import json
 import pytest
 
 from pathfleet.cli import render
+from pathfleet.core.lun_status import lun_status
+from pathfleet.core.paths.health import Facts, judge
+from pathfleet.core.paths.maps import Map
+from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.report import detail, nvme
 from pathfleet.lab.faults import inflict
 from tests.truth import admin
@@ -94,3 +98,23 @@ async def test_a_countdown_does_not_change_the_store(site):
         stated.append((await site.live.lun_status(wwid)).nodes[0].hold.seconds)
     assert len(stored) == 1
     assert 500 < stated[-1] <= stated[0] - 19 < 600
+
+
+@in_lab((FC, "[defaults]\nno_path_retry = 120"), (NVME,))
+async def test_missing_details_do_not_mean_that_io_fails(site):
+    inflict(site.cluster.san, "break", "array1")
+    await site.passes(10, 10, 10)
+    wwid, values = site.cluster.san.fabric.lun("vm1").wwid, await site.store.values("pve1")
+    key = nvme.DETAIL_KEY if nvme.DETAIL_KEY in values else detail.KEY
+    whole = json.loads(values[key])
+    for fault in {"maps": 1}, {"time": 1}, {"cut": 3}, {"report": "other"}, {"maps": {wwid: {"unsure": True}}}, {}:
+        view = site.live.view.copy()
+        view.take({"pve1": {**values, key: json.dumps(whole | {"maps": {}} | fault).encode()}})
+        view.update(whole["time"])
+        cell = lun_status(view, wwid, whole["time"]).nodes[0]
+        assert (cell.state, str(cell.hold)) == ("failed", "None" if fault else "I/O fails now"), fault
+
+
+@pytest.mark.parametrize("lun", [Map("w", "w"), Namespace("w", "w", queueing="off")], ids=["unlisted", "unseen loss"])
+def test_a_node_publishes_that_it_cannot_tell_whether_io_waits(lun):
+    assert detail.detail_of(judge(lun, Facts()), Facts()).unsure

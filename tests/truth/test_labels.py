@@ -2,6 +2,7 @@
 
 import pytest
 
+from pathfleet.agent.connections import _number
 from pathfleet.cluster import config, luns
 from pathfleet.cluster.alert_conditions import Conditions
 from pathfleet.core.doctor.subjects import meant
@@ -10,6 +11,8 @@ from pathfleet.core.fabric.report import FabricReport, numbers_of, numbers_text
 from pathfleet.core.matrix import change
 from pathfleet.core.matrix.labels import Clues, clues_of, labels
 from pathfleet.core.matrix.matrix import LunHead, State
+from pathfleet.core.paths.maps import Map, Path, PathGroup
+from pathfleet.core.paths.ports import Port
 from pathfleet.core.report import node, users
 from pathfleet.errors import BadRequest, NotFound
 from pathfleet.lab.faults import inflict
@@ -132,3 +135,9 @@ async def test_a_broken_cable_has_the_given_names_and_needs_no_new_labels(site):
     assert port_name(port).split(":") == [port[place : place + 2] for place in range(2, 18, 2)]
     assert "Its cable leads to switch top 'one' of fabric left (" in alert.remedy
     assert [part.id for part in site.live.fabric.named(port_name(port))] == [alert.id] == [f"host-port:pve2/{port}"]
+
+
+@pytest.mark.parametrize(("kernel", "array"), [(7, 7), (300, 300), (16384, 0), (16684, 300), (0x40014010, 0x40014010)])
+def test_a_flat_address_has_the_number_that_the_array_shows(kernel, array):
+    map_ = Map(path_groups=(PathGroup(paths=(Path(dev="sda"),)),))
+    assert _number(map_, {"sda": Port(hctl=f"1:0:0:{kernel}")}, None) == array

@@ -332,7 +332,9 @@ def _number(map_: Map, ports: Mapping[str, Port], last: int | None) -> int | Non
         for path in group.paths:
             port = ports.get(path.dev)
             if port and port.hctl and (text := port.hctl.rpartition(":")[2]).isdecimal():
-                if int(text) == last:
+                # the kernel keeps the bit of flat addressing, so it shows LUN 300 of an array as 16684
+                number = int(text) & 0x3FFF if int(text) >> 14 == 1 else int(text)
+                if number == last:
                     return last
-                numbers.append(int(text))
+                numbers.append(number)
     return min(numbers, default=last)

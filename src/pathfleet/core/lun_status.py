@@ -131,6 +131,9 @@ def _with_hold(cell: LunOnNode, column: Column, wwid: str, now: int) -> LunOnNod
     if cell.state is not State.FAILED or not is_told or {Flag.SUSPENDED, Flag.UNMANAGED}.intersection(cell.flags):
         return cell
     if Flag.QUEUEING not in cell.flags:
+        told = column.published.nvme if is_native else column.published
+        if detail.unsure or not told or told.torn or not (told.has_names or wwid in told.details):
+            return cell  # the flag may only be missing
         held = Hold(0)
     elif detail.until and not column.is_clock_wrong:
         held = Hold(max(detail.until - now, 0), at_least=is_native)

@@ -184,7 +184,9 @@ def _by_mail(message: Message, route: NotifyEmail, progress: Progress) -> str | 
     if not refused:
         return None
     code, reply = min(refused.values())
-    progress.is_final = bool(progress.reached) and code >= 500
+    # "too many recipients" is temporary even with the code 552 (RFC 5321, 4.5.3.1.10)
+    is_over_limit = any(text.startswith(b"5.5.3") for _, text in refused.values())
+    progress.is_final = bool(progress.reached) and code >= 500 and not is_over_limit
     return f"the server refused {len(refused)} of {len(receivers)} receivers: {code} {reply.decode(errors='replace')}"
 
 

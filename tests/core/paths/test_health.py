@@ -118,7 +118,7 @@ def test_a_ghost_that_is_failed_in_the_kernel_is_not_standby() -> None:
         ("", "1 queue_if_no_path", "on"),
         ("-", "0", None),
         ("off", "0", None),
-        ("off", "1 queue_if_no_path", None),
+        ("off", "1 queue_if_no_path", "on"),  # a check is pending, so the countdown has not started
     ],
 )
 def test_a_failed_map_queues_as_multipathd_reports(queueing: str, features: str, said: str | None) -> None:

@@ -24,7 +24,10 @@ NOTHING_KNOWN = Facts()
 
 def verdict(*paths: Path, wwid: str = WWID, name: str | None = None, facts: Facts = NOTHING_KNOWN) -> Verdict:
     return judge(
-        Map(name=wwid if name is None else name, uuid=wwid, path_groups=(PathGroup(50, "active", paths),)), facts
+        Map(
+            name=wwid if name is None else name, uuid=wwid, features="0", path_groups=(PathGroup(50, "active", paths),)
+        ),
+        facts,
     )
 
 

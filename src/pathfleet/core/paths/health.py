@@ -234,11 +234,12 @@ def _judge_unmanaged(map_: Map, kernel: KernelMap, facts: Facts) -> Verdict:
 def waiting(map_: Map) -> str | None:
     """Return multipathd's word for queued I/O without a path, None if I/O fails.
 
-    For `-`, the kernel's feature decides (multipath.conf(5), no_path_retry).
+    For `-`, the kernel's feature decides (multipath.conf(5), no_path_retry). So it does for `off`, which multipathd
+    also shows before its countdown starts, while the check of a path is pending.
     """
-    if map_.queueing in ("-", ""):
+    if map_.queueing in ("-", "", "off"):
         return "on" if "queue_if_no_path" in map_.features else None
-    return None if map_.queueing == "off" else map_.queueing
+    return map_.queueing
 
 
 def seconds_left(verdict: Verdict) -> int | None:
@@ -258,8 +259,10 @@ def hold(verdict: Verdict, facts: Facts) -> Hold | None:
         found = facts.holds.get(verdict.map.uuid, Hold())
         return found if verdict.queueing else None if found.seconds is None else Hold(0)
     if verdict.queueing is None:
-        return Hold(0)
-    return Hold() if facts.is_queue_limited else Hold(seconds_left(verdict), verdict.queueing == "on")
+        return Hold(0) if verdict.map.features or verdict.map.queueing == "off" else None
+    # `multipath -ll` shows the feature during a countdown too, and has no `dm_st`
+    is_endless = verdict.map.queueing == "on" or (verdict.map.queueing, verdict.map.dm_st) == ("-", "active")
+    return Hold() if facts.is_queue_limited else Hold(seconds_left(verdict), is_endless)
 
 
 def _transport(map_: Map, facts: Facts) -> str | None:

@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core import wire
-from pathfleet.core.paths.health import STALLING, Facts, Flag, Verdict, flags, hold, rank
+from pathfleet.core.paths.health import STALLING, Facts, Flag, Health, Verdict, flags, hold, rank
 from pathfleet.core.reuse import Reused, by_object
 from pathfleet.core.wire import Content, Count, Time
 
@@ -28,6 +28,7 @@ class MapDetail(Struct, frozen=True, gc=False, omit_defaults=True):
 
     `expected` is the number of paths of a map that has fewer. `brief` is as in `health.corrected`.
     Queued I/O waits `until` these epoch seconds, or is `endless`. Without either, that is unknown.
+    `unsure`: the map has failed, and the node cannot tell whether its I/O waits.
     """
 
     flags: tuple[str, ...] = ()
@@ -36,6 +37,7 @@ class MapDetail(Struct, frozen=True, gc=False, omit_defaults=True):
     brief: bool = False
     until: Time = 0
     endless: bool = False
+    unsure: bool = False
 
 
 class Detail(Struct, frozen=True, omit_defaults=True):
@@ -56,7 +58,8 @@ class Detail(Struct, frozen=True, omit_defaults=True):
 def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
     """Return the detail of one map."""
     wwid, found = verdict.map.uuid, flags(verdict, facts)
-    if not found:
+    is_unsure = verdict.health is Health.FAILED and hold(verdict, facts) is None
+    if not (found or is_unsure):
         return _NOTHING if verdict.map.name == wwid else MapDetail((), verdict.map.name)
     return MapDetail(
         tuple(map(_WORDS.__getitem__, found)),
@@ -64,6 +67,7 @@ def detail_of(verdict: Verdict, facts: Facts) -> MapDetail:
         facts.baseline[wwid] if Flag.BELOW_EXPECTED in found else 0,
         wwid in facts.brief and not STALLING.isdisjoint(found),
         endless=bool((held := hold(verdict, facts)) and held.indefinitely),
+        unsure=is_unsure,
     )
 
 
