@@ -48,7 +48,7 @@
         {#if isOpen}
           <p>{t.noConfiguration}</p>
           {#if status.known}<NodeFiles />{/if}
-          <p><a href={link(["configuration"])}>{t.importThere}</a>. <Commands text={t.importCommand} /> {t.withoutFiles} <a href={link(["configuration", "luns"])}>{t.allow}</a>.</p>
+          <p><a href={link(["configuration"])}>{t.importThere}</a>. <Commands text={t.importCommand} /> {t.withoutFiles} <a href={link(["configuration", "luns"], { "by-hand": "1" })}>{t.allow}</a>.</p>
         {:else}
           <p><a href={link(["configuration"])}>{t.configured(Object.keys(current.index?.wwids ?? {}).length)}</a></p>
         {/if}

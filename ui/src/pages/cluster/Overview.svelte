@@ -35,7 +35,7 @@
       overflow: auto;
     }
   }
-  @media (901px <= width <= 1600px) {
+  @media (max-width: 1600px) {
     .cramped {
       grid-template-columns: minmax(0, 1fr);
     }
