@@ -17,6 +17,7 @@ from pathfleet.cluster.live import Live
 from pathfleet.core import wire
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Change, Entry, History, Query
+from pathfleet.core.outages import Wanted
 from pathfleet.core.report import report
 from pathfleet.core.report.report import MapReport
 from pathfleet.errors import StoreError
@@ -327,3 +328,35 @@ def test_a_start_with_a_wrong_date_keeps_all_entries_for_their_time(wrong):
         assert entries[0].time == now + 60
         tables.trim(db, now + 91 * DAY, size_limit=1 << 30)
         assert tables.find(db, Query(0), now)[0] == ()
+
+
+async def test_an_outage_that_ends_while_writes_fail_keeps_its_times_and_its_harm(cluster):
+    await cluster.has()
+    async with cluster.recording() as recorder:
+        await recorded(recorder, lambda found: found.entries)
+        with closing(sqlite3.connect(cluster.directory / NAME)) as db:
+            db.execute("CREATE TRIGGER full BEFORE INSERT ON episode_1 BEGIN SELECT RAISE(ABORT, 'no space'); END")
+            await cluster.has(Fault("break", "switch-a"))
+            cluster.live.review()
+            await recorded(recorder, lambda found: found.trouble)
+            cluster.now += 30
+            await cluster.has()
+            await recorded(recorder, lambda found: not found.unseen)
+            db.execute("DROP TRIGGER full")
+        await recorded(recorder, lambda found: not found.trouble)
+        found = await recorder.outages(Wanted(0, int(cluster.now)))
+    (outage,) = (outage for outage in found.outages if outage.kind == "cause")
+    assert (outage.end - outage.start, bool(outage.harm)) == (30, True)
+
+
+async def test_neither_the_time_of_a_lost_file_nor_a_new_cause_looks_calm(cluster):
+    await cluster.has()
+    async with cluster.recording() as recorder:
+        await recorded(recorder, lambda found: found.entries and not found.unseen)
+        cluster.now += 30
+        (cluster.directory / NAME).unlink()
+        await cluster.has(Fault("break", "switch-a"))
+        await recorded(recorder, lambda found: found.entries and not found.unseen)
+        found = await recorder.outages(Wanted(0, int(cluster.now)))
+    assert found.gaps == ((0, cluster.now),)
+    assert found.unseen or any(outage.kind == "cause" for outage in found.outages)

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from pathfleet.cluster import alert_deliveries, alert_routes
 from pathfleet.cluster.alerts import Alerts
 from pathfleet.cluster.live import Live
-from pathfleet.core.alerts import deliveries, record
+from pathfleet.core.alerts import deliveries, record, routes
 from pathfleet.core.alerts.record import Item, Message, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.errors import StoreUnavailable
@@ -149,3 +149,12 @@ def test_old_deliveries_become_a_gap(count, apart):
 def test_a_message_with_too_many_alerts_to_list_may_be_about_any_problem():
     entry = deliveries.of_message(replace(MESSAGE, alerts=(ITEM,) * 1000), "ops", "sent", 0)
     assert not deliveries.Deliveries((entry,)).is_complete(0, 10)
+
+
+async def test_what_restored_routes_got_before_is_unknown(node, tmp_path):
+    async with Sender(tmp_path / "restored.db", node="pve1") as new:
+        new.now = node.now
+        await new.swap(routes.FILE, (await node.read(routes.FILE)).content, None)
+        for _ in range(2):
+            assert not (await new.listed()).is_complete(0, 1)
+            await alert_routes.test(new, "ops", new.deliver, new.now)

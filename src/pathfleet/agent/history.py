@@ -111,6 +111,8 @@ class Recorder:
         self._began = 0
         self._later: set[str] = set()
         self._episodes = Episodes()
+        #: The numbers of ended causes and episodes in the running transaction.
+        self._uncommitted = 0, 0
 
     async def run(self, on_duty: Mode[bool] | None = None, sources: Callable[[], Iterable[Source]] = tuple) -> None:
         """Record changes until cancelled, or only while `on_duty`. First copy what `sources` recorded meanwhile."""
@@ -136,7 +138,8 @@ class Recorder:
 
     async def outages(self, wanted: Wanted) -> Outages:
         """Return recorded outages, without their deliveries. Raises StoreError."""
-        copying, held = _COPYING if self._is_copying else None, (_HELD,) if _changed(self._changes) else ()
+        is_held = self._whole or self._later or any(isinstance(change, ProblemsChange) for _, change in self._changes)
+        copying, held = _COPYING if self._is_copying else None, (_HELD,) if is_held or _changed(self._changes) else ()
         find = partial(history_outages.find, wanted=wanted, is_recording=self._is_recording)
         found = await self._do(partial(self._file.read, find))
         return replace(found, trouble=self._trouble or copying or self._moved, unseen=held)
@@ -177,7 +180,7 @@ class Recorder:
         seconds = int(self._clock()) - self._now()
         if abs(seconds) < tables.JUMP_SECONDS:
             return
-        self._offset += seconds
+        self._offset, self._began = self._offset + seconds, 0
 
         def record(db: Connection, now: int) -> bool:
             tables.jump(db, now, seconds)
@@ -277,22 +280,25 @@ class Recorder:
     def _record(self, seen: list[Seen], whole: bool, db: Connection, now: int) -> bool:
         if not self._is_recording:
             tables.begin(db, now)
-            self._began = now
+            self._began = self._began or now  # causes are followed while writes fail
         if not tables.record(db, now, seen, whole=whole):
             return False
-        for cause, end, unresolved in self._ended:
+        current, causes, episodes = self._episodes.current, [*self._ended], [*self._episodes.ended]
+        self._uncommitted = len(causes), len(episodes)
+        for cause, end, unresolved in causes:
             tables.record_causes(db, end, [replace(cause, since=min(self._since(cause), end))], lambda _: None)
             tables.record_causes(db, now, [], {cause.id: end}.get, {cause.id: unresolved}.get)
-        self._ended, self._later = [], self._unsettled(now)
+        self._later = self._unsettled(now)
         settled = [
             replace(each, since=min(self._since(each), now))
             for name, each in self._causes.items()
             if name not in self._later
         ]
         tables.record_causes(db, now, settled, partial(self._end_of, now), self._live.fabric.unresolved)
-        episodes, self._episodes.ended = [*self._episodes.ended, *self._episodes.current.values()], []
+        episodes += current.values()
         history_outages.close_others(db, {episode.id for episode in episodes})
-        history_outages.add(db, episodes, [(self._began, now)])
+        is_new_file = not history_copy.end(db)  # it can have replaced a damaged one
+        history_outages.add(db, episodes, [(now if is_new_file else self._began, now)])
         history_outages.trim(db, tables.trim(db, now, size_limit=self._size_limit))
         tables.alive(db, now)
         return True
@@ -300,10 +306,17 @@ class Recorder:
     async def _write(self, work: Callable[[Connection, int], bool]) -> bool:
         """Return whether the file has all changes now. An error is logged once."""
         now = self._now()
+
+        def commit() -> bool:
+            self._uncommitted = 0, 0
+            result = self._file.write(lambda db: work(db, now), kept=False)
+            del self._ended[: self._uncommitted[0]], self._episodes.ended[: self._uncommitted[1]]
+            return result
+
         try:
-            is_complete = await self._do(lambda: self._file.write(lambda db: work(db, now), kept=False))
+            is_complete = await self._do(commit)
         except StoreError as error:
-            del self._episodes.ended[:-_UNWRITTEN]
+            del self._ended[:-_UNWRITTEN], self._episodes.ended[:-_UNWRITTEN]
             why = f"{error.store}: {error.why}" if error.store else str(error)
             if self._trouble is None:
                 log.warning("history-not-recorded error=%s", why)

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 import click
+from msgspec.structs import replace
 
 from pathfleet.agent.history_tables import duration
 from pathfleet.cli import history_outages, local, render
@@ -138,7 +139,9 @@ def _lines(found: History, since: int, past: Outages, *, is_alone: bool, is_pipe
         yield [(f"changes before {_moment(found.since)} are not in this list", "dim")]
     if past.cut:
         yield [(f"outages that ended by {_moment(past.cut)} are not in this list; raise --limit", "dim")]
-    rows = sorted(_rows(found, past, is_alone=is_alone), key=lambda row: row[0])
+    rows = sorted(
+        _rows(replace(found, labels={}) if is_piped else found, past, is_alone=is_alone), key=lambda row: row[0]
+    )
     for moment, text, own in rows:
         head, notes = [(f"{_moment(moment)}  ", ""), *text], history_outages.notes(own, past, is_whole=is_alone)
         if is_piped:

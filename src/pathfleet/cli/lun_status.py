@@ -142,15 +142,16 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     worst_first = sorted(counts, key=rank)
     told = ", ".join(f"{state.value} on {number(counts[state], 'node')}" for state in worst_first)
     style = STYLES[worst_first[0].value].removeprefix("bold ")
-    yield from _text(f"{found.label}: {told if found.nodes else 'unknown, on no node'}", width, f"bold {style}")
+    name = found.label if width else found.known_as
+    yield from _text(f"{name}: {told if found.nodes else 'unknown, on no node'}", width, f"bold {style}")
     yield from _fate_of_io([(cell.node, cell) for cell in found.nodes], worst_first[0], width)
     facts = (
-        found.label != found.wwid and found.wwid,
-        found.alias not in (None, found.label) and f"alias {found.alias}",
+        name != found.wwid and found.wwid,
+        found.alias not in (None, name) and f"alias {found.alias}",
         found.size and render.size(found.size),
         found.transport,
         found.array,
-        found.number is not None and f"number {found.number}",
+        width and found.number is not None and f"number {found.number}",
         found.storages and f"storage {listed(found.storages)}",
     )
     yield from _text(", ".join(each for each in facts if isinstance(each, str)), width, indent=2)

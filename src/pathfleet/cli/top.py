@@ -118,7 +118,7 @@ def _stalls(found: ClusterIo) -> list[Line]:
         stall = lun.stall
         one = _time("pauses", stall.pause) if stall.has_spare else "no spare path"
         all_ = "waits indefinitely" if stall.queues else _time("fails after", stall.fails_after)
-        if stall.hold:
+        if stall.hold and render.terminal_width():
             one, all_ = "no path", str(stall.hold)
         timers = " ".join(f"{name}={value}" for name, value in stall.timers.items())
         nodes.setdefault((_name(lun), one, all_, timers), []).append(lun.node)

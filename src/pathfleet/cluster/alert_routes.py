@@ -148,7 +148,7 @@ async def test(store: Store, name: str, deliver: Deliver, now: int) -> Sent:
 async def _keep_result(store: Store, result: Callable[[Record], Record], delivery: Delivery) -> None:
     with suppress(StoreError):  # the caller gets the result of the test anyway
         before, after = await _change_record(store, result)
-        await alert_deliveries.add(store, [delivery], before, after, delivery.time)
+        await alert_deliveries.add(store, [delivery], before or Record(), after, delivery.time)
 
 
 def failing(known: Record, name: str, error: str | None, since: int) -> Record:

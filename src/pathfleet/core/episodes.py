@@ -24,6 +24,7 @@ HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
     IO_FAILED: ("error", "failed I/O"),
     "no-path": ("error", "no path"),
     "no-map": ("error", "no map"),
+    "no-disk": ("error", "lost disk without a map"),
     "stalled": ("error", "stalled I/O"),
     "other-lun": ("error", "paths to another LUN"),
     "one-path": ("error", "used without multipath"),
@@ -130,11 +131,12 @@ class Episodes:
 
     def look(self, problems: Iterable[Problem], examined: Examined, now: int) -> None:
         """Take all problems of a moment."""
-        before, users, self.current = self.current, _Guests(examined), {}
+        before, users, current = {**self.current}, _Guests(examined), {}
         for problem in problems:
             if problem.cause or problem.severity != "info":
                 new = _of_problem(problem, examined, users, now)
-                self.current[new.id] = before.pop(new.id).continued(new) if new.id in before else new
+                current[new.id] = before.pop(new.id).continued(new) if new.id in before else new
+        self.current = current  # at once, because a late write reads it from another thread
         if (causes := {cause.id for cause in examined.causes}) != self._causes:
             self._causes, self._causes_changed = causes, now
         for gone in before.values():
@@ -168,10 +170,16 @@ def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users]
         luns = {IO_FAILED: {node: frozenset().union(*(user.luns for user in users[node].users)) for node in users}}
         start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
         over = min(max(start, *(io.end for io in failed.values())), now)
+    down = (cause for cause in examined.causes if cause.id == problem.cause and cause.state != "unsteady")
+    if disks := [disk for cause in down for disk in cause.disks if disk.users]:
+        lost = luns["no-disk"] = {}
+        for disk in disks:
+            lost[disk.node] = lost.get(disk.node, frozenset()) | {disk.wwid or disk.device}
     hits = {
         kind: Hit(start, over, frozenset(by_node), frozenset().union(*{*by_node.values()}), _guests(by_node, users))
         for kind, by_node in luns.items()
     }
+    unknown = incomplete((node for hit in hits.values() for node in hit.nodes), users)
     is_by_lun = problem.cells and not problem.cause and problem.id != f"{problem.code}:{problem.subject}"
     alert = problem.code if is_by_lun and not problem.mute else problem.id
     return Episode(
@@ -184,7 +192,7 @@ def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users]
         nodes=frozenset(problem.nodes),
         luns=frozenset(() if problem.cause else problem.luns),
         hits=hits,
-        guests_unknown=frozenset(incomplete((node for hit in hits.values() for node in hit.nodes), users)),
+        guests_unknown=frozenset((*unknown, *(disk.node for disk in disks))),
         muted=problem.mute is not None,
         over=over,
     )

@@ -9,7 +9,10 @@ from pathfleet.core.doctor.findings import Examined, Noticed
 from pathfleet.core.doctor.harm import harm
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.doctor.problems import Concerned, Problem
+from pathfleet.core.episodes import Episodes
 from pathfleet.core.fabric.actions import action_of
+from pathfleet.core.fabric.graph import UsedDisk
+from pathfleet.core.fabric.naming import Names
 from pathfleet.core.fabric.parts import KINDS
 from pathfleet.core.fabric.users import AffectedUser, sentences, without_users
 from pathfleet.core.matrix.column import Column
@@ -114,3 +117,14 @@ def test_the_harm_lists_each_guest_once_and_the_problems_below_it() -> None:
     error, warning = harm(found, Examined(0, columns, noticed=Noticed({"a": {}})))
     assert (error.kind, error.guests[-1], error.more, error.problems) == ("no-path", "VM 12", 2, ("luns-failed",))
     assert (warning.guests, warning.more, warning.problems) == (("VM 15",), 0, ("luns-degraded",))
+
+
+def test_the_history_keeps_the_loss_of_a_disk_without_a_map() -> None:
+    cause, episodes = replace(broken_switch(), disks=(UsedDisk("a", "sdb", ("/mnt/data",)),)), Episodes()
+    episodes.look([problem("part-down", "", "", cause=cause.id)], Examined(0, {}, (cause,)), 1)
+    (episode,) = episodes.current.values()
+    assert (episode.hits["no-disk"].luns, episode.guests_unknown) == ({"sdb"}, {"a"})
+
+
+def test_names_come_before_numbered_labels() -> None:
+    assert Names({"x": "PURE#1", "y": "quorum"}.get, {}).luns("axy") == "quorum, PURE#1 and a"

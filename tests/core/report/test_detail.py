@@ -137,3 +137,10 @@ def test_fields_of_other_releases_are_ignored() -> None:
     assert decode(b'{"maps":{"a":{"down":[{"path":"sdb"}],"flags":["new-flag"],"mood":1}},"time":1,"x":[]}') == Detail(
         1, {"a": MapDetail(("new-flag",))}
     )
+
+
+def test_the_time_that_io_waits_displaces_no_name() -> None:
+    maps = [verdict(DOWN, wwid=f"{number:033}", name=f"lun{number}") for number in range(500)]
+    ends = {lun.map.uuid: TIME for lun in maps}
+    timed, plain = (content(maps, NOTHING_KNOWN, report="", limit=LIMIT, deadlines=given) for given in (ends, {}))
+    assert timed == plain

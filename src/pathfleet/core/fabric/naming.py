@@ -86,9 +86,8 @@ class Names(Struct, frozen=True):
     def luns(self, wwids: Iterable[str]) -> str:
         """Return the names of LUNs as a list in a sentence, those with a name of their own first."""
         named = {wwid: self._lun(wwid) for wwid in wwids}
-        return listed(
-            [*sorted(name for name in named.values() if name), *sorted(w for w, name in named.items() if not name)]
-        )
+        names = sorted(filter(None, named.values()), key=lambda name: ("#" in name or "~" in name, name))
+        return listed([*names, *sorted(wwid for wwid, name in named.items() if not name)])
 
     def array(self, array: str, written: Callable[[str], str] = port_name) -> str:
         """Return the name of an array; the id too where two arrays share the name. `written` formats the id."""

@@ -86,7 +86,8 @@ def content(
 ) -> Content | None:
     """Return the content of the value below `limit` bytes, None if no map has a detail. `report` is as in Detail.
 
-    If space is short, the worst maps come first. `details_of` is `detail_of` with the results of the last call.
+    If space is short, it leaves out how long I/O waits, and then the best maps.
+    `details_of` is `detail_of` with the results of the last call.
     """
     verdicts = tuple(verdicts)
     made = zip(verdicts, (details_of or Details(detail_of))(verdicts, facts), strict=True)
@@ -98,7 +99,11 @@ def content(
     if not details:
         return None
     envelope = len('{"cut":99999,"maps":{},"report":"","time":123456789012}') + len(report)
-    if len(msgspec.json.encode(details)) - 1 <= limit - envelope:
+    if (size := len(msgspec.json.encode(details))) - 1 > limit - envelope:
+        waits = {wwid: detail for wwid, detail in details.items() if detail.until or detail.endless}
+        details |= {wwid: replace(detail, until=0, endless=False) for wwid, detail in waits.items()}
+        size = len(msgspec.json.encode(details))
+    if size - 1 <= limit - envelope:
         return {"maps": dict(sorted(details.items())), "report": report}
     if any(detail.flags for detail in details.values()):
         short = _lettered(details, {verdict.map.uuid for verdict in verdicts} - {""})
