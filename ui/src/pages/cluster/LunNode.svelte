@@ -27,7 +27,10 @@
   function access({ state, initiator, target }: Here["paths"][number]): string | undefined {
     const rows = state === "usable" && !map.why ? map.found?.["path-groups"].flatMap((group) => group.paths) : [];
     const own = rows?.find((row) => row.state === "usable" && row.initiator === initiator && row.target === target);
-    return own && (map.found?.nvme ? Object.values(ACCESS).find((word) => word === own.checker) : ACCESS[own.priority]);
+    if (map.found?.nvme) return Object.values(ACCESS).find((word) => word === own?.checker);
+    // Other prioritizers can give one of these numbers too.
+    const isAlua = rows?.every((row) => row.state !== "usable" || row.priority in ACCESS);
+    return own && isAlua ? ACCESS[own.priority] : undefined;
   }
 </script>
 
