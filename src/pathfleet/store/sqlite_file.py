@@ -47,7 +47,10 @@ _REMEDIES = {
     sqlite3.SQLITE_PERM: _PERMISSIONS,
     sqlite3.SQLITE_CANTOPEN: _PERMISSIONS,
     sqlite3.SQLITE_IOERR: "I/O error; check the free space and the kernel log",
-    sqlite3.SQLITE_INTERRUPT: f"it contains more data than can be read in time; {_MOVE_AWAY}",
+    sqlite3.SQLITE_INTERRUPT: (
+        "this machine is too busy, or it contains more data than can be read in time; only if this also happens on an"
+        f" idle machine, {_MOVE_AWAY}"
+    ),
     sqlite3.SQLITE_TOOBIG: f"it contains too much data; {_MOVE_AWAY}",
     sqlite3.SQLITE_NOTADB: f"not a database; {_MOVE_AWAY}",
     sqlite3.SQLITE_CORRUPT: f"damaged; {_MOVE_AWAY}",
