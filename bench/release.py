@@ -1,20 +1,34 @@
-"""The source of release 0.3, to measure it beside the current code."""
+"""Earlier releases, to measure them beside the current code."""
 
 from __future__ import annotations
 
 import compileall
+import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 _REPOSITORY = Path(__file__).parents[1]
-_RELEASE = "bad5276"
+_COMMITS = {"0.3": "bad5276", "0.4": "b36002b4"}
+
+
+def _unpack(release: str, directory: Path) -> None:
+    archive = subprocess.check_output(["git", "archive", _COMMITS[release]], cwd=_REPOSITORY)
+    directory.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "--no-same-owner", "-C", directory], input=archive, check=True)
+
+
+def with_web_ui(directory: Path) -> Path:
+    """Build release 0.4 in a directory, and return its source tree."""
+    _unpack("0.4", directory)
+    uv = shutil.which("uv") or _REPOSITORY / ".uv/bin/uv"
+    subprocess.run([uv, "build", "--quiet", "--wheel", "--python", sys.executable, directory], check=True)
+    return directory / "src"
 
 
 def sources(directory: Path) -> dict[str, Path]:
-    """Unpack the release into a directory. Return both source trees, compiled, for PYTHONPATH."""
-    archive = subprocess.run(["git", "archive", _RELEASE, "src"], cwd=_REPOSITORY, stdout=subprocess.PIPE, check=True)
-    directory.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["tar", "-x", "--no-same-owner", "-C", directory], input=archive.stdout, check=True)
+    """Unpack release 0.3 into a directory. Return both source trees, compiled, for PYTHONPATH."""
+    _unpack("0.3", directory)
     found = {"0.3": directory / "src", "now": _REPOSITORY / "src"}
     for each in found.values():
         compileall.compile_dir(each, quiet=2)
