@@ -123,7 +123,7 @@ def _signed_in(browser: Browser, link: str) -> Page:
     return page
 
 
-def _data(page: Page, path: str):
+def _data(page: Page, path: str) -> dict:
     return page.request.get(f"/api2/json/cluster/multipath/{path}", fail_on_status_code=True).json()["data"]
 
 
