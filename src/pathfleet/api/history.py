@@ -24,8 +24,9 @@ from pathfleet.core.fabric.maintenance import MaintenanceWindow
 from pathfleet.core.history import Copy, Entry, History, Query
 from pathfleet.core.incidents import incidents, of_window
 from pathfleet.core.outages import Outages, Wanted, with_deliveries
+from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire import Time
-from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
+from pathfleet.errors import Malformed, NotFound, StoreError, Unreachable
 from pathfleet.store import Store
 
 _Moment = Time | Annotated[str, Meta(max_length=100, extra_json_schema={"format": "date-time"})] | None
@@ -215,7 +216,7 @@ async def _configured(store: Store, since: int) -> tuple[list[Entry], str | None
 def _range(query: HistoryQuery | OutagesQuery) -> tuple[int, int | None]:
     since, until = _moment(query.since), None if query.until is None else _moment(query.until)
     if until is not None and until < since:
-        raise BadRequest({"until": "the end of the range is before its start"})
+        raise Unfit({"until": "the end of the range is before its start"})
     return since, until
 
 
