@@ -1,5 +1,8 @@
 """The labels of LUNs that have no name, and the names of ports."""
 
+import asyncio
+import json
+
 import pytest
 
 from pathfleet.agent.connections import _number
@@ -16,6 +19,7 @@ from pathfleet.core.paths.ports import Port
 from pathfleet.core.report import node, users
 from pathfleet.errors import BadRequest, NotFound
 from pathfleet.lab.faults import inflict
+from tests.truth import admin as rehearsal
 from tests.truth.test_maintenance import FC, ISCSI, NVME, in_lab
 from tests.truth.test_one_lun import named
 
@@ -141,3 +145,59 @@ async def test_a_broken_cable_has_the_given_names_and_needs_no_new_labels(site):
 def test_a_flat_address_has_the_number_that_the_array_shows(kernel, array):
     map_ = Map(path_groups=(PathGroup(paths=(Path(dev="sda"),)),))
     assert _number(map_, {"sda": Port(hctl=f"1:0:0:{kernel}")}, None) == array
+
+
+TWINS = """
+    name = "site"
+    switches = [{name = "switch-a", fabric = "a"}, {name = "switch-b", fabric = "b"}]
+    arrays = [
+        {name = "big", transport = "fc", controllers = 2, ports = 2},
+        {name = "old", transport = "fc", controllers = 2, ports = 2},
+    ]
+    hosts = [{name = "pve", count = 2}]
+    luns = [{name = "d1", array = "big", size = "9G"}, {name = "spare", array = "old", size = "9G", in-use = false}]
+"""
+
+
+def test_a_spare_lun_on_an_equal_array_is_not_taken_for_the_one_in_use():
+    async def work(admin):
+        spare, warning = admin.wwid("spare"), f"d1 is also a storage on another LUN: {admin.wwid('d1')} (optimal)"
+        shown = [json.loads((await admin.types(f"status {lun} -o json")).out) for lun in (spare, "d1")]
+        assert shown[0]["array-name"] != shown[1]["array-name"]
+        assert [lun["namesakes"] for lun in shown] == [None, None]
+        controller = shown[0]["nodes"][0]["paths"][0]["controller"]
+        asked = f"impact 'Controller {controller[-1]} of {shown[0]['array-name']}' -o json"
+        assert json.loads((await admin.types(asked, code=None)).out)["components"] == [controller]
+        assert "names 2 parts" in (await admin.types("impact 'Controller 1'", code=None)).err
+        assert "nothing was changed" in (await admin.types(f"name set {spare} d1", answers="n", code=69)).err
+        assert warning in (await admin.types(f"name set {spare} d1")).err
+        await asyncio.sleep(35)  # simulated: the agent reads the name
+        assert warning in (await admin.types("status d1")).out
+        assert f"number 0 on array {shown[0]['array-name']}" in (await admin.types(f"storage retire {spare}")).out
+        await admin.breaks("pve2-hba0")
+        assert "pve2: only 2 of its 4 paths work" in (await admin.types("storage grow d1 --dry-run")).out
+
+    rehearsal.rehearse(TWINS, work)
+
+
+@in_lab((FC,), (ISCSI,))
+async def test_each_shown_name_of_a_part_works_for_reading(site):
+    await named(site, "fabric:A", "left")
+    san = site.live.fabric
+    for part in san.parts.values():
+        assert san.named(san.title(part).capitalize()) == [part]
+        if part.kind == "host-port" and part.name.startswith("0x"):
+            short = port_name(part.name)[-8:]
+            assert san.named(short) == san.named(f"Host port …{short} of {part.of}") == [part]
+
+
+@in_lab()
+async def test_a_window_needs_an_id_and_no_hint_names_a_partner(site):
+    await named(site, "switch:A/1", "san-a")
+    for shown in "Switch san-a of fabric A", "Switch 1 of fabric A", site.live.document().luns[0].array:
+        (part,) = site.live.fabric.named(shown)
+        with pytest.raises(NotFound, match=f"does not work for changes; did you mean {part.id}"):
+            await site.start(shown)
+    for unknown in "san-b", "switch:A/7", f"controller:{part.name}/3":
+        with pytest.raises(NotFound, match=f"no part '{unknown}': "):
+            site.live.fabric.named(unknown)

@@ -135,6 +135,12 @@ async def test_a_lun_grows_and_retires_from_its_panel(page: Page, demo: Running,
     await picture(page, "job-lun")
     await accessible(page)
 
+    other = topology("demo").luns[0]
+    await press(panel, "Set name…")
+    await dialog.get_by_role("textbox").fill(other.alias)
+    await expect(dialog).to_contain_text(f"another LUN or its storage: {other.wwid}")
+    await page.keyboard.press("Escape")
+
     await run(tmp_path, "lab break backup1 20T --fault resize")
     await press(panel, "Grow…")
     await press(dialog, "Grow on all nodes")
@@ -153,7 +159,8 @@ async def test_a_lun_grows_and_retires_from_its_panel(page: Page, demo: Running,
     await dialog.get_by_role("textbox").fill(wwid)
     await press(dialog, "Retire on all nodes")
     await expect(page.locator("aside")).to_have_count(0, timeout=SOON_MS)
-    await expect(dialog).to_contain_text("Unmap it on the array now.")
+    await expect(dialog).to_contain_text(re.compile(rf"array now\. It is number \d+ on array .+ WWID {wwid}"))
+    await expect(page.get_by_text("of this link is not known")).to_have_count(0)
 
 
 async def test_the_panel_of_a_failed_lun_has_its_array_its_guests_and_the_time_left(

@@ -266,7 +266,7 @@ class _Meant:
         # the id of a cause that never occurred is valid if its node, LUN or part exists
         subject = text.partition(":")[2]
         if not found and text != "store" and not known.keys() & {subject, subject.partition("@")[0]}:
-            self._miss("cause", f"cause or port {text[:127]!r}{typed.hint(text, known)}")
+            self._miss("cause", f"cause or port {text[:127]!r}{typed.part_hint(text, known)}")
         lost = [parts[name].through for name in found if name in parts and parts[name].kind == "connection"]
         return (*found, *(part.id for part in parts.values() for each in lost if part.through & each)) or (text,)
 

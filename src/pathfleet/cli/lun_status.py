@@ -144,13 +144,17 @@ def _head(found: LunStatus, width: int | None) -> Iterator[Line]:
     style = STYLES[worst_first[0].value].removeprefix("bold ")
     name = found.label if width else found.known_as
     yield from _text(f"{name}: {told if found.nodes else 'unknown, on no node'}", width, f"bold {style}")
+    if found.namesakes:
+        yield from labeled("warning", STYLES["degraded"], found.namesakes, width)
     yield from _fate_of_io([(cell.node, cell) for cell in found.nodes], worst_first[0], width)
+    array = found.array_name if width else None
     facts = (
         name != found.wwid and found.wwid,
         found.alias not in (None, name) and f"alias {found.alias}",
         found.size and render.size(found.size),
         found.transport,
-        found.array,
+        array,
+        found.array and found.array not in (array or "") and found.array,
         width and found.number is not None and f"number {found.number}",
         found.storages and f"storage {listed(found.storages)}",
     )

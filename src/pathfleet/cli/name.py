@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 
 import click
 
-from pathfleet.cli import local, render
+from pathfleet.cli import confirm, local, render
+from pathfleet.cli.config_change import heed
 from pathfleet.cli.impact import complete_component
 from pathfleet.cluster import fabric_notes, live
 from pathfleet.core.fabric import edits
 from pathfleet.core.fabric.graph import Graph
-from pathfleet.core.fabric.notes import Notes
+from pathfleet.core.fabric.notes import LUN, Notes
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.typed import LunNames, in_order
+from pathfleet.core.lun_status import namesakes
+from pathfleet.core.typed import LunNames, UnknownLun, in_order
 from pathfleet.errors import Malformed
 from pathfleet.store import Store
 
@@ -37,15 +40,22 @@ def list_(ctx: click.Context, output: str) -> None:
 @name.command("set")
 @click.argument("part", shell_complete=complete_component)
 @click.argument("text", metavar="NAME")
+@confirm.yes_option
 @click.pass_context
-def set_(ctx: click.Context, part: str, text: str) -> None:
+def set_(ctx: click.Context, part: str, text: str, *, yes: bool = False) -> None:
     """Give a part or a LUN a name. It appears in all texts and works wherever its id does.
 
     PART is `cluster`, a LUN or NVMe namespace, or a fabric, switch, array, controller, adapter or port from
     `pathfleet impact`. If a part and a LUN have the same name, write `lun:` before that of the LUN.
 
     The name of a LUN renames no device and changes no node. Commands that change a LUN do not accept it: use the WWID.
+    If it is the storage or the label of another LUN, the command warns, and asks on a terminal.
     """
+    view = local.in_store(ctx, live.look).view
+    with suppress(UnknownLun):  # the change reports it with a hint
+        after = edits.named(view.fabric.graph(view.fabric.stored_notes), part, text, view.known_luns())
+        wwids = (owner.removeprefix(LUN) for owner in after.owners(text) if owner.startswith(LUN))
+        heed(tuple(filter(None, (namesakes(view, text, wwid) for wwid in wwids))), "Set this name anyway?", yes=yes)
     _print(_change(ctx, lambda graph, luns: edits.named(graph, part, text, luns)))
 
 

@@ -243,10 +243,10 @@ def retire(
         heed(found := seen.warnings if seen else (*await cautions(store), *unchecked(without, only)), None)
         return found
 
-    _follow(ctx, plan, None if dry_run else work, output, _retired, look=look)
+    _follow(ctx, plan, None if dry_run else work, output, lambda done: _retired(done, seen), look=look)
 
 
-def _retired(done: Retired) -> Iterator[str]:
+def _retired(done: Retired, seen: Outlook | None) -> Iterator[str]:
     step = "; unmap it on the array now"
     if done.unchecked:
         step = f"; before you unmap it on the array, make sure that nothing on {', '.join(done.unchecked)} uses it"
@@ -255,6 +255,8 @@ def _retired(done: Retired) -> Iterator[str]:
             f"; on the array, unmap it only from {', '.join(done.served)}, and keep it for {', '.join(done.keeping)}"
         )
     yield f"removed LUN {done.wwid} from {', '.join(done.nodes)}" + step * bool(done.served)
+    if done.served and seen and seen.place:
+        yield f"the LUN is {seen.place}"
     for remark in done.remarks:
         yield f"remark: {remark}"
 

@@ -102,6 +102,13 @@ async def _rescan(nodes: Nodes, wwid: str, having: dict[str, MapUse], tell: Tell
     return next(iter(sizes.values()))
 
 
+def lacks_paths(use: MapUse) -> str | None:
+    """Return why a map with failed paths cannot grow, None if it has none."""
+    if use.usable is not None and use.usable < len(use.paths):
+        return f"only {use.usable} of its {len(use.paths)} paths work, but all must read the new size"
+    return None
+
+
 def _odd(paths: Paths, use: MapUse) -> str | None:
     sizes = {path.size for path in paths.paths}
     is_equal = len(sizes) == 1 and None not in sizes
@@ -110,8 +117,8 @@ def _odd(paths: Paths, use: MapUse) -> str | None:
         if use.size is not None and size is not None and size < use.size:
             return f"its paths have {size} bytes, less than its map ({use.size}); a LUN in use cannot shrink"
         return None
-    if use.usable is not None and use.usable < len(use.paths):
-        return f"only {use.usable} of its {len(use.paths)} paths work, but all must read the new size"
+    if lacking := lacks_paths(use):
+        return lacking
     seen = ", ".join(f"{path.device} {path.size or 'unknown'}" for path in paths.paths)
     why = "not all its paths were rescanned" if is_equal else f"its paths have different sizes: {seen}"
     return "; ".join((why, *paths.remarks))

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from pathfleet.cluster import config, luns
+from pathfleet.cluster import config, live, luns
 from pathfleet.cluster.caution import cautions
-from pathfleet.cluster.grow import without_map
+from pathfleet.cluster.grow import lacks_paths, without_map
 from pathfleet.cluster.left_out import unchecked
 from pathfleet.cluster.nodes import Nodes, Step, ask, named, names
 from pathfleet.cluster.retire import Scope, refuse_known, refuse_storages, scope_of, storages_on, users_of, warnings_of
@@ -25,6 +26,7 @@ class Outlook(Struct, frozen=True, rename="kebab"):
 
     `cannot_tell` has the errors of nodes that did not respond, `against` the reasons why the change would be refused.
     `warnings` names open maintenance windows, LUNs that lack paths, nodes that are left out, and possible users.
+    `place`: the array and the number of a LUN to retire, as far as they are known.
     """
 
     wwid: str
@@ -34,6 +36,7 @@ class Outlook(Struct, frozen=True, rename="kebab"):
     steps: tuple[Step, ...]
     against: tuple[str, ...]
     warnings: tuple[str, ...] = ()
+    place: str | None = None
 
 
 async def of_growing(
@@ -43,6 +46,7 @@ async def of_growing(
     uses, errors = seen = await ask(nodes, await names(store, without), tasks.Holders(wwid))
     having = {node: use for node, use in uses.items() if use.device is not None}
     against = [f"node {node}: {why}" for node, why in without_map(uses).items()]
+    against += (f"node {node}: {why}" for node, use in having.items() if (why := lacks_paths(use)))
     if not having and not errors:
         against.append(f"no node has a map of LUN {wwid}{await luns.hint(store, wwid)}")
     leader = first if first in having else next(iter(having), None)
@@ -75,7 +79,15 @@ async def of_retiring(
     current = await config.read(store)
     steps = _retiring(scope, uses, by_proxmox=current.by_proxmox, has_entry=wwid in current.configuration.wwids)
     warnings = *await cautions(store), *unchecked(scope.without), *(() if against else warnings_of(usage))
-    return await _outlook(store, wwid, seen, steps, against, warnings=warnings)
+    found = await _outlook(store, wwid, seen, steps, against, warnings=warnings)
+    return replace(found, place=await _place(store, wwid))
+
+
+async def _place(store: Store, wwid: str) -> str | None:
+    view = (await live.look(store)).view
+    lun, array = view.matrix.lun(wwid, 0), view.fabric.array_name(wwid)
+    number = f"number {lun.number} " if lun and lun.number is not None else ""
+    return array and f"{number}on array {array}"
 
 
 async def _outlook(

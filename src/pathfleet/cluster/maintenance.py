@@ -88,7 +88,7 @@ def reason_of(text: str) -> str:
 
 def preview(san: Fabric, components: Sequence[str], seconds: int) -> Started:
     """Return what a window of this length would mean. Raises NotFound."""
-    impact = san.impact(components)
+    impact = san.impact([part.id for name in components for part in san.named(name, for_change=True)])
     ports, warnings = san.outlook(impact.components, seconds, int(time.time()))
     lacking = (f"{each.text}. {each.remedy}" for each in impact.after_reboot or ())
     overdue = tuple(window.id for window in san.planned.windows if window.state == "overdue")
@@ -246,7 +246,7 @@ def find(san: Fabric, text: str | None) -> MaintenanceWindow:
             raise BadRequest({"window": f"several are open: name one of {listed(str(each.id) for each in found)}"})
     elif not (found := [each for each in known if text.strip() in (str(each.id), *each.components)]):
         with suppress(NotFound):
-            parts = {part.id for part in san.named(text)}
+            parts = {part.id for part in san.named(text, for_change=True)}
             found = [each for each in known if parts.intersection(each.components)]
     if not found:
         which = "is open" if text is None else f"matches {text[:127]!r}"

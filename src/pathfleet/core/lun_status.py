@@ -23,7 +23,7 @@ from pathfleet.core.matrix import reason
 from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.matrix.matrix import AgedCell, Lun, LunHead, State, age
 from pathfleet.core.pasting import argument
-from pathfleet.core.paths.health import Flag, Hold
+from pathfleet.core.paths.health import Flag, Hold, rank
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.users import Users
 from pathfleet.core.view import View
@@ -65,7 +65,8 @@ class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
     `problems` and `advice` are those of the status that name the LUN, or concern all LUNs of one of these nodes.
     `other-problems` counts the rest, without notices and muted ones. `harm` is only that to this LUN. `unknown`:
     sentences about what is left out. `names`: those that admins gave to the parts in its paths, by id. `absent`: the
-    other nodes, which have no map of it and need none.
+    other nodes, which have no map of it and need none. `array-name`: what texts call its array. `namesakes`: a
+    warning if its name also stands for other LUNs.
     """
 
     nodes: tuple[LunOnNode, ...]
@@ -77,6 +78,8 @@ class LunStatus(LunHead, frozen=True, kw_only=True, rename="kebab"):
     unknown: tuple[str, ...]
     names: Mapping[str, str]
     absent: tuple[str, ...] = ()
+    array_name: str | None = None
+    namesakes: str | None = None
 
 
 def lun_status(view: View, name: str, now: float, *, only: str | None = None) -> LunStatus:
@@ -121,7 +124,21 @@ def lun_status(view: View, name: str, now: float, *, only: str | None = None) ->
         unknown=(*_unknown(nodes, known, examined), *blocked.doubts),
         names={part: own for part, own in view.fabric.own_names.items() if part in ids},
         absent=tuple(node for node in examined.nodes if node not in everywhere),
+        array_name=view.fabric.array_name(lun.wwid),
+        namesakes=namesakes(view, name, lun.wwid) or namesakes(view, lun.known_as, lun.wwid),
     )
+
+
+def namesakes(view: View, name: str, wwid: str) -> str | None:
+    """Return a warning if a name of this LUN is also the storage or the label of others."""
+    others = sorted(
+        (lun for lun in view.matrix.known_by(name) if lun.wwid != wwid), key=lambda lun: rank(lun.cluster_state)
+    )
+    if not others:
+        return None
+    word, luns = name.strip(), listed(f"{lun.wwid} ({lun.cluster_state.value})" for lun in others)
+    what = "is also a storage on" if all(word in lun.storages for lun in others) else "also stands for"
+    return f"{word} {what} {'other LUNs' if others[1:] else 'another LUN'}: {luns}"
 
 
 def _with_hold(cell: LunOnNode, column: Column, wwid: str, now: int) -> LunOnNode:

@@ -29,6 +29,8 @@ _WWPN: Final = re.compile(r"(?<![0-9a-z.])(?:0x)?([0-9a-f]{2}([:-]?)(?:[0-9a-f]{
 #: iscsiadm prints the portal group after a comma.
 _PORTAL: Final = re.compile(r"(?:\[([^\]]+)\]|([^:,]+))(?::([0-9]+))?(?:,-?[0-9]+)?")
 _DIGITS: Final = re.compile(r"([0-9]{1,18})")
+#: What tells a part from its partner: a WWN, a number, a single letter, or the end of `ctrlA`.
+_MARKS: Final = re.compile(r"0x[0-9a-f]+|[0-9]+|\b[a-z]\b|[a-d]\Z")
 #: difflib needs a second for some thousand WWIDs, so it gets only this number of them.
 _COMPARED: Final = 50
 
@@ -149,6 +151,12 @@ def hint(text: str, known: Iterable[str | None], key: Callable[[str], str] = par
     likely = nlargest(_COMPARED, names, key=lambda each: sum(piece in each for piece in pieces))
     found = get_close_matches(wanted, likely, n=1)
     return f" (did you mean {names[found[0]]}?)" if found else ""
+
+
+def part_hint(text: str, known: Iterable[str | None]) -> str:
+    """Return the `hint` for an unknown part. It has the same numbers and letters, so that it is not the partner."""
+    marks = _MARKS.findall(part_key(text))
+    return hint(text, (other for other in known if other and _MARKS.findall(part_key(other)) == marks))
 
 
 def lun_hint(text: str, known: LunNames) -> str:

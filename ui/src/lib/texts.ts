@@ -549,6 +549,7 @@ export const texts = {
     noSuch: (wwid: string) => `The LUN ${wwid} of this link is not known.`,
     unread: "Cannot read the LUN",
     alias: "Map",
+    nameTaken: (wwid: string) => `This name already stands for another LUN or its storage: ${wwid}.`,
     nameHint: "It renames no device.",
     problems: "Problems of this LUN",
     noProblems: "None.",
@@ -1055,6 +1056,7 @@ export const texts = {
         verb: "Retire on all nodes",
         verbWithout: (nodes: string) => `Retire without ${nodes}`,
         done: (nodes: string) => `The LUN is removed from ${nodes}.`,
+        which: (wwid: string, place?: string | null) => (place ? ` It is ${place}, with the WWID ${wwid}.` : ` Its WWID is ${wwid}.`),
         unmap: (unchecked: string) =>
           unchecked ? ` Before you unmap it on the array, make sure that nothing on ${unchecked} uses it.` : " Unmap it on the array now.",
       },

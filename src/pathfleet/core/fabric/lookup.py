@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from pathfleet.core import typed
 from pathfleet.core.fabric.components import known_as
 from pathfleet.core.fabric.graph import Graph, Part, controller_id
-from pathfleet.core.fabric.naming import Names
-from pathfleet.core.fabric.notes import LUN, Notes, labeled
+from pathfleet.core.fabric.naming import Names, part_name
+from pathfleet.core.fabric.notes import LUN, Notes, labeled, port_name
 from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, NotFound
@@ -41,24 +41,43 @@ def find(graph: Graph, name: str, nodes: Collection[str] = (), listing: str = "p
     fabrics = [
         part.id for part in parts.values() if part.kind == "fabric" and typed.part_key(text) in known_as(part, graph)
     ]
-    if found := fabrics or typed.behind_portal(portal_of(text), ports):
+    # the shown name of a connection also ends with a portal
+    if found := fabrics or (typed.behind_portal(portal_of(text), ports) if " to " not in text else []):
         return [parts[each] for each in found]
-    hint = typed.hint(name, (*names, *names.values(), *graph.notes.names.values()))
+    hint = typed.part_hint(name, (*names, *names.values(), *graph.notes.names.values()))
     raise NotFound(f"the SAN has no part {name!r}{hint}: `{listing}` lists all parts")
 
 
-def find_array(graph: Graph, text: str, names: Names) -> Part | None:
-    """Return the array that texts show by this model, else None. Raises NotFound for several."""
-    wanted = re.sub(r"\Aarray[: ]", "", typed.part_key(" ".join(text.split())))
-    found = [
-        part
-        for part in graph.parts.values()
-        if part.kind == "array"
-        and wanted in map(typed.part_key, (names.array(part.name), names.arrays.get(part.name, part.name)))
-    ]
+def find_shown(graph: Graph, text: str, names: Names) -> Part | None:
+    """Return the part that texts or the web UI call so, else None. Raises NotFound for several."""
+    wanted = _shown_key(text)
+    found = [part for part in graph.parts.values() if wanted in map(_shown_key, _shown(part, graph, names))]
     if found[1:]:
-        raise NotFound(f"{text!r} names {len(found)} arrays: use one of {', '.join(part.id for part in found)}")
+        ids = listed((part.id for part in found), _CANDIDATES)
+        raise NotFound(f"{text!r} names {len(found)} parts: use one of {ids}")
     return found[0] if found else None
+
+
+def _shown(part: Part, graph: Graph, names: Names) -> Iterator[str]:
+    """Yield the long and short names of a part, also those that it had before admins gave any."""
+    titles = {part_name(part, graph, known) for known in (names, Names(str, names.arrays))}
+    if part.kind == "array":
+        yield names.arrays.get(part.name, part.name)
+    elif part.kind.endswith("-port"):
+        address = port_name(part.name)
+        short = portal_of(address) if address == part.name else address[-8:]
+        titles |= {address, labeled(address, names.own.get(part.id))}
+        titles |= {title.replace(address, short) for title in titles}
+    yield from titles
+    if part.kind in ("switch", "controller", "host-port", "array-port"):
+        yield from (re.split(" o[fn] ", title)[0] for title in titles)
+
+
+def _shown_key(text: str) -> str:
+    """Return a name without the words in which outputs differ."""
+    return " ".join(
+        re.sub(r"\b(?:the|of|on|in|target|array)[: ]|\barray\Z|…|~|\.{3}", " ", typed.part_key(text)).split()
+    )
 
 
 def by_label(text: str, labels: Mapping[str, str]) -> str | None:

@@ -20,7 +20,7 @@ from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, Used
 from pathfleet.core.fabric.host import Host, silence
 from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
 from pathfleet.core.fabric.last_known import LastKnown
-from pathfleet.core.fabric.lookup import find, find_array, find_lun
+from pathfleet.core.fabric.lookup import find, find_lun, find_shown
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
 from pathfleet.core.fabric.naming import UNPLACED, Names, disk_use, part_name, ports_of
@@ -469,13 +469,15 @@ class Fabric:
         """Why no part can be called safe to take out."""
         return _STORE_LOST if self.is_store_lost else self.windows_trouble
 
-    def named(self, name: str) -> list[Part]:
-        """Return the parts that an id or a name stands for. Raises NotFound."""
+    def named(self, name: str, *, for_change: bool = False) -> list[Part]:
+        """Return the parts with an id or a name, or unless `for_change`, the one that is shown so. Raises NotFound."""
         try:
             return find(self._graph, name, self._columns, self.parts_command)
         except NotFound:
-            if array := find_array(self._graph, name, self.names):
-                return [array]
+            if part := find_shown(self._graph, name, self.names):
+                if for_change:
+                    raise NotFound(f"{name!r} does not work for changes; did you mean {part.id}?") from None
+                return [part]
             if self._is_lun(name):
                 raise NotFound(
                     f"{name.strip()} is a LUN, not a part of the SAN: `pathfleet status {shlex.quote(name.strip())}`"
@@ -497,6 +499,11 @@ class Fabric:
     def paths(self, wwid: str) -> dict[str, tuple[LunPath, ...]]:
         """Return the paths of a LUN by node."""
         return paths_of(wwid, self._graph, self._seen.causes if self._seen else ())
+
+    def array_name(self, wwid: str) -> str | None:
+        """Return what texts call the array or arrays of a LUN, None if its paths are unknown."""
+        arrays = {self._graph.array_of[path.target] for paths in self.paths(wwid).values() for path in paths}
+        return listed(map(self.names.array, sorted(arrays))) or None
 
     def host(self, node: str) -> Host:
         """Return a node as it last reported."""

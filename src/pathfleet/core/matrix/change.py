@@ -171,6 +171,16 @@ class Matrix:
         old, self._names = self._names, names
         return self._settled(_Touched({}, {wwid for wwid, _ in old.items() ^ names.items()} & self._rows.keys(), []))
 
+    def known_by(self, word: str) -> list[LunHead]:
+        """Return the LUNs that have this word as their label, as a storage, or as the use that labels come from."""
+        heads, wanted = (row.head for row in self._rows.values() if row.head), word.strip().casefold()
+        uses = {wwid: clues.use for wwid, clues in self._clues.items() if clues.use}
+        return [
+            lun
+            for lun in heads
+            if wanted in map(str.casefold, (lun.label, uses.get(lun.wwid, lun.label), *lun.storages))
+        ]
+
     def describe(self, notes: Notes, storage_of: Mapping[str, str]) -> list[Change]:
         """Set what labels need of the cluster's files: the names of arrays, and the storage of each volume group."""
         old, self._described = self._described, (notes, storage_of)

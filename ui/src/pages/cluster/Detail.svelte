@@ -55,6 +55,7 @@
     {#each sharing(holds.map((here) => [here.node, here["hold-reason"]!])) as [reason, nodes] (reason)}
       <p class="hold"><strong>{range(nodes)}:</strong> {reason}</p>
     {/each}
+    {#if found?.namesakes}<Notice kind="warning">{found.namesakes}</Notice>{/if}
     <LunFacts {row} {found} />
     <LunActions {row} />
     {#each row.head.warnings as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}

@@ -2,9 +2,8 @@
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
   import StateWord from "../../components/StateWord.svelte";
-  import { get, type Schema } from "../../lib/api";
+  import type { Schema } from "../../lib/api";
   import { bytes } from "../../lib/format";
-  import { Question } from "../../lib/question.svelte";
   import { link } from "../../lib/route.svelte";
   import type { Row } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
@@ -17,11 +16,8 @@
   const users = $derived((found?.nodes ?? []).flatMap((here) => here.users).filter(({ kind }) => kind === "guest" || kind === "stopped-guest"));
   const guests = $derived([...new Set(users.map(({ kind, name }) => (t.userKinds[kind] ?? "") + name))]);
   const isKnown = $derived(Boolean(found && !found.unknown.length && found.nodes.every((here) => here["users-known"])));
-  const fabric = new Question(() => get("/cluster/multipath/fabric"));
-  void fabric.ask();
-  const targets = $derived(new Set(found?.nodes.flatMap((here) => here.paths.map((path) => path["array-port"]))));
-  const arrays = $derived([...new Set(fabric.found?.["array-ports"].filter(({ id }) => targets.has(id)).map(({ array }) => array))]);
-  const array = $derived([...arrays.flatMap((id) => fabric.found?.names[id] ?? []), head.array].filter(Boolean).join(", "));
+  const called = $derived(found?.["array-name"]);
+  const array = $derived([called, !called?.includes(head.array ?? "") && head.array].filter(Boolean).join(", "));
 
   async function copy() {
     try {

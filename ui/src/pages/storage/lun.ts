@@ -43,8 +43,8 @@ export async function outlookOf(kind: Kind, wwid: string, how: How): Promise<Out
   return course.outlook ?? null;
 }
 
-/** Run a task and return its steps, even after an error. */
-export async function work(kind: Kind, wwid: string, how: How): Promise<Course> {
+/** Run a task and return its steps, even after an error. `place`: that of its outlook. */
+export async function work(kind: Kind, wwid: string, how: How, place?: string | null): Promise<Course> {
   const asked = { path: { wwid }, seconds: WORK_SECONDS };
   const { without, force } = how;
   try {
@@ -55,7 +55,7 @@ export async function work(kind: Kind, wwid: string, how: How): Promise<Course> 
     }
     const body = { without, force, nodes: [], "dry-run": false };
     const { steps, result } = await post("/cluster/multipath/wwid/{wwid}/retire", { ...asked, body });
-    const step = result?.served.length ? t.retire.unmap(result.unchecked.join(", ")) : "";
+    const step = result?.served.length ? t.retire.unmap(result.unchecked.join(", ")) + t.retire.which(wwid, place) : "";
     const done = result ? t.retire.done(result.nodes.join(", ")) + step : "";
     return ended(steps, done, result?.remarks ?? []);
   } catch (error) {
