@@ -121,11 +121,12 @@ async def test_each_preview_names_windows_and_lost_paths_in_one_line(site):
     await site.announces("fabric:A")
     site.breaks("switch-a")
     await site.cluster.after(1, 10, 25)
-    one, two = in_order(lun.wwid for lun in site.cluster.live.document().luns)
+    wwids = {lun.label: lun.wwid for lun in site.cluster.live.document().luns}
+    one, two = in_order(wwids)
     line = f"in maintenance: fabric A (window 1); paths are down for {one}, {two} on pve1, pve2, pve3"
     assert line in (await config_effects.preview(store, nodes, plan)).warnings
-    assert (await lun_preview.of_retiring(store, nodes, one)).warnings == (line,)
-    assert (await lun_preview.of_growing(store, nodes, one)).warnings == (line.replace(f", {two}", ""),)
+    assert (await lun_preview.of_retiring(store, nodes, wwids[one])).warnings == (line,)
+    assert (await lun_preview.of_growing(store, nodes, wwids[one])).warnings == (line.replace(f", {two}", ""),)
 
 
 @in_lab
