@@ -8,9 +8,10 @@ from pathfleet.agent import history_outages
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history import NAME
 from pathfleet.core.alerts.deliveries import Delivery
-from pathfleet.core.episodes import HARMS, Episode, Hit
+from pathfleet.core.episodes import HARMS, Episode
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Change
+from pathfleet.core.hits import Hit
 from pathfleet.store.sqlite_file import SQLiteFile
 
 HOUR, DAY = 3600, 86400
@@ -30,7 +31,8 @@ def opened(directory):
 
 
 def episode(name, title, start, end, *, harm="fewer", nodes=NODES, luns=LUNS, guests=GUESTS):
-    hit = Hit(start, end, frozenset(nodes), frozenset(luns), frozenset(pair for pair in guests if pair[1] in nodes))
+    own = frozenset(luns)
+    hit = Hit.of(start, end, dict.fromkeys(nodes, own), {pair: own for pair in guests if pair[1] in nodes})
     return Episode(name, False, title, HARMS[harm][0], name, start, end, hit.nodes, hits={harm: hit})
 
 
@@ -70,7 +72,7 @@ def night(db, midnight, now):
         luns=LUNS[:2],
         guests=GUESTS[:3],
     )
-    history_outages.add(db, [replace(failed, over=failed.end, end=port + 1440)], [(now - 6 * DAY, now)])
+    history_outages.add(db, [replace(failed, over=failed.end, first_over=failed.end)], [(now - 6 * DAY, now)])
     tables.alive(db, now)
     return [
         delivery(switch + 120, "switch:A/1", "Warning: Switch san-a is down", route="mail"),

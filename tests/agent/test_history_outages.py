@@ -1,5 +1,6 @@
 """Outages in a range: their filters, what is unknown, their alerts, and their way to another node."""
 
+import random
 import sqlite3
 from contextlib import closing
 
@@ -10,7 +11,9 @@ from msgspec.structs import replace
 from pathfleet.agent import history_copy, history_outages
 from pathfleet.agent import history_tables as tables
 from pathfleet.core.alerts.deliveries import Deliveries
+from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Change, Copy
+from pathfleet.core.hits import Hit
 from pathfleet.core.outages import Wanted, with_deliveries
 from tests.agent.outages import DAY, LUNS, delivery, episode, night, record
 
@@ -60,6 +63,27 @@ def test_filters_use_the_guests_of_that_time_and_keep_what_is_not_recorded(db):
         "bcd",
         "b",
     ]
+
+
+def test_filters_state_only_their_own_harm_and_the_row_of_a_large_cluster_is_small(db):
+    chance = random.Random(1)
+    luns = [chance.randbytes(16).hex() for _ in range(1000)]
+    nodes = {f"n{number}": chance.sample(luns, 300) for number in range(1000)}
+    guests = {(f"{node}-{at}", node): frozenset(own[at : at + 2]) for node, own in nodes.items() for at in range(10)}
+    hit = Hit.of(100, None, {node: frozenset(own) for node, own in nodes.items()}, guests)
+    later = episode("a", "", 150, 200, nodes=("n1", "n2"), luns=["scratch"])
+    history_outages.add(db, [replace(later, end=None, hits={"fewer": hit}), later], ())
+    asked = {"guest": "n1-0"}, {"node": "n1"}, {"lun": "scratch"}, {"node": "n1", "lun": nodes["n1"][0]}
+    harms = [find(db, **filters).outages[0].harm[0] for filters in asked]
+    counts = [(harm.lun_count, len(harm.nodes), harm.guest_count) for harm in harms]
+    assert counts == [(2, 1, 1), (301, 1, 10), (1, 2, 0), (1, 1, 1)]
+    assert db.execute("SELECT length(whole) + length(brief) FROM episode_1").fetchone()[0] < 400_000
+
+
+def test_a_cause_that_returns_with_its_first_time_begins_after_its_recorded_end(db):
+    record(db, "a", "", 100, 200, harm=None)
+    tables.record_causes(db, 300, [CauseEntry("a", "switch", "down", True, "warning", "", "", "", 100)], {}.get)
+    assert [(outage.start, outage.end) for outage in find(db).outages] == [(200, None), (100, 200)]
 
 
 def test_times_without_a_record_are_unknown_also_in_an_older_file(db):

@@ -1,16 +1,24 @@
 """After a bad night in the lab, the history has each outage with its harm, its guests and its alerts."""
 
 import asyncio
+import json
+import random
+import time
+
+import pytest
 
 from pathfleet import member
 from tests.api.site import delivered
 from tests.truth.admin import rehearse, site
 
 
-def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
+@pytest.fixture(autouse=True)
+def _accepting_routes(monkeypatch):
     monkeypatch.setattr(member, "deliver_with", lambda _, *arguments: delivered(*arguments))
     monkeypatch.setattr("pathfleet.cli.alerts.deliver", delivered)
 
+
+def test_a_node_loses_its_last_port_while_a_switch_is_down(monkeypatch):
     async def work(admin):
         await admin.types("alerts routes add pager json://127.0.0.1:1")
         await admin.breaks("switch-a", wait=150)
@@ -66,3 +74,94 @@ def test_a_silent_node_has_its_last_guests_and_they_stay_after_a_move():
         assert harms == [("fewer", [["VM 102 (mail)", "pve3"]]), ("unknown", [["VM 102 (mail)", "pve2"]])]
 
     rehearse(site(), work)
+
+
+def test_a_silent_node_and_the_store_that_fails_meanwhile_are_one_outage_each():
+    async def work(admin):
+        await admin.types("alerts routes add pager json://127.0.0.1:1")
+        await admin.breaks("pve2", "agent", wait=66)
+        failed = time.time()
+        await admin.breaks("store", "store", wait=144)
+        await admin.repairs("store", "store", wait=88)
+        await admin.repairs("pve2", "agent")
+        store, node = (await admin.reads("history --outages"))["outages"]
+        assert (store["id"], node["id"], node["unresolved"], node["told"]) == ("store", "report:pve2", None, "sent")
+        assert 265 < node["end"] - node["start"] < 310
+        assert store["start"] - failed < 12
+        assert "pve2 does not report" in (await admin.types("history --guest mail --since 2min --until 90s")).out
+        assert "pve2 does not report" not in (await admin.types("history --guest web")).out
+
+    rehearse(site(), work)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_what_status_showed_for_a_while_is_in_the_history_of_that_time(seed):
+    faults = [("pve2", "agent"), ("store", "store"), ("switch-a",), ("pve3-hba1",), ("vm1", "suspend", "pve3")]
+
+    async def showing(admin):
+        ran = await admin.types("status -o json", code=None)
+        if not ran.out:
+            assert "store" in ran.err
+            return {"store"}
+        found = {problem["id"] for problem in json.loads(ran.out)["problems"] if problem["severity"] != "info"}
+        return found - {"io-failed:cluster"}  # it is shown after its time
+
+    async def work(admin):
+        broken, shown = set(), {}
+        for fault in random.Random(seed).sample(faults * 2, 2 * len(faults)):
+            broken ^= {fault}
+            await (admin.breaks if fault in broken else admin.repairs)(*fault, wait=30)
+            before = await showing(admin)
+            await asyncio.sleep(30)
+            shown[int(time.time()) - 15] = before & await showing(admin)
+        assert any(shown.values())
+        for moment, names in shown.items():
+            found = (await admin.reads(f"history --outages --since @{moment} --until @{moment}"))["outages"]
+            assert sorted(outage["id"] for outage in found if outage["id"] in names) == sorted(names)
+            assert None not in [outage["harm"] for outage in found]
+
+    rehearse(site(), work)
+
+
+def test_each_failure_of_io_has_its_own_time_guests_and_alert():
+    async def fails(admin, *parts, wait):
+        start = time.time()
+        for part in parts:
+            await admin.breaks(part, wait=10)
+        await asyncio.sleep(20)
+        for part in parts:
+            await admin.repairs(part, wait=0)
+        await asyncio.sleep(wait)
+        return start
+
+    async def work(admin):
+        await admin.types("alerts routes add pager json://127.0.0.1:1")
+        starts = [await fails(admin, f"{node}-hba0", f"{node}-hba1", wait=110) for node in ("pve3", "pve2")]
+        await admin.types("accept io-failed:cluster")
+        starts.append(await fails(admin, "pve2-hba0", "pve2-hba1", wait=220))
+        seen = (await admin.problem("io-failed"))["seen"]
+        assert ("3 times" in seen, "mail" in seen, "wiki" in seen) == (True, True, False)
+        await admin.restarts("pve1")
+        await asyncio.sleep(30)
+        starts.append(await fails(admin, "array1", wait=110))
+        past = await admin.reads("history --outages")
+        found = [outage for outage in reversed(past["outages"]) if outage["id"] == "io-failed:cluster"]
+        guests = [[node for _, node in outage["harm"][0]["guests"]] for outage in found]
+        assert guests == [["pve3"], ["pve2"], ["pve2"], ["pve1", "pve2", "pve3"]]
+        assert found[-1]["title"] == "I/O to 2 LUNs in use failed on pve1, pve2, pve3"
+        for outage, start, following in zip(found, starts, (*starts[1:], time.time()), strict=True):
+            assert int(start) <= outage["start"] < outage["end"] < start + 60
+            assert outage["end"] < past["deliveries"][outage["deliveries"][0]]["time"] < following
+
+    rehearse(site() + '[defaults]\nno_path_retry = "fail"', work)
+
+
+def test_a_retired_lun_is_found_by_its_given_name():
+    async def work(admin):
+        await admin.types(f"name set {admin.wwid('spare')} scratch")
+        with admin.hurrying():
+            await admin.types(f"storage retire {admin.wwid('spare')} --yes")
+        await asyncio.sleep(60)
+        assert "scratch on" in (await admin.types("history --lun scratch")).out
+
+    rehearse(site(hosts=2), work)

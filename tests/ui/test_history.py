@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import tempfile
 import time
@@ -16,6 +17,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.author import written_by
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.config import configuration
+from pathfleet.core.fabric import windows
 from pathfleet.core.history import Query
 from tests.agent import outages
 from tests.api.site import Site, site
@@ -68,7 +70,7 @@ async def test_the_morning_shows_what_broke_before_midnight_its_guests_and_who_w
     await picture(page, "history-lately")
     await lately.click()
     await expect(row(page, "hba1 of pve3")).to_contain_text(
-        re.compile(r"23:48 · 9 min.*no path.*VM 103.*pager", re.DOTALL)
+        re.compile(r"23:48 · 9 min.*no path.*VM 103.*Sent: pager.*Not delivered: mail", re.DOTALL)
     )
     panel = page.get_by_role("complementary")
     for text in ("VM 115 (ci)", "Sent: pager", "23:48:19", "Not delivered: mail", "Switch san-a is down"):
@@ -108,7 +110,13 @@ async def test_the_keyboard_selects_zooms_and_filters_and_the_address_has_it_all
 
 
 async def test_a_week_has_a_bar_of_seconds_and_shows_what_was_not_recorded(morning, page):
+    start = int(time.time()) - outages.DAY
+    window = windows.Window(1, ("node:pve1",), "pve1", start, start + 900, "firmware", ended=start + 230)
+    await morning.store.swap(windows.FILE, windows.encode([window], start), None)
+    while not morning.service.live.fabric.all_windows():  # noqa: ASYNC110
+        await asyncio.sleep(0.05)
     await signed_in(page, morning, "#/history?range=7d")
+    await expect(row(page, "Maintenance").locator(".bar")).to_have_attribute("title", re.compile(r"firmware.* 3 min"))
     await expect(row(page, "Switch san-b").get_by_role("cell").nth(1)).to_have_text("Not recorded")
     await expect(page.get_by_text("Not recorded for 5 h of this time.")).to_be_visible()
     await expect(page.get_by_text("an older release recorded only causes")).to_be_visible()
@@ -117,6 +125,14 @@ async def test_a_week_has_a_bar_of_seconds_and_shows_what_was_not_recorded(morni
     await expect(bars).to_have_count(4)
     await bars.last.click()
     await expect(page.get_by_role("complementary")).to_contain_text(re.compile(r"30 s.*sent no alert", re.DOTALL))
+    await page.keyboard.press("Escape")
+    await page.route(re.compile("history/outages"), lambda route: route.continue_(url=f"{route.request.url}&limit=3"))
+    await page.reload()
+    await expect(page.get_by_text("The list is cut")).to_be_visible()
+    await expect(bars).to_have_count(0)
+    await page.unroute_all(behavior="wait")
+    await page.get_by_role("link", name="Show earlier outages").click()
+    await expect(bars).to_have_count(4)
 
 
 async def test_a_lun_on_a_node_links_to_its_own_changes(flapping: Site, page: Page) -> None:

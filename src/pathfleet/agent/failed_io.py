@@ -174,9 +174,10 @@ class Failures:
 
     def _add(self, new: FailedIo, now: int) -> None:
         if old := self.found:
-            times = old.times + new.times - (new.start < old.end)  # paths of one outage return one after the other
-            users = _joined((*old.users, *new.users))
-            new = FailedIo(min(old.start, new.start), max(old.end, new.end), times, users)
+            is_same = new.start < old.end  # paths of one outage return one after the other
+            last = new.last or (_both(old.last or old, new) if is_same else replace(new, until=0))
+            times = old.times + new.times - is_same
+            new = replace(_both(old, new), times=times, last=last if times > 1 else None)
         self.found = replace(new, until=now + SHOWN_SECONDS)
 
     def restore(self, stored: FailedIo, now: int) -> None:
@@ -193,6 +194,10 @@ class Failures:
     def expire(self, now: int) -> None:
         """Forget the failures that were shown for long enough."""
         self.found = self.found if self.found and self.found.is_shown(now) else None
+
+
+def _both(old: FailedIo, new: FailedIo) -> FailedIo:
+    return FailedIo(min(old.start, new.start), max(old.end, new.end), 1, _joined((*old.users, *new.users)))
 
 
 def _holds(verdict: Verdict) -> bool:

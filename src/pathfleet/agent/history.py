@@ -20,7 +20,7 @@ from pathfleet.agent import history_copy, history_outages
 from pathfleet.agent import history_tables as tables
 from pathfleet.agent.history_tables import Seen
 from pathfleet.cluster.live import Live
-from pathfleet.core.episodes import Episodes
+from pathfleet.core.episodes import STORE, Episodes
 from pathfleet.core.fabric.causes import STALLED
 from pathfleet.core.fabric.document import CauseEntry
 from pathfleet.core.history import Copy, History, Query, of_cell, of_head
@@ -205,15 +205,15 @@ class Recorder:
             now = self._now()
             self._whole |= news is None
             self._changes += ((now, event.change) for event in news or ())
-            self._look_at_causes(now)
             self._look_at_problems(now, None if news is None else (event.change for event in news))
+            self._look_at_causes(now)
             limit = HELD_SECONDS if self._began else STARTING_SECONDS
             is_old = bool(self._changes) and now - self._changes[0][0] >= limit
             if not is_old and await journal.wait(last, self._patience()):
                 await asyncio.sleep(self._gather_seconds)
                 continue
-            self._look_at_causes(self._now())
             self._look_at_problems(self._now(), None)
+            self._look_at_causes(self._now())
             self._allow_time()
             seen = _all(self._live.document(), self._now()) if self._whole else _changed(self._changes)
             self._whole = not await self._write(partial(self._record, seen, self._whole))
@@ -237,6 +237,8 @@ class Recorder:
     def _look_at_causes(self, now: int) -> None:
         before, fabric = self._causes, self._live.fabric
         found = {cause.id: _joined(cause, before.get(cause.id)) for cause in fabric.causes(now).causes}
+        if STORE in found and (problem := self._episodes.current.get(STORE)):  # it is a cause once it hides a node
+            found[STORE] = replace(found[STORE], since=problem.start)
         new = {name for name, cause in found.items() if name not in before and cause.state != "unsteady"}
         # an update in a large cluster takes seconds, so there a cause is late only if the last view could have had it
         late, self._viewed = min(now - FOUND_SECONDS, self._viewed or now), fabric.pinned_at
@@ -273,7 +275,12 @@ class Recorder:
         return None if name in self._causes or self._goes_on(name) else now
 
     def _goes_on(self, name: str) -> bool:
-        """Return whether a former cause has a successor. A stall ends when its part is down."""
+        """Return whether a former cause is hidden or has a successor. A stall ends when its part is down."""
+        kind, _, node = name.partition(":")
+        if kind == STORE:
+            return STORE in self._episodes.current
+        if kind in ("report", "daemon"):
+            return node in self._live.columns and self._live.columns[node].is_unheard
         heir = self._live.fabric.successor(name)
         return heir is not None and (heir.startswith(STALLED) or not name.startswith(STALLED))
 

@@ -45,12 +45,11 @@ def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) ->
     for statement in _SCHEMA:
         db.execute(statement)
     for episode in episodes:
-        row = db.execute("SELECT rowid FROM episode_1 WHERE id = ? AND end = ?", (episode.id, _OPEN)).fetchone()
-        old = _whole(db, row[0]) if row else None
-        new = old.continued(episode) if old else episode
-        if new == old:
+        old = _earlier(db, episode)
+        new = reduce(Episode.with_failure if episode.over else Episode.continued, (*old.values(), episode))
+        if [new] == [*old.values()]:
             continue
-        db.execute("DELETE FROM episode_1 WHERE id = ? AND end = ?", (new.id, _OPEN))
+        db.executemany("DELETE FROM episode_1 WHERE rowid = ?", zip(old))
         if not new.is_passing:
             contents = msgspec.json.encode(of_episode(new)), zlib.compress(msgspec.json.encode(new), 1)
             values = new.id, new.start, new.end or _OPEN, new.is_cause, *contents
@@ -60,6 +59,14 @@ def add(db: Connection, episodes: Iterable[Episode], watched: Iterable[Span]) ->
             "UPDATE watched_1 SET end = max(end, ?) WHERE end >= ? AND start <= ?", (end, start, end)
         ).rowcount:
             db.execute("INSERT OR REPLACE INTO watched_1 VALUES (?, ?)", (start, end))
+
+
+def _earlier(db: Connection, episode: Episode) -> dict[int, Episode]:
+    """Return by row what an episode continues. For failed I/O, that is all of the same time."""
+    query = "SELECT rowid FROM episode_1 WHERE id = ? AND end >= ? AND start <= ?"
+    times = (episode.start, episode.over) if episode.over else (_OPEN, _OPEN)
+    found = {number: _whole(db, number) for (number,) in db.execute(query, (episode.id, *times)).fetchall()}
+    return {number: old for number, old in found.items() if (old.over or _OPEN) >= episode.start}
 
 
 def close_others(db: Connection, seen: Collection[str]) -> None:

@@ -210,6 +210,14 @@ def set_present(db: Connection, lun: int, nodes: Sequence[int], facts: bytes) ->
     db.execute(query, (lun, facts, _json(nodes)))
 
 
+def _last_change(db: Connection, ids: Ids, cause: str, now: int) -> int:
+    query = (
+        "SELECT entry FROM about JOIN entry ON id = entry"
+        " WHERE name = ? AND entry < ? AND json_extract(change, '$.cause') = ? ORDER BY entry DESC LIMIT 1"
+    )
+    return next((number >> _NUMBERS for (number,) in db.execute(query, (ids[cause], now + 1 << _NUMBERS, cause))), 0)
+
+
 def record_causes(
     db: Connection,
     now: int,
@@ -230,7 +238,9 @@ def record_causes(
             tag = "" if cause.maintenance is None else "planned"
             change = Change("cause", cause.title, before.after if before else None, cause.state, cause.id, tag=tag)
             names = (cause.id, part_of(cause.id), *cause.ports)
-            add(ids, (not before and cause.since) or now, change, cause.nodes, cause.luns, names)
+            # a cause that was hidden for a while returns with its first time, which can be before its recorded end
+            time = now if before or not cause.since else max(cause.since, _last_change(db, ids, cause.id, now))
+            add(ids, time, change, cause.nodes, cause.luns, names)
             row = (ids[cause.id], msgspec.json.encode(change))
             db.execute("INSERT OR REPLACE INTO present VALUES (?, 0, ?)", row)
     for name, before in known.items():

@@ -239,7 +239,7 @@ class _Meant:
         known = {lun.wwid: lun.alias for lun in self._live.document().luns}
         names = [*known.items(), *self._live.notes.lun_names.items()]
         found = typed.lun(text, names, parameter="lun")
-        if found not in known:
+        if found not in known and found not in self._recorded:
             found = typed.lun(text, dict.fromkeys(self._recorded).items(), parameter="lun")
         if found not in known and found not in self._recorded:
             if labeled := by_label(text, self._live.labels):

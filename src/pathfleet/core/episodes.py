@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity
+from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity, listed
 from pathfleet.core.doctor.harm import harmed
 from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.doctor.rules import RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures
+from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, at_one_time, failures
 from pathfleet.core.fabric.users import incomplete
 from pathfleet.core.guests import last_known
+from pathfleet.core.hits import Hit
 from pathfleet.core.matrix.column import reported_users
+from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.users import GUEST, Users
+from pathfleet.core.typed import in_order
 from pathfleet.core.wire import Time
+from pathfleet.core.words import count
 
 #: The kinds of harm with their words, the worst first.
 HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
@@ -36,7 +40,7 @@ HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
     "unreliable": ("warning", "unreliable paths"),
     "unknown": ("warning", "unknown state"),
 }
-#: The id of the alert about any failure of the store.
+#: The id of the episode, the cause and the alert of any failure of the store.
 STORE: Final = "store"
 _OF_STORE: Final = tuple(rule.code for rule in RULES if rule.cause == STORE)
 #: While paths go or return, their LUNs can have a problem without a cause for this time.
@@ -48,21 +52,11 @@ _BACKDATED_SECONDS: Final = 86_400
 Span = tuple[Time, Time]
 
 
-class Hit(Struct, frozen=True):
-    """All that had one kind of harm. `end` is None while it lasts. A guest is a name and a node."""
-
-    start: Time
-    end: Time | None
-    nodes: frozenset[str]
-    luns: frozenset[str]
-    guests: frozenset[tuple[str, str]]
-
-
 class Episode(Struct, frozen=True, rename="kebab"):
     """A problem for as long as `status` showed it. `alert`: the id of its alerts, or their code.
 
-    `hits` are by kind of harm. `over`: the end of failed I/O, which is shown for longer. `muted`: all the time.
-    `is_near_cause`: a cause began or ended at its time.
+    `hits` are by kind of harm. `muted`: all the time. `is_near_cause`: a cause began or ended at its time.
+    Each failure of I/O is an episode that ends when it is found. It was `first_over` on a node, and `over` on all.
     """
 
     id: str
@@ -80,6 +74,7 @@ class Episode(Struct, frozen=True, rename="kebab"):
     over: Time | None = None
     is_end_unseen: bool = False
     is_near_cause: bool = False
+    first_over: Time | None = None
 
     @property
     def is_passing(self) -> bool:
@@ -98,12 +93,11 @@ class Episode(Struct, frozen=True, rename="kebab"):
         """Return it together with a later time of the same problem. It keeps the title of its worst moment."""
         hits = _ended(self.hits, later.start)
         for kind, hit in later.hits.items():
-            old = hits.get(kind, hit)
-            start = min(old.start, hit.start)
-            hits[kind] = Hit(start, hit.end, old.nodes | hit.nodes, old.luns | hit.luns, old.guests | hit.guests)
+            hits[kind] = hits.get(kind, hit).continued(hit)
         worst = min(self, later, key=lambda part: (SEVERITIES.index(part.severity), -len(part.luns), -len(part.nodes)))
         return replace(
             later,
+            is_cause=self.is_cause or later.is_cause,
             title=worst.title,
             severity=worst.severity,
             alert=self.alert if later.muted else later.alert,
@@ -114,6 +108,17 @@ class Episode(Struct, frozen=True, rename="kebab"):
             guests_unknown=self.guests_unknown | later.guests_unknown,
             muted=self.muted and later.muted,
         )
+
+    def with_failure(self, other: Episode) -> Episode:
+        """Return failed I/O together with more of the same time."""
+        first, last = sorted((self, other), key=lambda part: part.over or 0)
+        both, first_over = first.continued(last), min(self.first_over or 0, other.first_over or 0)
+        return _titled(replace(both, end=max(self.end or 0, other.end or 0), first_over=first_over))
+
+
+def _titled(failure: Episode) -> Episode:
+    luns, nodes = count(len(failure.luns), "LUN"), listed(in_order(failure.nodes))
+    return replace(failure, title=BY_CODE[IO_FAILED].title.format(luns=luns, nodes=nodes))
 
 
 def _ended(hits: Mapping[str, Hit], time: int) -> dict[str, Hit]:
@@ -128,14 +133,19 @@ class Episodes:
         self.ended: list[Episode] = []
         self._causes: set[str] = set()
         self._causes_changed = 0
+        self._failed: dict[str, FailedIo] = {}
+        self._has_looked = False
 
     def look(self, problems: Iterable[Problem], examined: Examined, now: int) -> None:
         """Take all problems of a moment."""
-        before, users, current = {**self.current}, _Guests(examined), {}
-        for problem in problems:
-            if problem.cause or problem.severity != "info":
+        before, users, current = {**self.current}, _Guests(examined), dict[str, Episode]()
+        for problem in sorted(problems, key=lambda problem: not problem.cause):
+            if problem.code == IO_FAILED:
+                self.ended += [_of_failure(problem, group, now) for group in at_one_time(dict(self._new(examined)))]
+            elif problem.cause or problem.severity != "info":
                 new = _of_problem(problem, examined, users, now)
-                current[new.id] = before.pop(new.id).continued(new) if new.id in before else new
+                current.setdefault(new.id, before.pop(new.id).continued(new) if new.id in before else new)
+        self._has_looked = True
         self.current = current  # at once, because a late write reads it from another thread
         if (causes := {cause.id for cause in examined.causes}) != self._causes:
             self._causes, self._causes_changed = causes, now
@@ -148,6 +158,18 @@ class Episodes:
                 gone.ended(now), is_near_cause=gone.start - self._causes_changed <= _PASSING_SECONDS["error"]
             )
             self.ended.append(replace(ended, is_end_unseen=is_unseen and not ended.is_passing))
+
+    def _new(self, examined: Examined) -> Iterator[tuple[str, FailedIo]]:
+        """Yield what has failed on each node since the last look. Failures that cannot be told apart are one."""
+        for node, io in failures(examined).items():
+            old, self._failed[node] = self._failed.get(node), io
+            if old and replace(old, until=io.until) == io:
+                continue
+            old = old if old and io.times > 1 and old.end >= io.start else None
+            if io.last and (not self._has_looked or (old and io.times <= old.times + 1)):
+                yield node, io.last
+            else:
+                yield node, replace(io, start=min(old.end + (io.times > old.times), io.end)) if old else io
 
 
 class _Guests(dict[str, Users]):
@@ -163,45 +185,47 @@ class _Guests(dict[str, Users]):
         return self[node]
 
 
+def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> Episode:
+    users = {node: Users(users=io.users, cut=io.cut) for node, io in failed.items()}
+    luns = {node: frozenset[str]().union(*(user.luns for user in io.users)) for node, io in failed.items()}
+    start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
+    ends = [min(max(start, io.end), now) for io in failed.values()]
+    hit = Hit.of(start, max(ends), luns, _guests(luns, users))
+    found = Episode(problem.id, False, "", problem.severity, problem.id, start, now, hit.nodes, frozenset(hit.luns))
+    found = replace(found, hits={IO_FAILED: hit}, guests_unknown=frozenset(incomplete(users, users)))
+    return _titled(replace(found, muted=problem.mute is not None, over=max(ends), first_over=min(ends)))
+
+
 def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users], now: int) -> Episode:
-    start, over, luns = now, None, harmed(problem, examined)
-    if problem.code == IO_FAILED and (failed := failures(examined)):
-        users = {node: Users(users=io.users, cut=io.cut) for node, io in failed.items()}
-        luns = {IO_FAILED: {node: frozenset().union(*(user.luns for user in users[node].users)) for node in users}}
-        start = max(min(now, *(io.start for io in failed.values())), now - _BACKDATED_SECONDS)
-        over = min(max(start, *(io.end for io in failed.values())), now)
+    luns = harmed(problem, examined)
     down = (cause for cause in examined.causes if cause.id == problem.cause and cause.state != "unsteady")
     if disks := [disk for cause in down for disk in cause.disks if disk.users]:
         lost = luns["no-disk"] = {}
         for disk in disks:
             lost[disk.node] = lost.get(disk.node, frozenset()) | {disk.wwid or disk.device}
-    hits = {
-        kind: Hit(start, over, frozenset(by_node), frozenset().union(*{*by_node.values()}), _guests(by_node, users))
-        for kind, by_node in luns.items()
-    }
+    hits = {kind: Hit.of(now, None, by_node, _guests(by_node, users)) for kind, by_node in luns.items()}
     unknown = incomplete((node for hit in hits.values() for node in hit.nodes), users)
     is_by_lun = problem.cells and not problem.cause and problem.id != f"{problem.code}:{problem.subject}"
     alert = problem.code if is_by_lun and not problem.mute else problem.id
     return Episode(
-        problem.id,
+        STORE if problem.code in _OF_STORE else problem.id,
         bool(problem.cause),
         problem.title,
         problem.severity,
         STORE if problem.code in _OF_STORE else alert,
-        start,
+        now,
         nodes=frozenset(problem.nodes),
         luns=frozenset(() if problem.cause else problem.luns),
         hits=hits,
         guests_unknown=frozenset((*unknown, *(disk.node for disk in disks))),
         muted=problem.mute is not None,
-        over=over,
     )
 
 
-def _guests(luns: Mapping[str, frozenset[str]], users: Mapping[str, Users]) -> frozenset[tuple[str, str]]:
-    return frozenset(
-        (user.name, node)
+def _guests(luns: Mapping[str, frozenset[str]], users: Mapping[str, Users]) -> dict[tuple[str, str], frozenset[str]]:
+    return {
+        (user.name, node): own
         for node, wwids in luns.items()
         for user in users[node].users
-        if user.kind == GUEST and not user.luns.isdisjoint(wwids)
-    )
+        if user.kind == GUEST and (own := user.luns & wwids)
+    }

@@ -12,9 +12,11 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts.deliveries import Deliveries, Delivery
 from pathfleet.core.doctor.findings import Severity
-from pathfleet.core.episodes import HARMS, STORE, Episode, Hit, Span
+from pathfleet.core.episodes import HARMS, STORE, Episode, Span
 from pathfleet.core.guests.located import Located
 from pathfleet.core.history import Entry
+from pathfleet.core.hits import Hit
+from pathfleet.core.report.failed_io import SHOWN_SECONDS
 from pathfleet.core.typed import in_order
 
 #: The node that sends alerts sees a problem within this time of the node that records it.
@@ -50,7 +52,8 @@ class Outage(Struct, frozen=True, rename="kebab"):
     `severity` is its worst, `info` if it was planned. `harm` has the worst first. Both are null if not recorded.
     `guests-unknown`: nodes that did not report all guests. `unresolved`: as in the history, or `unseen` if it ended
     while nothing was recorded. `alert`: the id of its alerts, or their code. `deliveries`: places in that list.
-    `told`: the best outcome of those that announced it. `shown-until`: when it left `status`.
+    `told`: the best outcome of those that announced it. `shown-until`: when it left `status`, or when failed I/O
+    was found. `first-over`: when failed I/O ended on the first of its nodes.
     """
 
     id: str
@@ -68,6 +71,7 @@ class Outage(Struct, frozen=True, rename="kebab"):
     unresolved: str | None = None
     told: _Told = "not-recorded"
     deliveries: tuple[int, ...] = ()
+    first_over: int | None = None
 
 
 class Outages(Struct, frozen=True, rename="kebab"):
@@ -121,7 +125,8 @@ def of_episode(episode: Episode, named: int = 3) -> Outage:
         tuple(_harm(episode, named)),
         tuple(in_order(episode.guests_unknown)),
         episode.muted,
-        "unseen" if episode.is_end_unseen and not episode.over else None,
+        "unseen" if episode.is_end_unseen else None,
+        first_over=episode.first_over,
     )
 
 
@@ -131,8 +136,8 @@ def _harm(episode: Episode, named: int) -> Iterator[PastHarm]:
         if (hit := episode.hits.get(kind)) is None:
             continue
         guests = sorted(hit.guests.difference(*(other.guests for other in worse)))
-        if guests or not any(hit.nodes <= other.nodes and hit.luns <= other.luns for other in worse):
-            luns = tuple(sorted(hit.luns)[:named]), len(hit.luns)
+        if guests or not any(hit.nodes <= other.nodes and {*hit.luns} <= {*other.luns} for other in worse):
+            luns = hit.luns[:named], len(hit.luns)
             of_guests = tuple(guests[:named]), len({name for name, _ in guests})
             yield PastHarm(kind, text, severity, hit.start, hit.end, tuple(in_order(hit.nodes)), *luns, *of_guests)
         worse.append(hit)
@@ -160,19 +165,23 @@ class Narrowing(dict[str, bool]):
         return self[name]
 
     def of(self, episode: Episode) -> Episode:
-        """Return an episode with only the kinds of harm that these had, or may have had."""
+        """Return an episode with only the harm that these had, or may have had."""
         node, lun, guest = self._wanted.node, self._wanted.lun, self._wanted.guest
+        if not (node or lun or guest):
+            return episode
         hits = {}
         for kind, hit in episode.hits.items():
-            if (node and node not in hit.nodes) or (lun and lun not in hit.luns):
-                continue
-            guests = frozenset(pair for pair in hit.guests if self[pair[0]] and node in (None, pair[1]))
-            if guests or not guest or hit.nodes & episode.guests_unknown:
-                nodes = [node] if node else [place for _, place in guests if guest]
-                hits[kind] = replace(hit, guests=guests, nodes=frozenset(nodes) or hit.nodes)
+            guests = hit.luns_of(hit.guest_groups, lambda pair: node in (None, pair[1]) and self[pair[0]], lun)
+            unsure = (frozenset() if guests else episode.guests_unknown) if guest else hit.nodes
+            nodes = hit.luns_of(hit.node_groups, (unsure & {node} if node else unsure).__contains__, lun)
+            for (_, place), luns in guests.items() if guest else ():
+                nodes[place] = nodes.get(place, luns) | luns
+            if nodes:
+                hits[kind] = Hit.of(hit.start, hit.end, nodes, guests)
         if guest and any(hit.guests for hit in hits.values()):
             hits = {kind: hit for kind, hit in hits.items() if hit.guests}
-        return replace(episode, hits=hits)
+        unknown = episode.guests_unknown & {place for hit in hits.values() for place in hit.nodes}
+        return replace(episode, hits=hits, guests_unknown=unknown)
 
 
 def within(spans: Iterable[Span], since: int, until: int) -> tuple[Span, ...]:
@@ -200,7 +209,11 @@ def with_deliveries(found: Outages, record: Deliveries, now: int, *, only_theirs
     outages = []
     for outage in found.outages:
         end = outage.shown_until or now
-        own = _about(by_alert[outage.alert], outage.start, end)
+        if outage.first_over:
+            end = min(end + SHOWN_SECONDS, now)
+            own = [*_about_failure(by_alert[outage.alert], outage, end)]
+        else:
+            own = _about(by_alert[outage.alert], outage.start, end)
         outcomes = {sent.outcome for sent in own if sent.event != "end"}
         best = next((outcome for outcome in _BEST_FIRST if outcome in outcomes), None)
         # a message about the store is listed only if its sender still runs when the store is back
@@ -214,6 +227,20 @@ def with_deliveries(found: Outages, record: Deliveries, now: int, *, only_theirs
 
 def _due(delivery: Delivery) -> int:
     return delivery.due
+
+
+def _about_failure(messages: Sequence[Delivery], failure: Outage, until: int) -> Iterator[Delivery]:
+    """Yield the messages to each route up to the first after a failure of I/O, and the end if that is the next."""
+    times = (failure.first_over or 0) + 1, until + _OPEN_SECONDS
+    low, high = (bisect_left(messages, time, key=_due) for time in times)
+    told, done = set[str](), set[str]()
+    for sent in messages[low:high]:
+        if sent.route in told:
+            yield from [sent] if sent.event == "end" and sent.route not in done else ()
+            done.add(sent.route)
+        elif sent.event != "end" and sent.due <= until and sent.may_name(failure.nodes):
+            yield sent
+            told.update([sent.route] if sent.due > (failure.end or 0) else ())
 
 
 def _about(messages: Sequence[Delivery], start: int, end: int) -> list[Delivery]:

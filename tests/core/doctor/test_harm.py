@@ -123,7 +123,7 @@ def test_the_history_keeps_the_loss_of_a_disk_without_a_map() -> None:
     cause, episodes = replace(broken_switch(), disks=(UsedDisk("a", "sdb", ("/mnt/data",)),)), Episodes()
     episodes.look([problem("part-down", "", "", cause=cause.id)], Examined(0, {}, (cause,)), 1)
     (episode,) = episodes.current.values()
-    assert (episode.hits["no-disk"].luns, episode.guests_unknown) == ({"sdb"}, {"a"})
+    assert (episode.hits["no-disk"].luns, episode.guests_unknown) == (("sdb",), {"a"})
 
 
 def test_names_come_before_numbered_labels() -> None:

@@ -11,13 +11,13 @@ export function bytes(size: number | null | undefined): string {
   return `${value >= 100 || Number.isInteger(value) ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`;
 }
 
-/** Seconds -> "12 s", "5 min", "3 h", "2 d". A clock that is ahead gives "-5 s". */
+/** Seconds -> "12 s", "5 min", "3 h", "2 d", rounded down as in the terminal. A clock that is ahead gives "-5 s". */
 export function age(seconds: number | null | undefined): string {
   if (seconds === null || seconds === undefined) return "";
   const whole = Math.round(seconds);
   if (Math.abs(whole) < 120) return `${whole} s`;
-  if (Math.abs(whole) < 7200) return `${Math.round(whole / 60)} min`;
-  return Math.abs(whole) < 172800 ? `${Math.round(whole / 3600)} h` : `${Math.round(whole / 86400)} d`;
+  if (Math.abs(whole) < 7200) return `${Math.trunc(whole / 60)} min`;
+  return Math.abs(whole) < 172800 ? `${Math.trunc(whole / 3600)} h` : `${Math.trunc(whole / 86400)} d`;
 }
 
 /** Return the time of day of epoch milliseconds. */

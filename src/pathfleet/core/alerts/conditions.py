@@ -15,7 +15,7 @@ from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity, fil
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Concerned, Problem, in_use, records, title
 from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of, to_check
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of, to_check, unaccepted
 from pathfleet.core.fabric.causes import STALLED, UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.naming import listed
@@ -219,7 +219,7 @@ def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> 
 def _of_failed_io(whole: Condition, examined: Examined) -> Condition:
     """Return the condition with all users, for which the problem has no room."""
     text = " ".join(f"{each.seen}. {BY_CODE[IO_FAILED].meaning}" for each in BY_CODE[IO_FAILED].find(examined))
-    check = f"{to_check(failures(examined))} {BY_CODE[IO_FAILED].meaning}"
+    check = f"{to_check(unaccepted(examined))} {BY_CODE[IO_FAILED].meaning}"
     return replace(whole, effect=text, evidence=text, marks=marks_of(failures(examined)), check=check)
 
 

@@ -57,6 +57,10 @@ class Delivery(Struct, frozen=True, omit_defaults=True):
     targets: tuple[str, ...] = ()
     error: str | None = None
 
+    def may_name(self, nodes: Iterable[str]) -> bool:
+        """Return whether the message can be about one of these nodes."""
+        return not (0 < len(self.nodes) < _NAMES_KEPT and {*self.nodes}.isdisjoint(nodes))
+
 
 class Deliveries(Struct, frozen=True):
     """Deliveries, the oldest first. Others may be missing in the `gaps`, each with its first and last second."""

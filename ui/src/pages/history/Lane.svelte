@@ -14,8 +14,11 @@
   const isChosen = $derived(chosen !== undefined && all.includes(chosen));
   const harm = $derived(worst.harm?.[0]);
   const guests = $derived(harm ? t.guests([...new Set(harm.guests.map(([name]) => name))].slice(0, 2), harm["guest-count"]) : "");
-  const sent = $derived(worst.deliveries.map((at) => found.deliveries[at]!).filter(({ event, outcome }) => event !== "end" && outcome === worst.told));
-  const routes = $derived([...new Set(sent.map(({ route }) => route))].join(", "));
+  const messages = $derived(worst.deliveries.map((at) => found.deliveries[at]!).filter(({ event }) => event !== "end"));
+  const sent = $derived(messages.filter(({ outcome }) => outcome === worst.told));
+  const routesWith = (told: Outage["told"]) => [...new Set(messages.filter(({ outcome }) => outcome === told).map(({ route }) => route))].join(", ");
+  const routes = $derived(routesWith(worst.told));
+  const worse = $derived([...new Set(messages.map(({ outcome }) => outcome))].filter((outcome) => outcome !== worst.told));
 
   function choose(event: Event, outage: Outage) {
     event.stopPropagation();
@@ -51,6 +54,7 @@
   <td>
     <p class={worst.told === "sent" ? "" : sent.length ? "error" : "dim"}>{worst.told === "sent" ? `${t.told.sent}: ${routes}` : t.told[worst.told]}</p>
     {#if sent[0]}<p class="dim number">{worst.told === "sent" ? when(sent[0].time) : routes}</p>{/if}
+    {#each worse as outcome (outcome)}<p class="error">{t.told[outcome]}: {routesWith(outcome)}</p>{/each}
   </td>
 </tr>
 

@@ -25,6 +25,25 @@ def failures(examined: Examined) -> dict[str, FailedIo]:
     return {node: found[node] for node in in_order(found) if found[node].is_shown(examined.now)}
 
 
+def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
+    """Return failures in groups whose times overlap, the oldest first."""
+    groups, end = list[dict[str, FailedIo]](), -1
+    for node, failed in sorted(found.items(), key=lambda pair: pair[1].start):
+        if failed.start > end:
+            groups.append({})
+        groups[-1][node], end = failed, max(end, failed.end)
+    return groups
+
+
+def unaccepted(examined: Examined) -> dict[str, FailedIo]:
+    """Return the failures of the nodes whose users nobody has checked, or else all."""
+    found = failures(examined)
+    checked = {sign for mute in examined.mutes if mute.code == IO_FAILED and mute.accepted for sign in mute.evidence}
+    return {
+        node: found[node] for node, sign in zip(found, marks_of(found), strict=True) if sign not in checked
+    } or found
+
+
 def marks_of(found: Mapping[str, FailedIo]) -> tuple[str, ...]:
     """Return a mark for each node, which changes with a further failure."""
     return tuple(mark(f"{node} {each.end} {each.times} {len(each.users)}") for node, each in found.items())
@@ -63,11 +82,11 @@ def io_failed(examined: Examined) -> Iterator[Match]:
         return
     luns = tuple(sorted({wwid for each in found.values() for user in each.users for wwid in user.luns}))
     start, end = min(each.start for each in found.values()), max(each.end for each in found.values())
-    times = max(each.times for each in found.values())
+    times = sum(max(failed.times for failed in group.values()) for group in at_one_time(found))
     how_often = f" {count(times, 'time')}" if times > 1 else ""
     seen = (
         f"I/O failed{how_often} between {_moment(start)} and {_moment(end)} UTC on "
-        f"{listed(map(examined.label, luns))}. {_check(found)}"
+        f"{listed(map(examined.label, luns))}. {_check(unaccepted(examined))}"
     )
     accepted = (each for each in examined.mutes if each.code == IO_FAILED and each.accepted)
     mute = next((each for each in accepted if {*marks_of(found)}.issubset(each.evidence)), None)
