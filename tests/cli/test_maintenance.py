@@ -6,7 +6,7 @@ import json
 import pytest
 
 from pathfleet.store.sqlite import SQLiteStore
-from tests.cli.test_causes import SWITCH, Cluster
+from tests.cli.test_causes import OTHER_PORT, SWITCH, Cluster
 
 WORK = ("--for", "2h", "--reason", "firmware")
 
@@ -100,3 +100,17 @@ async def test_impact_waits_for_the_repair(cluster, monkeypatch):
 async def test_wrong_input_starts_nothing(cluster, wrong):
     assert (await cluster.ask("maintenance", "start", "fabric:A", *WORK, *wrong)).code == 64
     assert (await cluster.ask("maintenance", "list")).out == "no maintenance window is open\n"
+
+
+async def test_the_list_warns_of_a_window_that_has_become_unsafe(cluster):
+    await cluster.ask("maintenance", "start", "fabric:A", *WORK)
+    assert (await cluster.ask("maintenance", "list")).err == ""
+    await cluster.has(OTHER_PORT)
+    ran = await cluster.ask("maintenance", "list")
+    assert (ran.code, "fabric A safe now? No. pve1 would lose" in ran.err) == (0, True)
+
+
+@pytest.mark.parametrize("command", ["status", "impact pve1", "maintenance list"])
+async def test_without_the_store_the_admin_learns_what_still_works(tmp_path, command):
+    ran = await Cluster(tmp_path).ask(*command.split())
+    assert (ran.code, ran.err.count("does not depend on the store"), "`pathfleet maps`" in ran.err) == (69, 1, True)

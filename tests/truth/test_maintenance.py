@@ -209,7 +209,7 @@ async def test_a_window_ends_only_when_all_paths_are_back_and_steady(site):
     with pytest.raises(Busy, match="8 of 12 paths work, incomplete on pve2; pve2 lacks the path from"):
         await site.end()
     (left,) = (each for each in site.live.document().problems if each.cause)
-    assert "`pathfleet maintenance end 1`. If it stays down: Check " in left.remedy
+    assert re.fullmatch(r"It has not come back\. Check .* Then run `pathfleet maintenance end 1`\.", left.remedy)
     assert site.alerts == set()
     await site.passes(100, 100)
     assert ("maintenance-overdue:window-1", "warning") in site.alerts
@@ -536,3 +536,39 @@ async def _follow(lines, directory):
         after = await live.look(store)
         assert after.document().problems == ()
         assert (after.fabric.parts.keys() == parts.keys()) != ("adapter" in lines[0])
+
+
+@in_lab()
+async def test_what_is_only_cut_off_is_not_called_down(site):
+    await site.breaks("cable:pve3-hba0", "cable:pve3-hba1")
+    found = site.live.fabric.impact(["pve3"])
+    assert found.summary.endswith("None of its paths works, but pve3 still runs.")
+    assert found.reason == "none of its paths works; first move or stop what uses LUNs there"
+
+
+@in_lab()
+async def test_a_window_is_unsafe_while_its_spare_is_broken(site):
+    def window():
+        return next(problem for problem in site.live.document().problems if problem.code == "maintenance")
+
+    await site.start("fabric:A")
+    for part, harm in ("pve2-hba1", "would lose"), ("switch-a", "no path to"):
+        await site.breaks(part)
+        assert (window().severity, window().action) == ("info", "stop the work")
+        assert re.search(f"No. pve2 .*{harm} 2 LUNs.* Repair", window().detail)
+    await site.repairs("pve2-hba1")
+    assert window().action == "end it after the work"
+
+
+@in_lab()
+async def test_a_cable_that_does_not_return_with_its_switch_needs_a_check(site):
+    def cause():
+        (found,) = (problem for problem in site.live.document().problems if problem.code == "part-down")
+        return found
+
+    await site.start("switch:A/1")
+    await site.breaks("switch-a", "cable:pve3-hba0")
+    assert cause().action == "do the work, then end its window"
+    await site.repairs("switch-a")
+    assert (cause().action, site.alerts) == ("check cable and transceiver", set())
+    assert cause().remedy.startswith("It has not come back. ")

@@ -75,7 +75,7 @@ def judged(found, taken, lab, boxes):
         assert amount(loss[2]) == len({lun for _, lun in lost})
         return "loss"
     assert not lost
-    assert not (losing and re.search("down already|No LUN loses a path", summary))
+    assert not (losing and re.search("paths works|No LUN loses a path", summary))
     return "other"
 
 

@@ -17,7 +17,7 @@ from tests.api.site import site
 from tests.core.fabric import san
 from tests.core.fabric.san import stored
 from tests.fakes import MemoryStore
-from tests.ui.conftest import accessible, signed_in
+from tests.ui.conftest import accessible, picture, signed_in
 
 
 async def submit(page, verb, *checked, **fields):
@@ -142,3 +142,52 @@ async def test_an_auditor_sees_an_expired_window_and_no_step_without_an_answer(p
         await page.route("**/multipath/maintenance**", lambda route: route.abort())
         await expect(window).to_contain_text("Cannot tell whether the paths work")
         await expect(window.locator("progress, [aria-current]")).to_have_count(0)
+
+
+async def test_a_window_says_stop_at_each_step_while_its_spare_is_broken(page):
+    async def breaks(*parts):
+        broken = san.San(san.topology("demo"), [san.Fault("break", part) for part in parts])
+        for host in broken.fabric.nexuses:
+            async with MemoryStore(host, served.memory) as store:
+                for key, value in broken.values(host, int(time.time())).items():
+                    await store.put(key, value)
+
+    async with site(name="pve1", memory=await stored()) as served:
+        await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.OPERATOR])
+        await submit(page, "Start maintenance", Reason="firmware")
+        stop = page.get_by_label("Maintenance of switch 1").get_by_role("alert")
+        await breaks("pve2-hba1")
+        await expect(stop).to_contain_text(re.compile("Stop.*pve2 would lose .* Repair host port"))
+        await expect(page.locator("[aria-current=step]")).to_have_text("Check")
+        await picture(page, "job-unsafe")
+        await breaks("pve2-hba1", "switch-a")
+        await expect(stop).to_contain_text("pve2 already has no path")
+        await breaks("switch-a")
+        await expect(stop).to_have_count(0)
+
+
+async def test_without_the_store_the_first_screen_says_once_what_still_works(page):
+    async with site(name="pve1", memory=await stored()) as served:
+        await signed_in(page, served)
+        served.memory.lost = True
+        served.memory.stir()
+        await expect(page.get_by_text("does not depend on the store")).to_contain_text("pathfleet maps")
+        await expect(page.get_by_text("The history may be incomplete")).to_be_visible()
+        await picture(page, "no-store")
+        await expect(page.get_by_text("store memory: unavailable").filter(visible=True)).to_have_count(0)
+
+
+async def test_a_failed_check_keeps_the_dialog_and_is_repeated(page):
+    async with site(name="pve1", memory=await stored()) as served:
+        await signed_in(page, served, "#/fabric?part=switch:A/1", token=served.tokens[Role.OPERATOR])
+        await page.get_by_role("button", name="Start maintenance…").click()
+        dialog = page.get_by_role("dialog")
+        await dialog.get_by_label("Reason").fill("firmware")
+        await page.route("**/multipath/impact?*", lambda route: route.abort())
+        async with served.connected(Role.OPERATOR) as operator:
+            body = {"components": ["pve2"], "seconds": 600, "reason": "kernel"}
+            await operator.post("/cluster/multipath/maintenance", json=body)
+        await expect(dialog.get_by_role("alert")).to_contain_text("Cannot tell")
+        await page.unroute_all()
+        await expect(dialog.get_by_role("alert")).to_have_count(0)
+        await expect(dialog.get_by_label("Reason")).to_have_value("firmware")

@@ -1,5 +1,6 @@
 <!-- The sign-in form, or the page of the current address. -->
 <script lang="ts">
+  import Commands from "./components/Commands.svelte";
   import Header from "./components/Header.svelte";
   import Notice from "./components/Notice.svelte";
   import Accept from "./components/problems/Accept.svelte";
@@ -7,6 +8,7 @@
   import { clock } from "./lib/clock.svelte";
   import { feed } from "./lib/feed.svelte";
   import { time } from "./lib/format";
+  import { isStoreLost } from "./lib/health.svelte";
   import { lab } from "./lib/lab.svelte";
   import { pages } from "./lib/pages";
   import { accepting } from "./lib/problems.svelte";
@@ -34,7 +36,14 @@
     {#if lost || status.warnings.length}
       <div class="notices">
         {#if lost}<Notice kind="error" title={texts.feed.lostLong(feed.since === null ? null : time(feed.since))}>{feed.why}</Notice>{/if}
-        {#each status.warnings as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}
+        {#if isStoreLost()}
+          <Notice kind="warning" title={texts.feed.noStore}>
+            <Commands text={texts.feed.withoutStore} />
+            <details><summary>{texts.problems.details}</summary>{#each status.warnings as warning (warning)}<p>{warning}</p>{/each}</details>
+          </Notice>
+        {:else}
+          {#each status.warnings as warning (warning)}<Notice kind="warning">{warning}</Notice>{/each}
+        {/if}
       </div>
     {/if}
     <main id="content" tabindex="-1">

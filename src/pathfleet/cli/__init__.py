@@ -23,7 +23,7 @@ from click.shell_completion import CompletionItem
 
 from pathfleet._version import __version__
 from pathfleet.cli import apart, crash
-from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError
+from pathfleet.errors import BadRequest, CannotTell, NotRunning, PathfleetError, SettingsError, StoreUnavailable
 
 _EXIT_UNKNOWN = 3
 EXIT_USAGE = 64
@@ -94,6 +94,11 @@ _STATES = {
 
 #: Commands of several steps that work without the store. `interruption.py` reports for those that change it.
 _REPEATABLE = ("cluster init", "cluster token", "cluster join", "cluster promote", "cluster demote", "cluster leave")
+_ABOUT_PATHS = frozenset(("status", "impact", "causes", "maintenance"))
+_WITHOUT_STORE = (
+    "I/O to the LUNs does not depend on the store. Run `pathfleet store check` to find its fault, and `pathfleet maps`"
+    " on a node to see its paths."
+)
 
 
 class _Called:
@@ -226,6 +231,8 @@ def _run(called: _Called) -> int:
         status = _EXIT_CLOSED if end.code == 1 else end.code
     except PathfleetError as error:
         _complain(f"pathfleet: {error}")
+        if isinstance(error, StoreUnavailable) and _ABOUT_PATHS.intersection(called.words[:1]):
+            _complain(_WITHOUT_STORE)
         status = called.crash_code if crash.is_full_disk(error) else _exit_code(error)
     except UnicodeEncodeError as error:
         status = _not_text(error)

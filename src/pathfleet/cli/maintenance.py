@@ -279,13 +279,13 @@ def _warn(*texts: str) -> None:
 def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
     """Show the open windows and their working paths."""
 
-    async def work(store: Store) -> Sequence[MaintenanceWindow]:
+    async def work(store: Store) -> Fabric:
         san = (await live.look(store)).fabric
         _warn(*await maintenance_ha.left_on(store, san))
-        return san.all_windows()
+        return san
 
-    known = local.in_store(ctx, work, writing=False)
-    found = [each for each in known if everything or each.ended is None]
+    san = local.in_store(ctx, work, writing=False)
+    found = [each for each in san.all_windows() if everything or each.ended is None]
     rows = [
         (
             str(each.id),
@@ -300,6 +300,11 @@ def list_(ctx: click.Context, output: str, *, everything: bool) -> None:
     heads = ("WINDOW", "STATE", "PARTS", "UNTIL", "PATHS", "REASON")
     nothing = "no maintenance window is open"
     render.show(found, output, lambda: render.print_table(None, heads, rows) if rows else render.say(nothing))
+    for _, warning in san.window_warnings("no", "cannot-tell"):
+        if output == "table" and render.terminal_width():
+            render.print_lines(impact.folded([(f"Stop. {warning}", "bold red")]))
+        else:
+            _warn(warning)
 
 
 def _paths(found: MaintenanceWindow) -> str:

@@ -268,7 +268,7 @@ class View:
             failing_routes=source.failing_routes,
             defects=(files.defect,) if files.defect else (),
             warnings=tuple(filter(None, (self.fabric.trouble, self.fabric.windows_trouble))),
-            planned=self.fabric.planned,
+            planned=self.fabric.rechecked,
             weaknesses=self.fabric.weaknesses,
             captures=self.captures,
             forgotten=tuple(sorted(self.forgotten)),

@@ -57,10 +57,10 @@ def test_a_standby_or_marginal_path_is_no_spare():
 
 
 @pytest.mark.parametrize(("down", "answer"), [([0], "without-spare"), ([0, 1], "no")])
-def test_a_dead_part_is_said_to_be_down(down, answer):
+def test_a_dead_part_is_said_to_have_no_working_path(down, answer):
     found = asked([node("n1", iscsi(), down=down)], "fabric:A")
     assert (found.answer, found.already_down, bool(found.pathless)) == (answer, ("fabric:A",), answer == "no")
-    assert "already down" in found.reason
+    assert "none of its paths works" in found.reason
 
 
 @pytest.mark.parametrize("profile", ["ss", "sb", "bs", "rs", "ds", "bb"])

@@ -1,5 +1,6 @@
 <!-- The last outages of the cluster, a LUN, a node or a part that are over. Each links to the page History. -->
 <script lang="ts">
+  import { isStoreLost } from "../lib/health.svelte";
   import { type Filters, follow, keyOf, lanes, length, missed, type Outage, sortOf, unrecorded, when } from "../lib/outages.svelte";
   import { link } from "../lib/route.svelte";
   import { texts } from "../lib/texts";
@@ -42,7 +43,7 @@
     {:else}
       {#if !why}<li class="dim">{!found ? texts.loading : found.outages.some(({ end }) => end !== null) ? t.expected : t.noneEarlier}</li>{/if}
     {/each}
-    {#if doubt}<li class="dim"><Glyph state="unknown" />{doubt}</li>{/if}
+    {#if doubt}<li class="dim"><Glyph state="unknown" />{isStoreLost() ? t.incomplete : doubt}</li>{/if}
   </ul>
 </Section>
 

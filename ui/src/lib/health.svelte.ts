@@ -69,6 +69,11 @@ export function isWindow({ code }: Problem): boolean {
   return code === "maintenance" || code === "maintenance-overdue";
 }
 
+/** Whether the store fails. The top of each page then says why. */
+export function isStoreLost(): boolean {
+  return status.warnings.length > 0 && status.problems.some(({ code }) => code === "store-unavailable");
+}
+
 /** Return the answer to "Is anything wrong?". */
 export function verdict(isLost: boolean): { sign: State | "info" | "maintenance"; text: string } {
   const t = texts.problems;

@@ -55,7 +55,7 @@ _ACTIONS: Final = {
 
 def action_of(cause: CauseEntry) -> str:
     """Return the first step of the remedy of a cause."""
-    if cause.maintenance is not None and cause.kind != LOGIN:
+    if cause.maintenance is not None and cause.kind != LOGIN and not cause.not_back:
         return "do the work, then end its window"
     if cause.id.startswith(STALLED):
         return "check the array and the switch"

@@ -52,6 +52,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     `evidence`: the `effect` before it names a user. `lost`: its clause about LUNs without a path, or empty. `down`:
     the part, if the title only says that it is down, or empty.
     `silence`: why one node does not report, such as `offline`.
+    `not_back`: the part of its window has returned, but this has not.
     """
 
     id: str
@@ -82,6 +83,7 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
     lost: str | None = None
     down: str | None = None
     silence: str | None = None
+    not_back: bool = False
 
     def __post_init__(self) -> None:
         if not self.evidence:

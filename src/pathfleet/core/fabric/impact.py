@@ -86,7 +86,8 @@ class Impact(Struct, frozen=True, rename="kebab"):
     `reason` says this in words.
 
     `repair_first`: ids of causes whose repair gives a better answer. `already_down`: components that carry nothing
-    now. `pathless`: their LUNs that have no path now. `leaving`: LUNs of nodes that are taken out. `limits`: what
+    now, although they may run.
+    `pathless`: their LUNs that have no path now. `leaving`: LUNs of nodes that are taken out. `limits`: what
     hosts cannot see, so that the answer does not cover it. `maintenance`: the windows whose parts count as gone.
     `returning`: the answer can improve within seconds, because paths are returning after a repair.
     `pause`: the longest time in seconds that I/O waits before it takes another path, null if none does or unknown.
@@ -351,6 +352,7 @@ class _Removal:
         is_slow = any(group.usable & ~self.removed & self._paths.slow for group, _ in of["unsteady"])
         hangs = any(group.usable & ~self.removed & self._hanging for group, _ in of["unsteady"])
         rejects = any(group.usable & ~self.removed & group.rejecting for group, _ in of["unsteady"])
+        rest = "first move or stop what uses LUNs there" if self._leaving else "nothing more is lost"
         rules: tuple[tuple[object, Answer, str], ...] = (
             (of["lost"], "no", "LUNs would lose their last path"),
             (self.disks, "no", listed(map(disk_use, self.disks))),
@@ -359,11 +361,11 @@ class _Removal:
             (hangs, "no", "LUNs would keep only paths that do not answer, or that wait for such paths"),
             (is_slow, "no", "LUNs would keep only paths that are slow, lossy or otherwise unreliable"),
             (of["unsteady"], "no", "LUNs would keep only paths that are marginal or come and go"),
-            (waiting and is_down, "no", "it is already down, and LUNs that need it have no path"),
+            (waiting and is_down, "no", "none of its paths works, and LUNs that need it have no other"),
             (waiting, "no", "LUNs that need it have no path already"),
             (self.silent, "cannot-tell", SILENT_NODES),
             (self.doubts, "cannot-tell", "not everything that may depend on it is known"),
-            (is_down, "without-spare" if of["single"] else "yes", "it is already down; nothing more is lost"),
+            (is_down, "without-spare" if of["single"] else "yes", f"none of its paths works; {rest}"),
             (of["single"], "without-spare", "every LUN that loses a path keeps another, but some depend on one part"),
             (of["pathless"], "without-spare", "no LUN loses its last path, but some have none already"),
             (of["reduced"], "yes", "every LUN that loses a path keeps others that share no part"),

@@ -82,7 +82,9 @@ class Summing(Struct, frozen=True):
         if taken.through:
             yield f"Until {it_is} back, {self._io(taken)} runs through {listed(map(self._route, taken.through))}."
         elif not taken.luns and found.already_down == found.components:
-            yield _sentence(f"{it_is} down already")
+            nodes = [part.name for part in self._parts if part.kind == "node" and part.name not in self.in_doubt]
+            running = f", but {listed(nodes)} still run{'' if nodes[1:] else 's'}" if nodes else ""
+            yield f"None of {'their' if found.components[1:] else 'its'} paths works{running}."
         elif taken.luns and not (has_node or found.pathless):
             yield f"Until {it_is} back, {self._luns(taken.luns)} will have fewer paths."
         elif taken.luns or found.single:

@@ -121,11 +121,15 @@ class MaintenanceWindow(Struct, frozen=True, kw_only=True, rename="kebab"):
 
 
 class Planned(Struct, frozen=True):
-    """The open `windows`. The active ones explain the state of `cells`, and the silence of `nodes`."""
+    """The open `windows`. The active ones explain the state of `cells`, and the silence of `nodes`.
+
+    `unsafe`: the windows whose parts must not be down now, each with a warning. Only `Fabric.rechecked` has them.
+    """
 
     windows: tuple[MaintenanceWindow, ...] = ()
     cells: tuple[Cells, ...] = ()
     nodes: frozenset[str] = frozenset()
+    unsafe: tuple[tuple[int, str], ...] = ()
 
 
 def with_paths(window: Window, graph: Graph, parts: Sequence[Part], hosts: Mapping[str, Host] = _NO_HOSTS) -> Window:
@@ -302,10 +306,13 @@ class Maintenance:
         if outage.over & ~planned:
             yield replace(outage, over=outage.over & ~planned)
 
-    def marked(self, found: CauseEntry, cause: Cause | None, cut_off: Collection[str] = ()) -> CauseEntry:
+    def marked(
+        self, found: CauseEntry, cause: Cause | None, cut_off: Collection[str] = (), were_down: Collection[str] = ()
+    ) -> CauseEntry:
         """Return a cause as maintenance if active windows explain all of it. `cause` is None for a node's own.
 
         `cut_off`: silent nodes whose guests may have no path, so that their silence is not harmless.
+        `were_down`: the parts that have had their outage.
         """
         is_cut_off = cause is None and any(node in cut_off for node in found.nodes)
         placed = self._explaining(found, cause) if self._active and not is_cut_off else None
@@ -317,6 +324,10 @@ class Maintenance:
         number, note = placed.window.id, entry(placed.window).purpose
         end = f"run `pathfleet maintenance end {number}`."
         planned = f"This is planned. After the work, {end} If it stays down: {found.remedy}"
+        works = self._graph.current & ~self._graph.down
+        back = union(part.through for part in placed.parts if part.id in were_down and part.through & works)
+        if cause and cause.through & back and cause.part not in placed.parts:
+            found, planned = replace(found, not_back=True), f"It has not come back. {found.remedy} Then {end}"
         remedy = f"{found.remedy} Then {end}" if found.kind == LOGIN else planned
         return replace(
             found, severity="info", title=PLANNED + found.title, remedy=remedy, maintenance=number, note=note

@@ -18,7 +18,7 @@ from pathfleet.core.fabric.document import CauseEntry, CausesDocument, NodeTroub
 from pathfleet.core.fabric.downtime import Stopwatch
 from pathfleet.core.fabric.graph import Connection, Graph, Part, Testimony, UsedDisk, build, members, union
 from pathfleet.core.fabric.host import Host, silence
-from pathfleet.core.fabric.impact import Impact, answers, impact, with_users
+from pathfleet.core.fabric.impact import Answer, Impact, answers, impact, with_users
 from pathfleet.core.fabric.last_known import LastKnown
 from pathfleet.core.fabric.lookup import find, find_lun, find_shown
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
@@ -91,6 +91,7 @@ class Fabric:
         self._placed: tuple[Window, ...] = ()
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
+        self._unsafe: tuple[object, tuple[tuple[int, str], ...]] = None, ()
         self._made_hosts: tuple[Mapping[str, Column], Mapping[str, Host]] = {}, {}
         self._stopwatch = Stopwatch()
         self._causes: tuple[object, CausesDocument] = None, CausesDocument((), ())
@@ -196,6 +197,21 @@ class Fabric:
             found = self._maintenance.planned(self.names, self._columns, self.unknown, hosts)
             self._planned = key, replace(found, nodes=found.nodes - self._silent().cut_off())
         return self._planned[1]
+
+    @property
+    def rechecked(self) -> Planned:
+        """`planned` with its unsafe windows. Safe ones are checked again only if the SAN changes."""
+        key = self._maintenance, self._unsafe[1] and (self._columns, self.labels)
+        if key != self._unsafe[0]:
+            self._unsafe = key, tuple(self.window_warnings("no"))
+        return replace(self.planned, unsafe=self._unsafe[1])
+
+    def window_warnings(self, *wanted: Answer) -> Iterator[tuple[int, str]]:
+        """Yield the open windows whose check has such an answer now, because a spare can fail after the start."""
+        for window in self.planned.windows:
+            with suppress(NotFound):  # a replaced part has another id
+                if (found := self.effect(window.components)).answer in wanted:
+                    yield window.id, f"Is the work on {window.subject} safe now? {self.summed_up(found).summary}"
 
     @property
     def weaknesses(self) -> tuple[Weakness, ...]:
@@ -326,7 +342,9 @@ class Fabric:
         found = map(self._with_way_out, document.entries(seen, self._graph, self.names, now))
         by_id = {cause.id: cause for cause in seen.causes}
         cut_off = self._silent().cut_off()
-        marked = (self._maintenance.marked(each, by_id.get(each.id), cut_off) for each in (*found, *others))
+        opened = self.planned.windows if by_id else ()
+        down = {part for window in opened for part in window.components if part not in window.never_down}
+        marked = (self._maintenance.marked(each, by_id.get(each.id), cut_off, down) for each in (*found, *others))
         order = ("error", "warning", "info")
         return CausesDocument(tuple(sorted(marked, key=lambda cause: order.index(cause.severity))), self.unknown)
 

@@ -13,7 +13,7 @@
   import { status } from "../../lib/status.svelte";
   import { texts } from "../../lib/texts";
   import InUse from "./InUse.svelte";
-  import type { Work } from "./job";
+  import { AGAIN_MS, type Work } from "./job";
   import { ANSWERS, partOf, title, type Model } from "./model";
   import StartMaintenance from "./StartMaintenance.svelte";
 
@@ -35,6 +35,10 @@
   $effect(() => {
     void [model, feed.state];
     untrack(() => void question.renew());
+  });
+  $effect(() => {
+    const timer = setInterval(() => question.why && question.renew(), AGAIN_MS);
+    return () => clearInterval(timer);
   });
 
   const kinds = Object.keys(t.losses) as (keyof typeof t.losses)[];
@@ -68,13 +72,19 @@
       </p>
     {/if}
     {#each found["after-reboot-unknown"] as doubt (doubt.reason)}<p class="dim">{t.rebootUnknown(range(doubt.nodes), doubt.reason)}</p>{/each}
+  {/if}
+  <!-- A failed request must not close the dialog. -->
+  {#if question.found}
+    {@const impact = found ?? { ...question.found, answer: "cannot-tell" as const, summary: t.cannotTell(why) }}
     {#if chosen.some((id) => model.held.includes(id))}
       <p class="dim">{texts.maintenance.hasWindow}</p>
     {:else if session.may("operator")}
-      <div><StartMaintenance impact={found} subject={chosen.map(partName).join(", ")} {before} {onstarted} /></div>
+      <div><StartMaintenance {impact} subject={chosen.map(partName).join(", ")} {before} {onstarted} /></div>
     {:else}
       <p class="dim">{texts.maintenance.onlyOperator}</p>
     {/if}
+  {/if}
+  {#if found}
     <details>
       <summary>{texts.problems.details}</summary>
       <p><strong>{t.answers[found.answer]}.</strong> {t.reason(found.reason)}</p>

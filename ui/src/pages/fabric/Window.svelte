@@ -32,13 +32,14 @@
   const t = texts.maintenance;
   const NEXT_SHOWN = 4;
   const question = new Question(() => get("/cluster/multipath/maintenance/progress", { query: { window: work.id } }));
-  /** The spare can fail between the start and the work. */
+  /** The spare can fail at any step. */
   const impact = new Question(() => get("/cluster/multipath/impact", { query: { component: work.components } }));
   const doubt = $derived(feed.state === "lost" ? feed.why : unread || question.why);
   const found = $derived(doubt ? null : question.found);
   const latest = $derived(found?.window ?? work);
   const step = $derived(found && stepOf(found));
   const isOpen = $derived(latest.ended === null);
+  const danger = $derived(isOpen && !doubt && !impact.why && impact.found && !isSafe(impact.found) ? impact.found : null);
   /** The server does not keep these beyond the end. */
   let unverified = $state.raw<readonly string[]>([]);
   let line = $state<HTMLElement>();
@@ -48,17 +49,17 @@
   const sentence = $derived.by(() => {
     if (!found) return doubt ? t.unknown(doubt) : texts.loading;
     if (!isOpen) return found.why === null ? t.ended(Boolean(latest["was-down"])) : t.endedBadly(found.why);
-    if (step === "work") return impact.why ? t.unsafe(impact.why) : !impact.found ? texts.loading : isSafe(impact.found) ? t.notDown : t.unsafe(impact.found.reason);
+    if (step === "work") return impact.why ? t.unsafe(impact.why) : !impact.found ? texts.loading : danger ? t.keepUp : t.notDown;
     return found.why === null ? t.back(unverified.length > 0) : t.waiting(found.why);
   });
 
   $effect(() => {
     void [work, feed.state];
-    untrack(() => void question.renew());
+    untrack(() => void Promise.all([question.renew(), isOpen && impact.why && impact.renew()]));
   });
   $effect(() => {
-    void [model, feed.state];
-    if (step === "work") untrack(() => void impact.renew());
+    void [model, feed.state, step];
+    if (isOpen) untrack(() => void impact.renew());
   });
   $effect(() => void (isOpen && (unverified = latest.unverified ?? [])));
   $effect(() => void (isNew && line?.focus()));
@@ -71,7 +72,8 @@
 </script>
 
 <Section title={t.of(work.subject)} about={t.by(work.reason, work.author, moment(latest.ended ?? latest.until), latest.state)}>
-  <Steps at={step} />
+  <Steps at={danger && step === "work" ? "check" : step} />
+  {#if danger}<Notice kind={danger.answer === "no" ? "error" : "warning"} title={t.stop}>{danger.summary || danger.reason}</Notice>{/if}
   <div class="controls">
     <p class="sentence" role="status" tabindex="-1" bind:this={line}>{sentence}</p>
     {#if !isOpen}

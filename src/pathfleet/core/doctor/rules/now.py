@@ -242,6 +242,12 @@ def _windows(examined: Examined, state: str, verb: str) -> Iterator[Match]:
                 progress = "it was started while the clock was ahead" if window.was_down else window.no_outage
             title = f"Maintenance of {window.subject} {verb}"
             found = Match("cluster", f"window-{window.id}", f"{window.subject}: {progress}", detail=progress)
+            if warning := dict(examined.planned.unsafe).get(window.id):
+                title, seen = f"{title}, and is not safe now", f"{found.seen}. {warning}"
+                stop = step("Stop the work, and keep its parts up or bring them back. Then repair the other paths.")
+                found = replace(
+                    found, seen=seen, detail=f"{progress}. {warning}", action="stop the work", steps=(stop,)
+                )
             yield replace(found, title=title, names={"WINDOW": str(window.id)}, note=window.purpose)
 
 
