@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import Locator, Page, expect
 
+from pathfleet.agent import history_outages
 from pathfleet.cluster import alert_deliveries, config
 from pathfleet.cluster.access import Role
 from pathfleet.cluster.author import written_by
@@ -161,3 +162,14 @@ async def test_a_change_of_the_configuration_can_be_reverted(flapping: Site, pag
     await page.get_by_role("dialog").get_by_role("button").last.click()
     await expect(page.get_by_text("too early")).to_be_visible()
     assert (await config.read(flapping.store)).configuration.defaults == {}
+
+
+async def test_the_row_of_an_outage_counts_the_guests_that_had_less_harm(page, tmp_path_factory):
+    now, directory = int(time.time()), tmp_path_factory.mktemp("h")
+    fewer = outages.episode("luns-failed", "LUNs lost paths", now - 900, now - 600)
+    none = outages.episode("luns-failed", "LUNs lost paths", now - 600, now - 300, harm="no-path", nodes=["pve1"])
+    with outages.opened(directory) as file:
+        file.write(lambda db: history_outages.add(db, [fewer.continued(none)], ()))
+    async with site(name="pve1", directory=directory) as served:
+        await signed_in(page, served, "#/history")
+        await expect(row(page, "LUNs lost paths")).to_contain_text("VM 101 (web) 5 guests with less harm")
