@@ -21,7 +21,7 @@ _Guest = tuple[str, str]
 _Some = Annotated[str, Meta(pattern=r"^[0-9]{1,6}:[0-9a-f]+$")]
 
 
-class Hit(Struct, frozen=True):
+class Hit(Struct, frozen=True, rename="kebab"):
     """All that had one kind of harm. `end` is None while it lasts. Nodes and guests are grouped by their LUNs."""
 
     start: Time
