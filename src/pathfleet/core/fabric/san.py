@@ -23,31 +23,26 @@ from pathfleet.core.fabric.last_known import LastKnown
 from pathfleet.core.fabric.lookup import find, find_lun, find_shown
 from pathfleet.core.fabric.lun_paths import LunPath, paths_of
 from pathfleet.core.fabric.maintenance import Maintenance, MaintenanceWindow, Planned
-from pathfleet.core.fabric.naming import UNPLACED, Names, disk_use, part_name, ports_of
+from pathfleet.core.fabric.naming import Names, disk_use, part_name, ports_of
+from pathfleet.core.fabric.nodes import Nodes
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
-from pathfleet.core.fabric.reboot import Rebooting, Standing, with_reboots
+from pathfleet.core.fabric.reboot import with_reboots
 from pathfleet.core.fabric.redundancy import Weakness, weaknesses
-from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
 from pathfleet.core.fabric.residents import Silent, guests_on, runs_guests
 from pathfleet.core.fabric.slow import SLOW
 from pathfleet.core.fabric.successor import CLOSED, GIVEN_UP, successor, unresolved
-from pathfleet.core.fabric.untried import with_luns
 from pathfleet.core.fabric.users import LISTED, Blocking, Destinations
 from pathfleet.core.fabric.watch import Seen
 from pathfleet.core.fabric.windows import Window
-from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.pasting import argument
-from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import users
-from pathfleet.core.report.examination import REJECTING, mark, split
-from pathfleet.core.report.users import Users
 from pathfleet.core.typed import in_order
-from pathfleet.core.wire import STALE
 from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, Malformed, NotFound
 
 if TYPE_CHECKING:
     from pathfleet.core.guests.stopped import Stopped
+    from pathfleet.core.matrix.column import Column
     from pathfleet.core.matrix.expectation import Expectations
 
 
@@ -58,8 +53,9 @@ class Fabric:
     parts_command = "pathfleet impact"
 
     def __init__(self) -> None:
-        self._known: dict[str, Testimony] = {}
-        self._columns: Mapping[str, Column] = {}
+        self._nodes = Nodes()
+        #: The testimonies that the graph was built from.
+        self._known: Mapping[str, Testimony] = {}
         self._troubles: tuple[StoreTrouble | NodeTrouble, ...] = ()
         self._graph = build(())
         self._seen: Seen | None = None
@@ -92,7 +88,6 @@ class Fabric:
         self._maintenance = Maintenance((), self._graph, 0)
         self._planned: tuple[object, Planned] = None, Planned()
         self._unsafe: tuple[object, tuple[tuple[int, str], ...]] = None, ()
-        self._made_hosts: tuple[Mapping[str, Column], Mapping[str, Host]] = {}, {}
         self._stopwatch = Stopwatch()
         self._causes: tuple[object, CausesDocument] = None, CausesDocument((), ())
         self._weaknesses: tuple[object, tuple[Weakness, ...]] = None, ()
@@ -122,7 +117,7 @@ class Fabric:
         """Return a new window with its subject and its paths."""
         parts = [part for name in window.parts for part in self.named(name)]
         subject = listed(part_name(part, self._graph, self.names) for part in parts)
-        return maintenance.with_paths(replace(window, subject=subject), self._graph, parts, self._hosts)
+        return maintenance.with_paths(replace(window, subject=subject), self._graph, parts, self._nodes.hosts)
 
     def quiet_seconds(self, found: MaintenanceWindow, now: float, ticks: float) -> float:
         """Return for how long the paths of an open window have been back, as `Stopwatch.quiet` does."""
@@ -131,16 +126,16 @@ class Fabric:
 
     def guests(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return in words which guests run or may run on the nodes among these parts, which are ids."""
-        return tuple(filter(None, map(guests_on, self._hosts_among(components))))
+        return tuple(filter(None, map(guests_on, self._nodes.among(components))))
 
     def has_guests(self, components: Iterable[str]) -> bool:
         """Return whether guests are known to run on a node among these parts, which are ids."""
-        return any(map(runs_guests, self._hosts_among(components)))
+        return any(map(runs_guests, self._nodes.among(components)))
 
     def use_without_maps(self, components: Iterable[str]) -> tuple[str, ...]:
         """Return in words what uses or may use LUNs without a map on the nodes among these parts, which are ids."""
         lines = []
-        for host in self._hosts_among(components):
+        for host in self._nodes.among(components):
             column = self._columns[host.node]
             disks = (UsedDisk(host.node, each.device, each.users) for each in host.bare if each.users)
             lines += [f"{disk_use(each)}, without a map" for each in disks]
@@ -151,10 +146,6 @@ class Fabric:
                 )
         return tuple(lines)
 
-    def _hosts_among(self, components: Iterable[str]) -> list[Host]:
-        nodes = (name.removeprefix("node:") for name in components if name.startswith("node:"))
-        return [self._hosts[node] for node in nodes if node in self._columns]
-
     def as_if_open(self, components: Iterable[str], seconds: int, now: int) -> MaintenanceWindow:
         """Return the progress that a new window for these parts would have. Raises NotFound."""
         window = self.completed(Window(0, tuple(components), "", now, now + seconds, ""))
@@ -164,27 +155,21 @@ class Fabric:
         """Return the ports that a window for these parts covers, and the warnings before its start."""
         found = self.as_if_open(components, seconds, now)
         parts = [part for name in found.components for part in self.named(name)]
-        warnings = outlook.warnings(found, parts, self._graph, self._hosts)
+        warnings = outlook.warnings(found, parts, self._graph, self._nodes.hosts)
         return outlook.ports(parts, self._graph, self.names), tuple(warnings)
 
     @property
-    def _hosts(self) -> Mapping[str, Host]:
-        made, before = self._made_hosts
-        if made is not self._columns:
-            hosts = {
-                name: before[name] if made.get(name) is each else _host(each) for name, each in self._columns.items()
-            }
-            self._made_hosts = self._columns, hosts
-        return self._made_hosts[1]
+    def _columns(self) -> Mapping[str, Column]:
+        return self._nodes.columns
 
     def _silent(self) -> Silent:
         held = dict.fromkeys(part.name for _, part in self._graph.held if part.kind == "node")
-        hosts = (self._hosts[node] for node in held if node in self._columns and not self._tells(node))
+        hosts = (self._nodes.hosts[node] for node in held if node in self._columns and not self._nodes.tells(node))
         return Silent(self._graph, hosts, self._seen.causes if self._seen else ())
 
     def _last_known(self) -> LastKnown:
         partly = (told for told in self._known.values() if told.lacks or not told.current)
-        nodes = ((told, self._hosts[told.node], self._columns[told.node].had) for told in partly)
+        nodes = ((told, self._nodes.hosts[told.node], self._columns[told.node].had) for told in partly)
         return LastKnown(self._graph, nodes, self._seen.causes if self._seen else (), self._followed_at)
 
     @property
@@ -192,7 +177,7 @@ class Fabric:
         """The open maintenance windows with their progress."""
         if all(each.ended is not None for each in self._placed):
             return Planned()
-        key = self._maintenance, self.unknown, (hosts := self._hosts), self.labels
+        key = self._maintenance, self.unknown, (hosts := self._nodes.hosts), self.labels
         if key != self._planned[0]:
             found = self._maintenance.planned(self.names, self._columns, self.unknown, hosts)
             self._planned = key, replace(found, nodes=found.nodes - self._silent().cut_off())
@@ -275,9 +260,8 @@ class Fabric:
         """
         self.pinned_at, self._followed_at = None, now
         self._lost_at = (self._lost_at or now) if is_store_lost else None
-        known = {name: found for name, column in columns.items() if (found := self._testimony(column, now))}
-        troubles = tuple(_troubles(columns.values(), is_store_lost=is_store_lost))
-        self._columns = dict(columns)
+        self._nodes = self._nodes.updated(columns, now)
+        known, troubles = self._nodes.testimonies, tuple(self._nodes.troubles(is_store_lost=is_store_lost))
         is_as_before = (troubles, self._notes) == (self._troubles, self._built_with) and _same(known, self._known)
         is_as_planned = self.windows == self._placed and self._maintenance.holds_at(now)
         if self._seen and is_as_before and is_as_planned and now < self._seen.until:
@@ -300,32 +284,6 @@ class Fabric:
         former = [(cause, over) for cause, over in self._failed.items() if cause not in failed]
         self._failed = dict(former[-_FORMER_KEPT:]) | failed
         return _without(self._titles, before), _without(before, self._titles)
-
-    def _testimony(self, column: Column, now: float) -> Testimony | None:
-        """Return the published connections of a node, None if it has none.
-
-        Report and connections are two values, written one after the other. Until they fit, the last pair stands.
-        """
-        found, before = column.published.fabric, self._known.get(column.node)
-        if found is None:
-            return None
-        is_heard = bool(column.online) and not (column.is_unheard or column.has_stopped)
-        current = is_heard and abs(now - found.time) <= STALE
-        if before and before.current == current and column is self._columns.get(column.node):
-            return before
-        if before and before.current == current and is_same(before.report, found):
-            found = before.report
-        wwids = column.counted_by(found)
-        left_out = column.published.examination.not_logged_in if column.published.examination else None
-        if wwids is not None:  # without multipathd there are ports and sessions only
-            made = Testimony(column.node, found, wwids, current, _lacks(column, found, wwids), left_out)
-        elif before and before.wwids is not None:
-            made = Testimony(column.node, before.report, before.wwids, current, UNPLACED, left_out)
-        else:
-            made = Testimony(column.node, found, None, current, UNPLACED)
-        traits = column.published.examination.traits if column.published.examination else {}
-        made = replace(made, stalled=column.stalled, rejecting=traits.get(REJECTING, ""))
-        return before if before == made else made
 
     def causes(self, now: float) -> CausesDocument:
         """Return the current causes, the worst first."""
@@ -442,7 +400,7 @@ class Fabric:
             found,
             self._graph,
             self.names,
-            users=self._last_reported_users(),
+            users=self._nodes.last_reported_users(),
             repairs=[cause for cause in causes if cause.id in found.repair_first],
             windows=self.planned.windows,
             in_doubt=self._in_doubt,
@@ -450,24 +408,19 @@ class Fabric:
             distrust=self._distrust,
         ).result()
 
-    def _last_reported_users(self) -> Mapping[str, Users]:
-        return reported_users(
-            replace(column, doubt=None) if column.doubt else column for column in self._columns.values()
-        )
-
     def effect(self, components: Iterable[str]) -> Impact:
         """Return the `impact` without its summary, for a caller that knows more. Raises NotFound."""
         parts = [*dict.fromkeys(part for name in components for part in self.named(name))]
         found = impact(self._graph, parts, self._seen.causes if self._seen else (), self._in_doubt)
-        if found.answer == "cannot-tell" and any(map(self._broken_daemon, found.unknown)):
+        if found.answer == "cannot-tell" and any(map(self._nodes.broken_daemon, found.unknown)):
             found = replace(found, reason="; ".join(self.why_unknown(found.unknown)))
         names, found = self.names, self._last_known().added_to(found, parts)
-        found = self._silent().doubted(with_users(found, self._last_reported_users(), names.blocking), parts)
-        nodes = (part.name for part in parts if part.kind == "node")
-        found = with_reboots(
-            found, (_rebooting(self._columns[node], self._graph) for node in nodes if node in self._columns), names
-        )
-        found = self._with_destinations(found, parts)
+        found = self._silent().doubted(with_users(found, self._nodes.last_reported_users(), names.blocking), parts)
+        found = with_reboots(found, self._nodes.rebooting(parts, self._graph), names)
+        return self._with_limits(self._with_destinations(found, parts), parts)
+
+    def _with_limits(self, found: Impact, parts: Sequence[Part]) -> Impact:
+        """Return an effect with what it leaves out. It is not called safe if the store or its files fail."""
         unheard = self.guests(part.id for part in parts if part.kind == "node" and part.name in self.unknown)
         unseen = *unheard, *self._unseen, *self._left_behind()
         found = replace(found, limits=(*(f"{text}." for text in unseen), *found.limits))
@@ -525,7 +478,7 @@ class Fabric:
 
     def host(self, node: str) -> Host:
         """Return a node as it last reported."""
-        return self._hosts[node]
+        return self._nodes.hosts[node]
 
     def connections(self, parts: Iterable[Part]) -> list[Connection]:
         """Return the connections through any of these parts."""
@@ -551,18 +504,11 @@ class Fabric:
     @property
     def unknown(self) -> tuple[str, ...]:
         """The nodes of whose connections nothing is known now."""
-        return tuple(in_order(name for name in self._columns if not self._tells(name)))
+        return tuple(in_order(name for name in self._columns if not self._nodes.tells(name)))
 
     def why_unknown(self, nodes: Iterable[str]) -> list[str]:
         """Return in words why nothing is known now of the LUNs of these nodes."""
-        return silence({node: self._broken_daemon(node) for node in nodes})
-
-    def _broken_daemon(self, node: str) -> Daemon | None:
-        return self._columns[node].broken_daemon if node in self._columns else None
-
-    def _tells(self, node: str) -> bool:
-        found = self._known.get(node)
-        return found is not None and found.current and found.wwids is not None and self._columns[node].doubt is None
+        return silence({node: self._nodes.broken_daemon(node) for node in nodes})
 
     @property
     def names(self) -> Names:
@@ -573,7 +519,7 @@ class Fabric:
             if array and array not in arrays and (name := self._columns[group.node].array_of(group.luns[0])):
                 arrays[array] = name
         self._arrays = {**self._arrays, **arrays}  # an array keeps its name while no node reports it
-        known = reported_users(self._columns.values())
+        known = self._nodes.current_users()
         return Names(self._name_of, self._arrays, self.own_names, known, blocking=self.blocking, has_map=self._has_map)
 
     @property
@@ -590,64 +536,6 @@ class Fabric:
 
 _FORMER_KEPT = 100
 _STORE_LOST = "the cluster store is not available, so the reports may be out of date; run `pathfleet store check`"
-_STOPPED = (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING, Daemon.NOT_INSTALLED)
-
-
-def _host(column: Column) -> Host:
-    told = column.published
-    start, bare = told.info.start if told.info else None, told.fabric.bare if told.fabric else ()
-    known = column.maps, column.details, start, told.boot, _last_users(column), bare
-    timer = told.examination.ctrl_loss_tmo if told.examination else None
-    return Host(column.node, column.doubt is not None, *known, timer, column.broken_daemon)
-
-
-def _rebooting(column: Column, graph: Graph) -> Rebooting:
-    told, info = column.published.examination, column.published.info
-    boot, doubt = told.boot if told else None, ""
-    if not column.online or column.is_unheard or column.has_stopped or column.by_proxmox:
-        doubt = "no agent reports"
-    elif told is None and info and info.examines:
-        doubt = "the first examination has not finished"
-    elif boot is None:
-        doubt = "its release of pathfleet does not examine that, or cannot read its files"
-    luns, left_out, unmapped = {*column.maps, *column.had}, None, []
-
-    def among(marked: Iterable[str]) -> tuple[str, ...]:
-        marks = {one for each in marked for one in split(each)}
-        return tuple(sorted(wwid for wwid in luns if mark(wwid) in marks))
-
-    if told and (left := told.not_logged_in) and not left.changed:
-        left_out = Standing(among(each.luns for each in left.lacking), left.faults)
-    elif told and told.not_logged_in:
-        doubt = doubt or "some paths are missing since its last restart, and only a login shows whether they work"
-    for each in told.not_mapped if told else ():
-        its = among([each.luns])
-        unmapped.append(Standing(its, with_luns(each.faults, its)))
-    down = {
-        wwid
-        for group in graph.groups_near(graph.of_node(column.node))
-        if group.paths & ~((group.usable | group.returning) & ~graph.down) & ~(group.untried & ~graph.unlinked)
-        for wwid in group.luns
-    }
-    return Rebooting(column.node, luns, boot, doubt, left_out, unmapped, sorted(down))
-
-
-def _last_users(column: Column) -> Users | None:
-    """Return the users that a node reported last. Without multipathd, its agent finds no maps and so no users."""
-    told = column.published
-    is_blind = column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING) and not column.is_nvme_only
-    if is_blind or column.by_proxmox or told.info is None or told.trouble:
-        return None
-    found = reported_users([replace(column, doubt=None)]).get(column.node)
-    return found or (None if users.KEY in told.values else Users())  # who never had users does not write the key
-
-
-def _lacks(column: Column, report: FabricReport, wwids: tuple[str, ...]) -> str | None:
-    """Return why the connections of a node do not account for all its maps."""
-    if len(wwids) < len({*column.maps, *column.had}):
-        return UNPLACED
-    nowhere = (wwid for profile, luns in profiles_of(report, wwids) if not profile.strip(NO_PATH) for wwid in luns)
-    return UNNAMED if any(wwid in column.maps and column.maps[wwid].paths_active for wwid in nowhere) else None
 
 
 def _same(new: Mapping[str, Testimony], old: Mapping[str, Testimony]) -> bool:
@@ -662,28 +550,6 @@ def _array_of(graph: Graph, paths: int) -> str | None:
     if not paths:
         return None
     return graph.array_of[graph.first_of(paths).target]
-
-
-def _troubles(columns: Iterable[Column], *, is_store_lost: bool) -> Iterator[StoreTrouble | NodeTrouble]:
-    """Yield why nothing is known now of the LUNs of some nodes."""
-    doubtful = [column for column in columns if column.doubt and (column.maps or column.had)]
-    unheard = [column for column in doubtful if column.is_unheard]
-    if unheard and is_store_lost:
-        yield StoreTrouble(tuple(in_order(each.node for each in unheard)), _luns(unheard))
-    for column in columns:
-        if column.clock and column.is_clock_wrong and not column.doubt:
-            yield NodeTrouble(column.node, column.clock.says, is_ahead=True)
-    for column in doubtful:
-        if not (column.is_unheard or column.is_misjudged):
-            stopped = column.online and column.daemon in _STOPPED
-            daemon = Daemon(column.daemon) if stopped else None
-            yield NodeTrouble(
-                column.node, column.doubt or "", column.unknown_luns, daemon, column.is_ahead, column.doubt_kind
-            )
-
-
-def _luns(columns: Iterable[Column]) -> tuple[str, ...]:
-    return tuple(sorted({wwid for column in columns for wwid in (*column.maps, *column.had)}))
 
 
 def _entry(trouble: StoreTrouble | NodeTrouble, since: float | None) -> CauseEntry:
