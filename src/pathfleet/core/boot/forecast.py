@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.boot import units
@@ -106,15 +107,73 @@ class Maps:
         return Fate(True)
 
 
+class _Luns(Struct, frozen=True):
+    """The WWIDs of a node by what happens to them at boot."""
+
+    #: Those that may lose paths or their map, by outcome.
+    alike: dict[Outcome, list[str]]
+    #: Those that appear only after the network is up.
+    late: set[str]
+    #: Those that get no map.
+    unmapped: set[str]
+    #: Those that have a map now. Only mounts need this, so it is empty without any.
+    mapped: set[str]
+
+
 def forecast(
     facts: NodeFacts, storages: Storages | None = None, demand: Demand | None = None, allowlist: Collection[str] = ()
 ) -> NextBoot | None:
     """Return the prediction for a node, None if its facts have nothing about the boot."""
     if (boot := facts.boot) is None:
         return None
-    logins, maps, demand = Logins(boot, facts.node, storages), Maps(facts, allowlist), demand or Demand()
-    fates = [*map(logins.paths, boot.sessions)]
     faults: dict[Fault, int] = {}
+    luns = _luns(facts, boot, faults, storages=storages, demand=demand or Demand(), allowlist=allowlist)
+    _numbered((fault for each in boot.mounts for fault in _of_mount(each, luns)), faults)
+    mounts = {
+        mount.place: mount_fate(mount, boot, facts.lvm, is_late=not luns.late.isdisjoint(mount.luns))
+        for mount in boot.mounts
+    }
+    _numbered((fault for fate in mounts.values() for fault in fate.faults), faults)
+    image = boot.initramfs or Initramfs("")
+    _numbered(_of_initramfs(image, facts.wwids or ()), faults)
+    stops = [each.place for each in boot.mounts if _stops_boot(each, mounts[each.place], luns)]
+    bare = [each.place for each in boot.mounts if not each.needs_map and not luns.unmapped.isdisjoint(each.luns)]
+    lost = sorted((place for place in mounts if mounts[place].faults), key=lambda place: place not in stops)
+    for_older = (f"{place} is not mounted, because {mounts[place].why}" for place in lost[:1])
+    alike = luns.alike | {Outcome("", 0, doubt=shortened(text, TEXT_LIMIT)): [] for text in for_older}
+    return NextBoot(
+        tuple(sorted((replace(each, luns=marks(of)) for each, of in alike.items()), key=lambda each: each.luns)),
+        tuple(faults),
+        tuple(stops[:_MOST_MOUNTS]),
+        tuple(bare[:_MOST_MOUNTS]),
+        _doubts(facts, boot, image, mounts.values()),
+        image.has_multipath or None,
+        tuple(Unmounted(place, mounts[place].faults) for place in lost[:_MOST_MOUNTS]),
+    )
+
+
+def with_earlier(now: NextBoot | None, facts: NodeFacts, earlier: NextBoot | None) -> NextBoot | None:
+    """Return a prediction with the earlier faults whose files cannot be read now, such as without the executor."""
+    if now is None or facts.boot is None:
+        return earlier and replace(earlier, doubt="the last examination did not see the boot's files")
+    lacks_lvm = any(gap.kind == Unread.LVM and gap.counts for gap in facts.unexamined)
+    unread = {*facts.boot.unread, *((INITRAMFS, Unread.LVM) if lacks_lvm else ())}
+    kept = (each for each in (earlier.faults if earlier else ()) if _PARTS.get(each.code) in unread)
+    return replace(now, faults=tuple(dict.fromkeys((*now.faults, *kept))))
+
+
+def _luns(
+    facts: NodeFacts,
+    boot: BootFacts,
+    faults: dict[Fault, int],
+    *,
+    storages: Storages | None,
+    demand: Demand,
+    allowlist: Collection[str],
+) -> _Luns:
+    """Predict the paths and the map of each LUN, and number their new `faults`."""
+    logins, maps = Logins(boot, facts.node, storages), Maps(facts, allowlist)
+    fates = [*map(logins.paths, boot.sessions)]
     alike = defaultdict[Outcome, list[str]](list)
     late, unmapped = set[str](), set[str]()
     for group in boot.luns:
@@ -135,59 +194,7 @@ def forecast(
             if outcomes[map_].back < len(paths) or not map_.returns:
                 alike[outcomes[map_]].append(wwid)
     mapped = {wwid for group in boot.luns if group.mapped for wwid in group.wwids} if boot.mounts else set()
-    _numbered((fault for each in boot.mounts for fault in _of_mount(each, late, mapped)), faults)
-    mounts = {
-        mount.place: mount_fate(mount, boot, facts.lvm, is_late=not late.isdisjoint(mount.luns))
-        for mount in boot.mounts
-    }
-    _numbered((fault for fate in mounts.values() for fault in fate.faults), faults)
-    image = boot.initramfs or Initramfs("")
-    # a rebuild copies only what the node's own file has
-    listed = {*(facts.wwids or ())}.intersection(image.unlisted)
-    _numbered(
-        (Fault("initramfs", wwid, value=image.unlisted[wwid], source=image.file) for wwid in sorted(listed)), faults
-    )
-    needed = [each for each in boot.mounts if not (each.netdev or each.optional)]
-    stops = [
-        each.place
-        for each in needed
-        if not late.isdisjoint(each.luns)
-        or mounts[each.place].faults
-        or (each.needs_map and not unmapped.isdisjoint(each.luns))
-        or (_is_held(each, mapped) and unmapped.isdisjoint(each.luns))
-    ]
-    bare = [each.place for each in boot.mounts if not each.needs_map and not unmapped.isdisjoint(each.luns)]
-    doubts = {f"{INITRAMFS} was not examined": INITRAMFS in boot.unread}
-    doubts[f"{FSTAB} was not examined ({boot.unread.get(FSTAB, '')[:80]})"] = FSTAB in boot.unread
-    for line in boot.absent[:_MOST_ABSENT]:
-        doubts[f"the device in line {line} of {FSTAB} is not found, which can end the boot in emergency mode"] = True
-    for line, _ in boot.awaited[:_MOST_ABSENT]:
-        doubts[f"the device in line {line} of {FSTAB} is not found, so its mount may fail"] = line not in boot.absent
-    doubts["the maps were not examined"] = facts.maps is None
-    doubts[f"{INITRAMFS} has LVM but no multipath"] = image.has_only_lvm
-    doubts |= {fate.doubt: True for fate in mounts.values() if fate.doubt}
-    lost = sorted((place for place in mounts if mounts[place].faults), key=lambda place: place not in stops)
-    for_older = (f"{place} is not mounted, because {mounts[place].why}" for place in lost[:1])
-    alike.update({Outcome("", 0, doubt=shortened(text, TEXT_LIMIT)): [] for text in for_older})
-    return NextBoot(
-        tuple(sorted((replace(each, luns=marks(of)) for each, of in alike.items()), key=lambda each: each.luns)),
-        tuple(faults),
-        tuple(stops[:_MOST_MOUNTS]),
-        tuple(bare[:_MOST_MOUNTS]),
-        shortened("; ".join(text for text, applies in doubts.items() if applies), TEXT_LIMIT),
-        image.has_multipath or None,
-        tuple(Unmounted(place, mounts[place].faults) for place in lost[:_MOST_MOUNTS]),
-    )
-
-
-def with_earlier(now: NextBoot | None, facts: NodeFacts, earlier: NextBoot | None) -> NextBoot | None:
-    """Return a prediction with the earlier faults whose files cannot be read now, such as without the executor."""
-    if now is None or facts.boot is None:
-        return earlier and replace(earlier, doubt="the last examination did not see the boot's files")
-    lacks_lvm = any(gap.kind == Unread.LVM and gap.counts for gap in facts.unexamined)
-    unread = {*facts.boot.unread, *((INITRAMFS, Unread.LVM) if lacks_lvm else ())}
-    kept = (each for each in (earlier.faults if earlier else ()) if _PARTS.get(each.code) in unread)
-    return replace(now, faults=tuple(dict.fromkeys((*now.faults, *kept))))
+    return _Luns(alike, late, unmapped, mapped)
 
 
 def _port(session: Session) -> str:
@@ -222,9 +229,39 @@ def _is_held(mount: Mount, mapped: set[str]) -> bool:
     return mount.source.startswith(_ONE_PATH) and not mapped.isdisjoint(mount.luns)
 
 
-def _of_mount(mount: Mount, late: set[str], mapped: set[str]) -> Iterator[Fault]:
-    if not (mount.netdev or mount.optional or late.isdisjoint(mount.luns)):
+def _of_mount(mount: Mount, luns: _Luns) -> Iterator[Fault]:
+    if not (mount.netdev or mount.optional or luns.late.isdisjoint(mount.luns)):
         yield Fault("netdev", mount.place)
-    if _is_held(mount, mapped) or _NUMBERED.fullmatch(mount.source):
+    if _is_held(mount, luns.mapped) or _NUMBERED.fullmatch(mount.source):
         # what the name leads to now need not be what the admin meant
         yield Fault("name", mount.place, value=mount.stable if mount.mounted else "", source=mount.source)
+
+
+def _stops_boot(mount: Mount, fate: Fate, luns: _Luns) -> bool:
+    """Return whether the boot needs a mount that fails."""
+    if mount.netdev or mount.optional:
+        return False
+    if fate.faults or not luns.late.isdisjoint(mount.luns):
+        return True
+    keeps_maps = luns.unmapped.isdisjoint(mount.luns)
+    return _is_held(mount, luns.mapped) if keeps_maps else mount.needs_map
+
+
+def _of_initramfs(image: Initramfs, wwids: Iterable[str]) -> Iterator[Fault]:
+    # a rebuild copies only what the node's own file has
+    for wwid in sorted({*wwids}.intersection(image.unlisted)):
+        yield Fault("initramfs", wwid, value=image.unlisted[wwid], source=image.file)
+
+
+def _doubts(facts: NodeFacts, boot: BootFacts, image: Initramfs, mounts: Iterable[Fate]) -> str:
+    """Return in words what the prediction cannot tell about the node as a whole."""
+    doubts = {f"{INITRAMFS} was not examined": INITRAMFS in boot.unread}
+    doubts[f"{FSTAB} was not examined ({boot.unread.get(FSTAB, '')[:80]})"] = FSTAB in boot.unread
+    for line in boot.absent[:_MOST_ABSENT]:
+        doubts[f"the device in line {line} of {FSTAB} is not found, which can end the boot in emergency mode"] = True
+    for line, _ in boot.awaited[:_MOST_ABSENT]:
+        doubts[f"the device in line {line} of {FSTAB} is not found, so its mount may fail"] = line not in boot.absent
+    doubts["the maps were not examined"] = facts.maps is None
+    doubts[f"{INITRAMFS} has LVM but no multipath"] = image.has_only_lvm
+    doubts |= {fate.doubt: True for fate in mounts if fate.doubt}
+    return shortened("; ".join(text for text, applies in doubts.items() if applies), TEXT_LIMIT)
