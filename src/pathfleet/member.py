@@ -47,11 +47,12 @@ from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.paths.listing import Answer, with_holds, with_other_luns
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.examination import mark
+from pathfleet.core.report.node import NodeInfo
 from pathfleet.core.report.node_luns import ExpectedLun
 from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
-from pathfleet.store import open_store
+from pathfleet.store import Store, open_store
 from pathfleet.store.etcd import EtcdStore
 from pathfleet.store.etcd_tls import certificate_end
 from pathfleet.store.large import LargeStore
@@ -137,24 +138,10 @@ class Member:
             examine_without_lvm=without_lvm,
         )
         self._server = Server(settings, service, secret, operations)
-        # in a large cluster, only the holders of the view run these
-        duties: dict[str, Body] = {
-            "acceptances": partial(end_with_problems, store, live),
-            "alerts": alerts.run,
-            "fabric-ids": partial(keep_ids, store, live),
-            "last-users": partial(follow_kept_users, store, live),
-            "maintenance": partial(end_expired, store, live),
-        }
-        if platform_of(store).keeps_members:
-            duties["forgotten"] = partial(end_with_returns, store, live)
-        on_store: dict[str, Body] = {"live": live.run, **duties}
         record: Body = recorder.run
         if holders:
-            on_store = {name: partial(holders.duty, body) for name, body in duties.items()}
-            on_store |= {"live": holders.follow, "role": holders.run}
             record = partial(recorder.run, holders.on_duty, partial(history.sources, holders, peers))
-        if isinstance(store, EtcdStore) and holders:
-            on_store["etcd"] = Upkeep(store, lambda: holders.on_duty.value, EtcdService()).run
+        on_store = _cluster_tasks(store, live, alerts, holders)
         users = users or LunUsers(Path(settings.sysfs)).read
         on_store["users"] = partial(publish_users, store, lambda: self.agent.snapshot, users)
         on_store["examination"] = partial(
@@ -176,13 +163,7 @@ class Member:
                 "history": record,
                 "open-maps": partial(watch_open_maps, collector.failures, self._executor.do),
             },
-            introduce=lambda info: self._server.introduce(
-                replace(
-                    info,
-                    examined=self._examiner.published_at,
-                    store_certificate_end=certificate_end(store.address) if isinstance(store, EtcdStore) else None,
-                )
-            ),
+            introduce=partial(self._introduce, store),
             is_outdated=self._server.has_new_partners,
             is_large=lambda: bool(holders and holders.is_large),
             on_alive=live.heartbeat,
@@ -202,6 +183,11 @@ class Member:
     async def accept(self, wwids: Collection[str] | None) -> tuple[ExpectedLun, ...]:
         """Accept the current state of these LUNs, or of all, as expected. Raises PathfleetError."""
         return await self.agent.accept(wwids)
+
+    def _introduce(self, store: Store, info: NodeInfo) -> NodeInfo:
+        """Return what the node publishes about itself, with its examination, its certificate and its API."""
+        end = certificate_end(store.address) if isinstance(store, EtcdStore) else None
+        return self._server.introduce(replace(info, examined=self._examiner.published_at, store_certificate_end=end))
 
     def _check(self, stored: Mapping[str, bytes]) -> None:
         self.agent.check(stored)
@@ -243,3 +229,24 @@ class Member:
     def _examined(self, found: Answer) -> Answer:
         misled = self._examiner.misled
         return with_other_luns(found, lambda wwid: mark(wwid) in misled) if misled else found
+
+
+def _cluster_tasks(store: Store, live: Live, alerts: Alerts, holders: Holders | None) -> dict[str, Body]:
+    """Return by name the tasks that follow the whole cluster and act for it."""
+    # in a large cluster, only the holders of the view run these
+    duties: dict[str, Body] = {
+        "acceptances": partial(end_with_problems, store, live),
+        "alerts": alerts.run,
+        "fabric-ids": partial(keep_ids, store, live),
+        "last-users": partial(follow_kept_users, store, live),
+        "maintenance": partial(end_expired, store, live),
+    }
+    if platform_of(store).keeps_members:
+        duties["forgotten"] = partial(end_with_returns, store, live)
+    if not holders:
+        return {"live": live.run, **duties}
+    tasks: dict[str, Body] = {name: partial(holders.duty, body) for name, body in duties.items()}
+    tasks |= {"live": holders.follow, "role": holders.run}
+    if isinstance(store, EtcdStore):
+        tasks["etcd"] = Upkeep(store, lambda: holders.on_duty.value, EtcdService()).run
+    return tasks
