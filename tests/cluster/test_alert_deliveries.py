@@ -158,3 +158,15 @@ async def test_what_restored_routes_got_before_is_unknown(node, tmp_path):
         for _ in range(2):
             assert not (await new.listed()).is_complete(0, 1)
             await alert_routes.test(new, "ops", new.deliver, new.now)
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+async def test_it_stays_unknown_after_a_change_of_restored_routes(node, tmp_path, is_removed):
+    async with Sender(tmp_path / "restored.db", node="pve1") as new:
+        new.now = node.now
+        await new.swap(routes.FILE, (await node.read(routes.FILE)).content, None)
+        if is_removed:
+            await alert_routes.remove(new, "ops")
+        else:
+            await alert_routes.add(new, "more", Route("json://localhost"), new.deliver)
+        assert not (await new.listed()).is_complete(0, 1)

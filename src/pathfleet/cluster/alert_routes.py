@@ -66,9 +66,10 @@ async def add(store: Store, name: str, route: Route, deliver: Deliver) -> None:
             raise Busy(f"there are already {routes.LIMIT} routes; remove one")
         return routes.encode({**known, name: route})
 
+    is_first = await store.read(routes.FILE) is None
     async with noted(store, f"added alert route {name}"):
         await change_file(store, routes.FILE, change)
-    await _notify(store, name, RouteState())
+    await _notify(store, name, RouteState(), is_first=is_first)
 
 
 async def _check_proxmox(store: Store, route: Route) -> None:
@@ -94,7 +95,7 @@ async def remove(store: Store, name: str) -> None:
     await _notify(store, name, None)
 
 
-async def _notify(store: Store, name: str, state: RouteState | None) -> None:
+async def _notify(store: Store, name: str, state: RouteState | None, *, is_first: bool = False) -> None:
     """Write the change to the record as well: on Proxmox VE, agents do not see that a private file changed."""
 
     def change(known: Record) -> Record:
@@ -106,7 +107,8 @@ async def _notify(store: Store, name: str, state: RouteState | None) -> None:
         now = int(time.time())
         dropped = (left for left in deliveries.waiting(before or after) if left.route == name and state is None)
         ended = [deliveries.given_up(left, "the route was removed", now) for left in dropped]
-        await alert_deliveries.add(store, ended, before, after, now)
+        # restored routes have no record, but may have got messages
+        await alert_deliveries.add(store, ended, before if is_first else before or Record(), after, now)
 
 
 async def _change_record(store: Store, change: Callable[[Record], Record]) -> tuple[Record | None, Record]:
