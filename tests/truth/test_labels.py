@@ -192,6 +192,14 @@ async def test_each_shown_name_of_a_part_works_for_reading(site):
 
 
 @in_lab()
+async def test_the_short_form_of_a_part_has_its_whole_name(site):
+    await named(site, "switch:A/1", "Top of rack")
+    assert [part.id for part in site.live.fabric.named("Switch Top of rack")] == ["switch:A/1"]
+    with pytest.raises(NotFound):
+        site.live.fabric.named("Switch Top")
+
+
+@in_lab()
 async def test_a_window_needs_an_id_and_no_hint_names_a_partner(site):
     await named(site, "switch:A/1", "san-a")
     for shown in "Switch san-a of fabric A", "Switch 1 of fabric A", site.live.document().luns[0].array:

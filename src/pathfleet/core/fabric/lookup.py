@@ -16,6 +16,8 @@ from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, NotFound
 
 _NAMED: Final = ("host-port", "array-port", "node", "array")
+#: The words of the parts that are also shown without their node, fabric or array.
+_SHORT: Final = {"switch": "switch", "controller": "controller", "host-port": "host port", "array-port": "port"}
 #: A piece of a WWID needs this number of characters.
 _PIECE: Final = 6
 _CANDIDATES: Final = 8
@@ -61,6 +63,8 @@ def find_shown(graph: Graph, text: str, names: Names) -> Part | None:
 def _shown(part: Part, graph: Graph, names: Names) -> Iterator[str]:
     """Yield the long and short names of a part, also those that it had before admins gave any."""
     titles = {part_name(part, graph, known) for known in (names, Names(str, names.arrays))}
+    if word := _SHORT.get(part.kind):
+        titles |= {f"{word} {port_name(part.name, given)}" for given in (names.own.get(part.id), None)}
     if part.kind == "array":
         yield names.arrays.get(part.name, part.name)
     elif part.kind.endswith("-port"):
@@ -69,8 +73,6 @@ def _shown(part: Part, graph: Graph, names: Names) -> Iterator[str]:
         titles |= {address, labeled(address, names.own.get(part.id))}
         titles |= {title.replace(address, short) for title in titles}
     yield from titles
-    if part.kind in ("switch", "controller", "host-port", "array-port"):
-        yield from (re.split(" o[fn] ", title)[0] for title in titles)
 
 
 def _shown_key(text: str) -> str:
