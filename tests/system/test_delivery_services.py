@@ -91,8 +91,11 @@ async def test_a_message_of_an_earlier_release_ends_by_the_id_of_its_beginning(s
     ],
     ids=["incidents", "pieces"],
 )
-async def test_another_try_sends_only_the_refused_part(sent, url, message):
+@pytest.mark.parametrize("has_slot", [True, False])
+async def test_another_try_sends_only_the_refused_part(sent, url, message, has_slot, monkeypatch):
     assert await here(url, None) is None
+    if not has_slot:  # it is private, so any version of Apprise may drop it
+        monkeypatch.delattr("apprise.NotifyBase._slot", raising=False)
     sent.accepts, sent.status, progress = 1, 503, Progress(message)
     assert _tried(Letter(url, message), progress)
     sent.status = 200

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Final
@@ -156,23 +157,32 @@ def _fitted(service: NotifyBase, message: Message) -> Message:
 
 def _track(service: NotifyBase, progress: Progress, incident: str) -> None:
     """Extend Apprise's own list of the targets and pieces that are done, which lasts only for one call."""
-    slot = getattr(service, "_slot", None)
-    if slot is None:  # a later Apprise must still deliver
-        return
     is_delivered, mark_delivered = service.is_delivered, service.mark_delivered
+    piece = ""
 
-    def receiver(key: object, per_message: bool) -> str:
-        # the key of a whole piece has no name, only an address in memory
-        return f"{incident} {slot(... if type(key) is object else key, per_message)}"
+    def send_once(send_piece: Callable[..., bool], /, *args: object, **given: object) -> bool:
+        nonlocal piece
+        if piece or "index" not in given:  # the service calls itself, or pieces cannot be told apart
+            return send_piece(*args, **given)
+        piece = f"{incident} {given['index']}"
+        try:
+            if is_sent := progress.had(piece) or send_piece(*args, **given):
+                progress.add(piece)
+            return is_sent
+        finally:
+            piece = ""
 
     def has(key: object, per_message: bool = False) -> bool:
-        return progress.had(receiver(key, per_message)) or is_delivered(key, per_message)
+        return (not per_message and progress.had(f"{piece} {key!r}")) or is_delivered(key, per_message)
 
     def mark(key: object, per_message: bool = False) -> None:
-        if not per_message:  # an icon is no alert
-            progress.add(receiver(key, per_message))
+        if piece and not per_message:  # an icon is no alert
+            progress.add(f"{piece} {key!r}")
         mark_delivered(key, per_message)
 
+    for name in ("send", *(f"send_{form.value}" for form in NotifyFormat)):
+        if callable(method := getattr(service, name, None)):
+            vars(service)[name] = partial(send_once, method)
     vars(service).update(is_delivered=has, mark_delivered=mark)
 
 
