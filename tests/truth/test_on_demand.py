@@ -125,3 +125,23 @@ async def test_a_namespace_that_is_taken_from_a_running_guest_has_a_way_out(lab)
     await lab.cluster.accept("pve2", problem.luns)
     await lab.passes()
     assert not lab.live.view.problems(time.time())
+
+
+@pytest.mark.parametrize("array", [ISCSI, NVME, 'transport = "fc"'], ids=["iscsi", "nvme", "fc"])
+def test_one_lun_that_stays_mapped_reveals_a_dead_port_also_after_a_reboot(array):
+    async def dead_ports(admin):
+        problems = (await admin.reads("status"))["problems"]
+        return [problem["id"] for problem in problems if problem["id"].startswith("host-port:pve2/")]
+
+    async def work(admin):
+        await admin.types("fabric on-demand cluster")
+        await write(admin, "multipath.cfg", f"wwid: {admin.wwid('kept')}\n\tnodes pve1,pve2\n")
+        await admin.breaks("other", "detach", "pve2", wait=40)
+        await admin.breaks("pve2-hba2", wait=20)
+        (port,) = await dead_ports(admin)
+        await admin.breaks("pve2", wait=1)
+        await admin.repairs("pve2", wait=45)
+        assert await dead_ports(admin) == [port]
+
+    lun = '[[luns]]\nname = "kept"\narray = "array2"\nsize = "1G"\nin-use = false\n'
+    rehearse(site(NVME if array == ISCSI else ISCSI, hosts=2) + SECOND.format(array) + lun, work)
