@@ -360,3 +360,14 @@ async def test_neither_the_time_of_a_lost_file_nor_a_new_cause_looks_calm(cluste
         found = await recorder.outages(Wanted(0, int(cluster.now)))
     assert found.gaps == ((0, cluster.now),)
     assert found.unseen or any(outage.kind == "cause" for outage in found.outages)
+
+
+async def test_a_change_that_the_recorder_has_not_read_yet_is_no_all_clear(tmp_path: Path) -> None:
+    cluster = Cluster(tmp_path)
+    await cluster.reports(4)
+    async with cluster.recording() as recorder:
+        await recorded(recorder, lambda found: found.entries and not found.unseen)
+        recorder._gather_seconds, last = DAY, cluster.live.journal.latest
+        await cluster.reports(0)
+        await cluster.live.journal.wait(last, DEADLINE)
+        assert (await recorder.outages(Wanted(0, int(cluster.now)))).unseen

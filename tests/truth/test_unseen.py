@@ -93,6 +93,25 @@ async def test_the_history_says_that_it_lacks_the_latest_changes(cluster):
 
 
 @in_demo(LUNS)
+async def test_the_history_lists_an_error_before_it_is_written(cluster):
+    async def listed(*words):
+        found = json.loads((await cluster.command("history", "--outages", "-o", "json", *words)).out)
+        errors = [outage["id"] for outage in found["outages"] if outage["severity"] == "error"]
+        return sorted(errors), bool(found["unseen"])
+
+    await cluster.after(30)
+    for port in ("pve2-hba0", "pve2-hba1"):
+        inflict(cluster.san, "break", port)
+    await cluster.after(8)
+    errors, is_held = await listed()
+    assert (bool(errors), is_held) == (True, True)
+    assert "not over" in (await cluster.command("history")).out
+    assert await listed("--node", "pve1") == await listed("--until", "15s") == ([], True)
+    await cluster.after(30)
+    assert (await listed())[0] == errors
+
+
+@in_demo(LUNS)
 async def test_unreadable_expected_paths_are_named_with_and_without_an_agent(cluster):
     await cluster.after()
     state = load(cluster.demo.settings_file("pve1")).state_directory

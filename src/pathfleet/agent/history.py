@@ -100,6 +100,8 @@ class Recorder:
         #: The changes since the last write. If `whole`, some are missing, and the whole state is compared.
         self._changes: list[tuple[int, Change]] = []
         self._whole = True
+        #: The last event that was read from the journal.
+        self._last: str | None = None
         #: The current causes as `_joined` returns them.
         self._causes: dict[str, CauseEntry] = {}
         #: The causes that a repair may have left for a moment.
@@ -132,15 +134,18 @@ class Recorder:
     async def find(self, query: Query) -> History:
         """Return recorded changes. Raises StoreError."""
         now, copying = int(self._clock()), _COPYING if self._is_copying else None
-        held = (_HELD,) if _changed(self._changes) else ()
+        held = (_HELD,) if _changed(self._unwritten()) else ()
         entries, since = await self._do(lambda: self._file.read(lambda db: tables.find(db, query, now)))
         return History(entries=entries, since=since, trouble=self._trouble or copying or self._moved, unseen=held)
 
     async def outages(self, wanted: Wanted) -> Outages:
-        """Return recorded outages, without their deliveries. Raises StoreError."""
-        is_held = self._whole or self._later or any(isinstance(change, ProblemsChange) for _, change in self._changes)
-        copying, held = _COPYING if self._is_copying else None, (_HELD,) if is_held or _changed(self._changes) else ()
-        find = partial(history_outages.find, wanted=wanted, is_recording=self._is_recording)
+        """Return recorded outages and the errors that wait for a write, without deliveries. Raises StoreError."""
+        changes = self._unwritten()
+        is_held = self._whole or self._later or any(isinstance(change, ProblemsChange) for _, change in changes)
+        copying, held = _COPYING if self._is_copying else None, (_HELD,) if is_held or _changed(changes) else ()
+        latest = (*self._episodes.current.values(), *self._episodes.ended[::-1]) if held else ()
+        errors = [episode for episode in latest if episode.severity == "error" and not episode.is_passing]
+        find = partial(history_outages.find, wanted=wanted, is_recording=self._is_recording, held=errors)
         found = await self._do(partial(self._file.read, find))
         return replace(found, trouble=self._trouble or copying or self._moved, unseen=held)
 
@@ -152,6 +157,10 @@ class Recorder:
         """Return the first changes after a time, for another node. Raises StoreError."""
         now = self._now() if self._is_recording else None
         return await self._do(lambda: self._file.read(lambda db: history_copy.page(db, after, now)))
+
+    def _unwritten(self) -> list[tuple[int, Change]]:
+        """Return the changes since the last write, also those that `_follow` has not read yet."""
+        return [*self._changes, *((0, event.change) for event in self._live.journal.since(self._last) or ())]
 
     async def _catch_up(self, source: Source) -> bool:
         """Copy what another node recorded after this one. Return whether that reaches the present."""
@@ -199,9 +208,8 @@ class Recorder:
             if await self._catch_up(source):
                 break
         self._is_copying = False
-        last: str | None = None
         while True:
-            news, last = journal.since(last), journal.latest
+            news, self._last = journal.since(self._last), journal.latest
             now = self._now()
             self._whole |= news is None
             self._changes += ((now, event.change) for event in news or ())
@@ -209,7 +217,7 @@ class Recorder:
             self._look_at_causes(now)
             limit = HELD_SECONDS if self._began else STARTING_SECONDS
             is_old = bool(self._changes) and now - self._changes[0][0] >= limit
-            if not is_old and await journal.wait(last, self._patience()):
+            if not is_old and await journal.wait(self._last, self._patience()):
                 await asyncio.sleep(self._gather_seconds)
                 continue
             self._look_at_problems(self._now(), None)
@@ -370,7 +378,7 @@ class Recorder:
             with suppress(StoreError):
                 self._file.write(last, kept=False)
         self._is_recording, self._changes, self._causes, self._ended, self._began = False, [], {}, [], 0
-        self._episodes = Episodes()
+        self._episodes, self._last = Episodes(), None
         self._file.close()
 
 

@@ -118,10 +118,10 @@ def _whole(db: Connection, number: int) -> Episode:
         raise msgspec.DecodeError(str(error)) from error
 
 
-def find(db: Connection, wanted: Wanted, *, is_recording: bool) -> Outages:
-    """Return the outages of a range, and the times of which less is known."""
+def find(db: Connection, wanted: Wanted, *, is_recording: bool, held: Iterable[Episode] = ()) -> Outages:
+    """Return the outages of a range, and the times of which less is known. `held`: what the file may lack."""
     since, until = wanted.since, wanted.until
-    found = [*islice(_outages(db, wanted), wanted.limit + 1)]
+    found = [*islice(_outages(db, wanted, held), wanted.limit + 1)]
     cut = min(found.pop().shown_until or until, until) if found[wanted.limit :] else None
     covered, (first, last) = watched(db), tables.extent(db)
     first = min([first or until, *(start for start, _ in covered)])
@@ -137,8 +137,8 @@ def find(db: Connection, wanted: Wanted, *, is_recording: bool) -> Outages:
     )
 
 
-def _outages(db: Connection, wanted: Wanted) -> Iterator[Outage]:
-    """Yield the wanted outages, from the one that ended last."""
+def _outages(db: Connection, wanted: Wanted, held: Iterable[Episode]) -> Iterator[Outage]:
+    """Yield the wanted outages: those that the file lacks, then the others from the one that ended last."""
     causes = whole_causes(tables.causes(db, wanted.since))
     first = min([wanted.since, *(cause.time for cause in causes)])
     of_cause_id = defaultdict[str | None, list[_Row]](list)
@@ -157,7 +157,10 @@ def _outages(db: Connection, wanted: Wanted) -> Iterator[Outage]:
     expired = (row for own in of_cause_id.values() for row in own if row.start < oldest - _HANDOVER_SECONDS)
     candidates += ((row.end, row.start, None, [row]) for row in expired if row not in joined)
     reader = _Reader(db, wanted, first)
-    for end, start, entry, rows in sorted(candidates, key=lambda candidate: candidate[:2], reverse=True):
+    candidates.sort(key=lambda candidate: candidate[:2], reverse=True)
+    ends = {entry.cause if entry else rows[0].id: end for end, _, entry, rows in reversed(candidates)}
+    yield from filter(None, (reader.held(episode) for episode in held if ends.get(episode.id, 0) < episode.start))
+    for end, start, entry, rows in candidates:
         outage = reader.outage(entry, rows) if start <= wanted.until and end >= wanted.since else None
         if outage and (outage.end or _OPEN) >= wanted.since:
             yield outage
@@ -171,6 +174,14 @@ class _Reader:
         self._of_part = tables.causes_about(db, wanted.any_of, since)
         self._of_lun = tables.causes_about(db, [wanted.lun] if wanted.lun else [], since)
         self._is_narrow = bool(wanted.node or wanted.lun or wanted.guest)
+
+    def held(self, whole: Episode) -> Outage | None:
+        wanted, episode = self._wanted, self._narrowing.of(whole)
+        found = of_episode(episode, wanted.named)
+        is_in_range = found.start <= wanted.until and (found.end or _OPEN) >= wanted.since
+        has_harm = episode.hits or not (wanted.guest or wanted.lun)
+        fits = has_harm and wanted.node in (None, *found.nodes) and found.id in (wanted.any_of or [found.id])
+        return found if is_in_range and fits else None
 
     def outage(self, cause: Entry | None, rows: Sequence[_Row]) -> Outage | None:
         wanted, key = self._wanted, (cause.cause, cause.time) if cause else None

@@ -11,6 +11,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from pathfleet.agent.history import HELD_SECONDS
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import alert_deliveries, config_revert
@@ -133,14 +134,14 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
         meant.unknown["guest"] = f"the cluster and these outages have no guest {query.guest[:127]!r}"
     changes, trouble = ([], None) if is_narrow else await _configured(call.service.store, since)
     windows = _windows(live, since, {*causes, f"node:{node}"} if is_narrow else None)
-    labels = live.labels
+    labels, held = live.labels, found.unseen if until >= now - 2 * HELD_SECONDS else ()
     return replace(
         with_deliveries(found, await alert_deliveries.read(call.service.store, now), now, only_theirs=is_narrow),
         events=tuple(_until((*map(of_window, windows), *changes), until)),
         names={wwid: labels[wwid] for harm in harms for wwid in harm.luns if wwid in labels},
         trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
         unknown=meant.unknown,
-        unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else (),
+        unseen=(*found.unseen, *_silent(live, [node] if node else ())) if until >= now else held,
     )
 
 
