@@ -173,3 +173,11 @@ async def test_the_row_of_an_outage_counts_the_guests_that_had_less_harm(page, t
     async with site(name="pve1", directory=directory) as served:
         await signed_in(page, served, "#/history")
         await expect(row(page, "LUNs lost paths")).to_contain_text("VM 101 (web) 5 guests with less harm")
+
+
+async def test_an_open_page_shows_a_new_error_without_waiting_for_its_next_turn(morning, page):
+    await page.add_init_script("window.setInterval = () => 0")
+    await signed_in(page, morning, "#/history")
+    await expect(row(page, "hba1 of pve3")).to_be_visible()
+    await scene.say(morning.memory, "pve2", scene.Speech(scene.lost(scene.HEALTHY, 5, 0)))
+    await expect(row(page, "not over").filter(has_text="no path")).to_be_visible()

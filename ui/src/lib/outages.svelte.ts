@@ -14,6 +14,8 @@ type Query = Filters & { since: string; until?: string; limit?: number; id?: str
 /** The agent records a change only when it is over, so the list is read several times after each event. */
 const LATER_MS = 15_000;
 const TIMES = 6;
+/** It lists a new error after about a second. */
+const SOON_MS = 2000;
 const t = texts.history;
 
 /** Keep the answer to a query up to date while the calling component exists. The answer to another query is not shown. */
@@ -33,6 +35,11 @@ export function follow(query: () => Query): { readonly found: Outages | null; re
   $effect(() => {
     void [status.version, status.problems];
     due = TIMES;
+  });
+  const isCritical = $derived(status.problems.some(({ severity }) => severity === "error"));
+  $effect(() => {
+    const timer = isCritical ? setTimeout(() => question.renew(), SOON_MS) : undefined;
+    return () => clearTimeout(timer);
   });
   return {
     get found() {
