@@ -23,7 +23,7 @@ from pathfleet.cluster.live import Live
 from pathfleet.core.episodes import STORE, Episodes
 from pathfleet.core.fabric.causes import STALLED
 from pathfleet.core.fabric.document import CauseEntry
-from pathfleet.core.history import Copy, History, Query, of_cell, of_head
+from pathfleet.core.history import HELD_SECONDS, Copy, History, Query, of_cell, of_head
 from pathfleet.core.matrix.change import CellChange, NodeChange
 from pathfleet.core.matrix.matrix import Document
 from pathfleet.core.outages import Outages, Wanted
@@ -40,8 +40,6 @@ T = TypeVar("T")
 NAME: Final = "history.db"
 #: Changes are written once this time passed without another one, because one failure causes many.
 QUIET_SECONDS: Final = 10.0
-#: While changes continue, they are written after this time.
-HELD_SECONDS: Final = 60
 #: Changes of this time are read together.
 GATHER_SECONDS: Final = 1.0
 #: Recording starts after this time at the latest, while the agents start.

@@ -11,7 +11,6 @@ from typing import Annotated
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from pathfleet.agent.history import HELD_SECONDS
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Call, operation
 from pathfleet.cluster import alert_deliveries, config_revert
@@ -22,7 +21,7 @@ from pathfleet.core import quantities, typed
 from pathfleet.core.evidence import Grounds
 from pathfleet.core.fabric.lookup import by_label
 from pathfleet.core.fabric.maintenance import MaintenanceWindow
-from pathfleet.core.history import Copy, Entry, History, Query
+from pathfleet.core.history import HELD_SECONDS, Copy, Entry, History, Query
 from pathfleet.core.incidents import incidents, of_window
 from pathfleet.core.outages import Outages, Wanted, with_deliveries
 from pathfleet.core.storage.storagecfg import Unfit

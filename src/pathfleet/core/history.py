@@ -18,6 +18,9 @@ from pathfleet.core.wire import Time
 
 K = TypeVar("K")
 
+#: While changes continue, they are written after this time.
+HELD_SECONDS: Final = 60
+
 #: Names with their times, by the number of the group and by what they have in common.
 _Groups = dict[tuple[int, K], dict[str, int]]
 
