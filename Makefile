@@ -15,6 +15,8 @@ TRUTH_PAIRS ?= 400
 HISTORIES ?= 2000
 STEPS ?= 15
 SEED ?= 1
+# Options of `python -m bench`, such as --write.
+BENCH ?=
 
 .PHONY: demo test prepare-tests test-audit test-reboot test-cluster test-traffic test-verdicts test-nvme test-proofs test-transports test-histories test-real lint check screenshots fuzz truth truth-pairs fault causes meaning bench dist deb rpm test-deb test-rpm apt-repository release clean help
 
@@ -157,7 +159,7 @@ fault: .venv/ready
 
 bench: .venv/ready
 	tools/system_deps
-	$(RUN)python -m bench
+	$(RUN)python -m bench $(BENCH)
 
 dist: | $(UV)
 	$(UV) build
