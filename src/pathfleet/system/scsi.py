@@ -46,8 +46,8 @@ _NOT_CONNECTED: Final = 0x20
 #: NOT READY, TARGET PORT IN STANDBY STATE, and the bit in byte 5 of INQUIRY's reply that lets the host end it.
 _STANDBY: Final = (2, 4, 0x0B)
 _EXPLICIT_ALUA: Final = 0x20
-#: The kernel's handlers for older arrays. Each activates a passive path at the first I/O.
-_SWITCHING: Final = ("emc", "hp_sw", "rdac")
+#: The kernel's handlers for older arrays, each with the sense of a passive path, which the first I/O activates.
+_PASSIVE: Final = (("emc", (2, 4, 3)), ("hp_sw", (2, 4, 2)), ("rdac", (5, 0x94, 1)))
 _LEAST_SECONDS: Final = 30
 
 
@@ -95,7 +95,7 @@ class _Disk(Struct, frozen=True):
     def can_be_activated(self, refusal: _Reply) -> bool:
         if self.handler == "alua" and refusal.sense == _STANDBY:
             return any(byte & _EXPLICIT_ALUA for byte in (self.send(*_INQUIRY).data or b"")[5:6])
-        return self.handler in _SWITCHING and any(refusal.sense) and refusal.sense != _NOT_SUPPORTED
+        return (self.handler, refusal.sense) in _PASSIVE
 
     def page(self, length: int) -> bytes:
         return self.send(b"\x12\x01\x83" + length.to_bytes(2, "big") + b"\0", length).data or b""
