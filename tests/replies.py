@@ -62,7 +62,7 @@ def map_(wwid: str, *groups: Fields, **fields: str | int) -> Fields:
         "paths": sum(each["chk_st"] in ("ready", "ghost") for each in paths),
         "write_prot": "rw",
         "dm_st": "active",
-        "features": "0",
+        "features": "0" if fields.get("queueing", "-") in ("-", "off") else "1 queue_if_no_path",
         "hwhandler": "1 alua",
         "action": "",
         "path_faults": 0,

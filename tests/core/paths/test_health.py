@@ -118,6 +118,8 @@ def test_a_ghost_that_is_failed_in_the_kernel_is_not_standby() -> None:
         ("", "1 queue_if_no_path", "on"),
         ("-", "0", None),
         ("off", "0", None),
+        ("55 sec", "0", None),  # after `dmsetup message MAP 0 fail_if_no_path`
+        ("on", "2 pg_init_retries 50", None),
         ("off", "1 queue_if_no_path", "on"),  # a check is pending, so the countdown has not started
     ],
 )
@@ -125,6 +127,10 @@ def test_a_failed_map_queues_as_multipathd_reports(queueing: str, features: str,
     verdict, beside = judged(lun(DOWN, queueing=queueing, features=features))
     assert (verdict.health, verdict.queueing) == (Health.FAILED, said)
     assert (Flag.QUEUEING in beside) is (said is not None)
+
+
+def test_a_suspended_map_queues_without_the_feature() -> None:
+    assert judged(lun(DOWN, queueing="on", features="0", dm_st="suspend"))[0].queueing == "on"
 
 
 def test_a_map_without_paths_may_queue() -> None:

@@ -63,6 +63,8 @@ USABLE_CHECKS = frozenset(("ready", "ghost", "i/o pending"))
 STANDBY_CHECKS = frozenset(("ghost", nvme.INACCESSIBLE))
 _USABLE = USABLE_CHECKS | nvme.SERVING | STANDBY_CHECKS
 _NO_PORT = Port()
+#: The words for `queueing` that do not tell whether I/O waits.
+_BY_FEATURE = ("-", "", "off")
 
 
 class KernelMap(Struct, frozen=True, gc=False):
@@ -235,11 +237,13 @@ def waiting(map_: Map) -> str | None:
     """Return multipathd's word for queued I/O without a path, None if I/O fails.
 
     For `-`, the kernel's feature decides (multipath.conf(5), no_path_retry). So it does for `off`, which multipathd
-    also shows before its countdown starts, while the check of a path is pending.
+    also shows before its countdown starts, while the check of a path is pending. Any other word stays after
+    `dmsetup message` or the kernel's timer has removed the feature. A suspend only hides the feature.
     """
-    if map_.queueing in ("-", "", "off"):
-        return "on" if "queue_if_no_path" in map_.features else None
-    return map_.queueing
+    if "queue_if_no_path" in map_.features:
+        return "on" if map_.queueing in _BY_FEATURE else map_.queueing
+    is_removed = map_.features and map_.dm_st != "suspend"
+    return None if is_removed or map_.queueing in _BY_FEATURE else map_.queueing
 
 
 def seconds_left(verdict: Verdict) -> int | None:
