@@ -134,11 +134,12 @@ def test_each_reason_is_one_problem_however_many_luns_have_it(host):
     assert "multipath -a" in advice["disks-without-map:wwids"].remedy
 
 
-def test_a_sound_host_has_an_account_of_each_disk_and_no_advice(host):
+@pytest.mark.parametrize("placeholder", ["LUNZ", "cvfsctl"])
+def test_a_sound_host_has_an_account_of_each_disk_and_no_advice(host, placeholder):
     host.sound_map()
     host.disk("sda", 2, bus="ata{}", vendor="ATA", wwid="t10.ATA disk")
     host.disk("sdb", 3, bus="end_device-{}:0")
-    host.disk("sdc", 4, model="LUNZ")
+    host.disk("sdc", 4, model=placeholder)
     host.disk("sdd", 5)
     host.disk("sde", 1, state="offline")
     capture = host.capture(f"wwid {wwid(5)}")

@@ -18,7 +18,7 @@ from pathfleet.core.config.syntax import Tree
 #: The keywords of a blacklist, in the order of filter_path. An exception counts only for its own keyword.
 _KEYWORDS: Final = ("property", "devnode", "device", "protocol", "wwid")
 #: The products that arrays show in place of a LUN, or for their own management (libmultipath/hwtable.c).
-PLACEHOLDERS: Final = ("LUNZ", "Universal Xport", "VTrak V-LUN", "Vess V-LUN")
+PLACEHOLDERS: Final = ("LUNZ", "Universal Xport", "VTrak V-LUN", "Vess V-LUN", "cvfsctl")
 #: How the built-in patterns for device names begin, in all releases.
 _OWN_NAMES: Final = ("!^(sd[a-z]|dasd[a-z]", "^(ram|", "^(td|hd", "^hd[a-z]", "^dcssblk")
 BUILT_IN: Final = "built in"
@@ -44,7 +44,7 @@ class Entry(Struct, frozen=True):
         if self.is_exception or not self.patterns:
             return self == _USUAL_PROPERTIES
         if self.keyword == "device":
-            return self.patterns[1] in (*PLACEHOLDERS, "S/390")
+            return self.patterns[1] in (*PLACEHOLDERS, "S/390", "S/390 DASD ECKD", "S/390 DASD FBA")
         return self.keyword == "devnode" and self.patterns[0].startswith(_OWN_NAMES)
 
 
