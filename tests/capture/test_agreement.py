@@ -1,5 +1,8 @@
 """Paths that disagree with their map, in an audit and in what a node publishes."""
 
+import re
+import subprocess
+
 import msgspec
 import pytest
 
@@ -134,6 +137,21 @@ def test_a_read_only_path_beside_a_writable_one_is_named(tmp_path, states, flags
     found = found_in(audit).get("path-read-only")
     assert bool(found) == is_named
     assert not found or ("read-only: sdbb" in found.seen and "reload map erp`" in found.remedy)
+
+
+def test_the_remedy_rescans_only_the_read_only_paths_of_its_map(tmp_path):
+    files = {"-kshow maps json": listing(UP, UP, name="erp")}
+    for disk, flag in {"sdba": "0", "sdbb": "1", "sdz": "1"}.items():
+        files |= {f"sys/block/{disk}/ro": flag, f"sys/block/{disk}/device/rescan": ""}
+    remedy = found_in(audit_of(a=host(tmp_path, files)))["path-read-only"].remedy
+    links = {f"sys/block/dm-1/slaves/{disk}": f"../../{disk}" for disk in ("sdba", "sdbb")}
+    for link, target in (links | {"dev/mapper/erp": "../dm-1"}).items():
+        (tmp_path / link).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / link).unlink(missing_ok=True)
+        (tmp_path / link).symlink_to(target)
+    subprocess.run(["sh", "-ec", re.sub(r" /(?=sys|dev)", " ./", remedy.split("`")[1])], cwd=tmp_path, check=True)
+    written = [file for file in tmp_path.glob("sys/block/*/device/rescan") if file.read_text().strip()]
+    assert written == [tmp_path / "sys/block/sdbb/device/rescan"]
 
 
 @pytest.mark.parametrize(("other", "name"), [("erp", "erp"), ("crm", "MAP")])

@@ -72,7 +72,7 @@ FLAGS = {
     ),
     Flag.READ_ONLY: Meaning(
         "the map is read-only, so writes fail",
-        "if that is not intended, remove the write protection on the array, rescan the paths and run "
+        "if that is not intended, remove the write protection on the array, rescan the working paths and run "
         "`multipathd reload map NAME`",
     ),
 }

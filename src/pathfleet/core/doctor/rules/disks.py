@@ -52,8 +52,8 @@ REMEDIES: Final = {
     "size": (
         "rescan the disks of the LUN",
         (
-            "On NODE, run `echo 1 > /sys/block/DEV/device/rescan`, and the same for the other disks of the LUN. If it "
-            f"has a map, run `multipathd resize map MAP`. Only when all sizes agree, run {_RECONFIGURE}."
+            "On NODE, run `echo 1 > /sys/block/DEV/device/rescan`, and the same for the LUN's other disks that work. "
+            f"If it has a map, run `multipathd resize map MAP`. Only when all sizes agree, run {_RECONFIGURE}."
         ),
     ),
     "nompath": (

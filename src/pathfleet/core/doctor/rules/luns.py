@@ -30,7 +30,7 @@ _NAME_IT = (
 )
 _ADD_WWID = "To keep the map, run `multipath -a WWID` on NODE."
 _ALIASES = "Give each LUN the same `alias` on all nodes, or open LUNs only by WWID."
-_RESIZE = "If the LUN grew on the array, rescan its paths, and run `multipathd resize map MAP`."
+_RESIZE = "If the LUN grew on the array, rescan its working paths, and run `multipathd resize map MAP`."
 
 
 @rule(

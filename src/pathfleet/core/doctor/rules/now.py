@@ -661,8 +661,8 @@ luns_read_only = _luns(
     "luns-read-only",
     "info",
     "The map is read-only, so writes fail.",
-    "If that is not intended, remove the write protection on the array. Then rescan the paths, and run `multipathd "
-    "reload map MAP` on NODE.",
+    "If that is not intended, remove the write protection on the array. Then repair failed paths, rescan all paths, "
+    "and run `multipathd reload map MAP` on NODE.",
     title="{luns} {are} read-only on {nodes}",
     action="check the write protection",
     for_nvme="If that is not intended, remove the write protection on the array.",

@@ -40,8 +40,9 @@ def path_size_zero(examined: Examined) -> Iterator[Match]:
     "warning",
     "Only some paths of the LUN are write-protected. multipathd makes the whole map read-only for one such path. "
     "Until then, a write on that path fails without a failover.",
-    "If the LUN needs writes, allow them at these ports of the array. On NODE, run `for ro in $(grep -lx 1 "
-    "/sys/block/sd*/ro); do echo 1 > ${ro%ro}device/rescan; done`, followed by `multipathd reload map MAP`.",
+    "If the LUN needs writes, allow them at these ports of the array. Repair its failed paths, because a rescan can "
+    "set their size to 0. On NODE, run `for ro in $(grep -lx 1 /sys/block/$(basename $(realpath /dev/mapper/MAP))"
+    "/slaves/sd*/ro); do echo 1 > ${ro%ro}device/rescan; done`, followed by `multipathd reload map MAP`.",
     title="{luns} {have} both read-only and writable paths on {nodes}",
     action="check the write protection at these ports",
     is_advice=True,
@@ -61,8 +62,8 @@ def _path_read_only(examined: Examined) -> Iterator[Match]:
     "A path has a lower `max_sectors_kb` than its map. A larger request fails the path, and the kernel logs "
     '"over max size limit". The path checker then reinstates it.',
     "If I/O hangs, first write the map's value to queue/max_sectors_kb of each path in /sys/block, because queued "
-    "requests keep their size. On NODE, run `multipathd reload map MAP`, so that the map takes the lowest limit. "
-    "Set `max_sectors_kb` only in multipath.conf, not by a udev rule or a script.",
+    "requests keep their size. On NODE, write the limit that you want to that file of all its paths, and run "
+    "`multipathd reload map MAP`. Set `max_sectors_kb` only in multipath.conf, not by a udev rule or a script.",
     title="{luns} {have} paths that reject large requests on {nodes}",
     action="give map and paths the same limit",
     is_advice=True,
