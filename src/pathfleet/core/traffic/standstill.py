@@ -17,8 +17,9 @@ Files = Callable[[str], bytes | None]
 
 
 class Commands(NamedTuple):
-    """The commands of a SCSI disk, with those of its path checker. `ended` leaves out the `timeouts`.
+    """The commands of a SCSI disk, with those of its path checker. At least `ended` of them got an answer.
 
+    `ended` leaves out the `timeouts`. It can fall, because the kernel does not count each of those as done.
     `is_asked`: a command is open that should be quick. A write may be a long discard.
     """
 
