@@ -21,6 +21,7 @@ from pathfleet.core.matrix.published import Published
 from pathfleet.core.problems import older, reasons
 from pathfleet.core.problems.reasons import NodeDoubt, Unread
 from pathfleet.core.report import examination
+from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.system import boot_logins, examine
 from pathfleet.system.boot_files import CONFIG, DATABASES, DISCOVERY
@@ -47,6 +48,12 @@ def test_doubts_do_not_depend_on_their_words(monkeypatch):
     rejected = column.judge("a", True, Published(REPORT).doubted(NodeDoubt("unaccepted")), NOW)
     assert ahead.doubt == stale.doubt == rejected.doubt
     assert (ahead.is_ahead, stale.is_ahead, rejected.is_unheard, stale.is_unheard) == (True, False, True, False)
+
+
+def test_a_fabric_without_a_view_calls_luns_by_their_aliases():
+    fabric, published = Fabric(), Published(REPORT, details={"w": MapDetail(name="erp")})
+    fabric.follow({"a": column.judge("a", True, published, NOW)}, NOW)
+    assert fabric.names.lun("w") == "erp"
 
 
 def test_a_column_with_only_a_sentence_gets_its_kind():

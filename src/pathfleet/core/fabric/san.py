@@ -531,6 +531,8 @@ class Fabric:
         return node in self._columns and wwid in self._columns[node].maps
 
     def _name_of(self, wwid: str) -> str | None:
+        if not self.labels:  # only a view sets them
+            return next(filter(None, (column.name_of(wwid) for column in self._columns.values())), None)
         return label if (label := self.labels.get(wwid)) != wwid else None
 
 
