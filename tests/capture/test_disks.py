@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from pathfleet.capture.anonymize import Anonymizer
 from pathfleet.capture.audit import Audited
+from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.boot.forecast import Maps
 from pathfleet.core.disks import Disks
 from pathfleet.core.facts import ConfFile
@@ -225,6 +226,15 @@ def test_a_path_to_another_lun_does_not_make_that_lun_a_part_of_its_map(host):
     without_udev = replace(facts, disks=tuple(replace(disk, udev_wwid=None) for disk in facts.disks))
     for account in Disks(facts).of_disk("sdc"), Disks(without_udev).of_disk("sdc"):
         assert (account.wwid, account.map, account.kind) == (wwid(2), None, "wwids")
+
+
+def test_the_alert_about_a_hidden_path_has_the_step_of_its_problem(host):
+    host.sound_map()
+    host.disk("sdaa")
+    view = Audited([host.capture('devnode "^sda"')], captured(n1=listing(UP, UP, UP, size="1.0M"))).view
+    now = view.matrix.columns["n1"].spoke_at
+    (alert,) = of_problems(view.problems(now), view.examined(now))
+    assert (alert.kind, alert.action) == ("luns-below-expected", "change the blacklist")
 
 
 def test_a_path_that_a_line_took_away_needs_no_cable(host):

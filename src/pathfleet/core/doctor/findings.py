@@ -101,6 +101,11 @@ class Match(Struct, frozen=True):
             names["NODE"] = self.nodes[0]
         return names
 
+    def places(self, examined: Examined) -> list[tuple[str, str]]:
+        """Return the node and the WWID of each of its cells."""
+        luns = next((cause.luns for cause in examined.causes if subject_of(cause) == self.subject), self.luns)
+        return [(cell.node, cell.wwid) for cell in self.broken] or [*product(self.nodes, luns or [self.subject])]
+
 
 class Rule(Struct, frozen=True):
     """A kind of problem, and how all outputs treat it. Texts have placeholders, such as NODE and WWID."""
@@ -225,8 +230,7 @@ class Rule(Struct, frozen=True):
 
     def _with_rescan(self, match: Match, examined: Examined) -> Match:
         """Return a match whose remedy begins with a scan, if that can help. Other LUNs still need the usual one."""
-        luns = next((cause.luns for cause in examined.causes if subject_of(cause) == match.subject), match.luns)
-        cells = [(cell.node, cell.wwid) for cell in match.broken] or [*product(match.nodes, luns or [match.subject])]
+        cells = match.places(examined)
         short = [node for node, wwid in cells if node in examined.unscanned and wwid in examined.unscanned[node].luns]
         if not short:
             return match

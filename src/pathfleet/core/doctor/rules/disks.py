@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from itertools import product
 from typing import Final
 
 from msgspec.structs import replace
@@ -14,7 +13,6 @@ from pathfleet.core.disks import Account, Disks
 from pathfleet.core.doctor.findings import PARTS, Examined, Match, listed, rule
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.health import Flag
-from pathfleet.core.problems.examined import subject_of
 from pathfleet.core.problems.remedy import step, verbatim
 from pathfleet.core.words import count
 
@@ -199,8 +197,7 @@ def disks_without_map(examined: Examined) -> Iterator[Match]:
 
 def if_outside(examined: Examined, match: Match) -> Match:
     """Return a loss of paths with the step that adds their disks to the maps, if the nodes still have such disks."""
-    luns = next((cause.luns for cause in examined.causes if subject_of(cause) == match.subject), ())
-    cells = [(cell.node, cell.wwid) for cell in match.broken] or [*product(match.nodes, luns)]
+    cells = match.places(examined)
     reasons = (one for one in disk_outside_map.matches(examined) if one.severity != "info")
     known = {(node, one.subject): one for one in reasons for node in one.nodes}
     if not cells or not all(cell in known for cell in cells):

@@ -361,7 +361,7 @@ luns_failed = _luns(
 
 def _if_prevented(examined: Examined, match: Match) -> Match:
     """Return missing LUNs with the step on their node, if something there keeps a map away."""
-    cells = {(cell.node, cell.wwid) for cell in match.broken} or {(node, match.subject) for node in match.nodes}
+    cells = {*match.places(examined)}
     rules = lvm.component_device_in_use, lvm.lvm_on_component_device, files.lun_blacklisted, disks.disks_without_map
     reasons = [
         (other, found)
