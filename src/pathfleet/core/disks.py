@@ -17,7 +17,6 @@ from pathfleet.core.paths.local import FABRICS, is_local
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.words import listed
 
-WWIDS: Final = "/etc/multipath/wwids"
 #: multipath's words for transports. It finds no other for SCSI, not even SRP (sysfs_get_tgt_nodename).
 _PROTOCOLS: Final = {"fc": "fcp", "iscsi": "iscsi", "ata": "ata", "usb": "usb", "virtio": "unspec", "srp": "unspec"}
 _WORKING: Final = (None, "running", "live")
@@ -81,7 +80,7 @@ class Disks:
         lost = {entry.keyword for entry in running if entry.is_exception and entry not in places}
         passed = [*running] if facts.effective is not None else [*places]
         passed += [NO_PROPERTY] if any(entry in running for entry in exceptions) else []
-        is_read = facts.wwids is not None and self._default("wwids_file") in (None, WWIDS)
+        is_read = facts.wwids is not None and self._default("wwids_file") in (None, choice.WWIDS)
         self.choice = Choice(
             places,
             self._default("find_multipaths"),
@@ -178,7 +177,7 @@ class Disks:
             if wwid in self._maps and disk.device in self._maps[wwid].read_only_paths:
                 return kind, "it is read-only, unlike other paths of the map"
             why = f"find_multipaths is {self.choice.policy or 'unknown'}"
-            return kind, f"{why}, and {WWIDS} has the WWID" if wwid in (self.choice.wwids or ()) else why
+            return kind, f"{why}, and {choice.WWIDS} has the WWID" if wwid in (self.choice.wwids or ()) else why
         if kind := next(self._designs(wwid, disk), ""):
             return kind, _REASONS[kind].format(product=disk.product)
         if wwid in self._maps:  # a map takes new paths, whatever `wwids` has (ev_add_path)
@@ -228,7 +227,7 @@ class Disks:
         if obstacle.kind != "wwids":
             names = {"nompath": self._facts.nompath, "state": disk.state, "devices": listed(obstacle.devices)}
             return _REASONS[obstacle.kind].format_map(names)
-        why = f"{WWIDS} {'lacks' if obstacle.is_sure else 'may lack'} the WWID"
+        why = f"{choice.WWIDS} {'lacks' if obstacle.is_sure else 'may lack'} the WWID"
         if self.choice.policy in ("strict", None):
             return f"{why}, and find_multipaths is {self.choice.policy or 'unknown'}"
         return f"{why}, and with find_multipaths {self.choice.policy}, a single path gets no map"

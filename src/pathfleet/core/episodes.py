@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from pathfleet.core.doctor.findings import SEVERITIES, Examined, Severity, listed
 from pathfleet.core.doctor.harm import harmed
 from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules import BY_CODE, OF_STORE
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, at_one_time, failures
 from pathfleet.core.fabric.users import incomplete
 from pathfleet.core.guests import last_known
@@ -42,7 +42,6 @@ HARMS: Final[Mapping[str, tuple[Severity, str]]] = {
 }
 #: The id of the episode, the cause and the alert of any failure of the store.
 STORE: Final = "store"
-_OF_STORE: Final = tuple(rule.code for rule in RULES if rule.cause == STORE)
 #: While paths go or return, their LUNs can have a problem without a cause for this time.
 _PASSING_SECONDS: Final[Mapping[Severity, int]] = {"error": 10, "warning": 25, "info": 25}
 #: A node with a wrong clock can date its failed I/O back by at most this time.
@@ -205,14 +204,13 @@ def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users]
             lost[disk.node] = lost.get(disk.node, frozenset()) | {disk.wwid or disk.device}
     hits = {kind: Hit.of(now, None, by_node, _guests(by_node, users)) for kind, by_node in luns.items()}
     unknown = incomplete((node for hit in hits.values() for node in hit.nodes), users)
-    is_by_lun = problem.cells and not problem.cause and problem.id != f"{problem.code}:{problem.subject}"
-    alert = problem.code if is_by_lun and not problem.mute else problem.id
+    alert = problem.code if problem.is_by_lun and not problem.mute else problem.id
     return Episode(
-        STORE if problem.code in _OF_STORE else problem.id,
+        STORE if problem.code in OF_STORE else problem.id,
         bool(problem.cause),
         problem.title,
         problem.severity,
-        STORE if problem.code in _OF_STORE else alert,
+        STORE if problem.code in OF_STORE else alert,
         now,
         nodes=frozenset(problem.nodes),
         luns=frozenset(() if problem.cause else problem.luns),

@@ -10,7 +10,7 @@ from pathfleet.core.matrix.matrix import Document
 class Status(Document, frozen=True, kw_only=True, rename="kebab"):
     """The matrix with all `problems`, the worst first. `name`: what an admin called the cluster.
 
-    `advice` has lost no redundancy and endangers no data yet. `unexamined`: what agents could not examine. `harm`:
+    `advice`: risks and faults of the set-up, without alerts. `unexamined`: what agents could not examine. `harm`:
     what the problems mean for LUNs and their users.
     """
 

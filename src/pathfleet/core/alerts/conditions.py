@@ -14,7 +14,7 @@ from pathfleet.core.alerts.record import Expected, Item
 from pathfleet.core.doctor.findings import PATHS, Examined, Match, Severity, filled
 from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Concerned, Problem, in_use, records, title
-from pathfleet.core.doctor.rules import BY_CODE, RULES
+from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of, to_check, unaccepted
 from pathfleet.core.fabric.causes import STALLED, UNSTEADY
 from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
@@ -35,8 +35,6 @@ _FINDING_SECONDS: Final = 60
 #: While nodes apply a new configuration, they can lose paths until they verified it or rolled back.
 _ROLLOUT_SECONDS: Final = 180
 
-#: `cluster/alert_outage.py` reports these, because it needs no store.
-_OF_STORE: Final = tuple(rule.code for rule in RULES if rule.cause == "store")
 #: One loss of paths can turn from one of these into another, or into a cause.
 _OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
 #: More LUNs with one problem are one alert, because the record has a size limit.
@@ -164,7 +162,8 @@ def of_problems(
     found: dict[str, Condition] = {}
     # of two problems of one LUN, the worse one that is not muted counts
     for problem in sorted(problems, key=lambda each: each.mute is not None):
-        if problem.severity == "info" or problem.advice or problem.code in _OF_STORE:
+        # `cluster/alert_outage.py` reports a failed store, because it needs none
+        if problem.severity == "info" or problem.advice or problem.code in OF_STORE:
             continue
         cause, own = causes.get(problem.cause or ""), more.get(problem.id, ForAlerts(problem.detail))
         kind = cause.kind if cause else problem.code
@@ -193,8 +192,7 @@ def of_problems(
             is_slow=bool(cause and cause.slowness and not cause.slowness.counters),
         )
         whole = _of_failed_io(whole, examined) if kind == IO_FAILED else whole
-        is_of_luns = problem.cells and not cause and problem.id != f"{problem.code}:{problem.subject}"
-        for each in _lun_by_lun(whole, problem, own.names, examined) if is_of_luns else [whole]:
+        for each in _lun_by_lun(whole, problem, own.names, examined) if problem.is_by_lun else [whole]:
             found.setdefault(each.id, _with_guests(each, problem, examined))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())

@@ -44,8 +44,8 @@ from pathfleet.core.boot.outlook import (
     Outcome,
     Unmounted,
 )
-from pathfleet.core.config.choice import Candidate, Choice, Obstacle
-from pathfleet.core.disks import WWIDS, Disks
+from pathfleet.core.config.choice import WWIDS, Candidate, Choice, Obstacle
+from pathfleet.core.disks import Disks
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.leaving import Demand
 from pathfleet.core.matrix.reason import shortened

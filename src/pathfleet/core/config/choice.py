@@ -21,6 +21,7 @@ _KEYWORDS: Final = ("property", "devnode", "device", "protocol", "wwid")
 PLACEHOLDERS: Final = ("LUNZ", "Universal Xport", "VTrak V-LUN", "Vess V-LUN", "cvfsctl")
 #: How the built-in patterns for device names begin, in all releases.
 _OWN_NAMES: Final = ("!^(sd[a-z]|dasd[a-z]", "^(ram|", "^(td|hd", "^hd[a-z]", "^dcssblk")
+WWIDS: Final = "/etc/multipath/wwids"
 BUILT_IN: Final = "built in"
 #: With one of these words on the kernel's command line, multipathd.service does not start.
 NOMPATH: Final = ("nompath", "multipath=off")

@@ -9,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.config import fatal, hiding, names, outranking, proxmox, reservations
-from pathfleet.core.config.choice import Candidate
+from pathfleet.core.config.choice import WWIDS, Candidate
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.hiding import Hiding, Paths
 from pathfleet.core.config.map_changes import some, why_wait
@@ -25,7 +25,6 @@ _POLICY = ("defaults", "find_multipaths")
 _POLLING_SECONDS = 5
 #: Every baseline sets these, even if no change names them.
 _IMPLIED = (_POLICY, ("defaults", "user_friendly_names"))
-_WWIDS_FILE = "/etc/multipath/wwids"
 
 
 class Setup(Struct, frozen=True, rename="kebab"):
@@ -168,7 +167,7 @@ def _unlisted(setup: Setup, before: Configured, after: Configured, owned: Collec
     found = dict.fromkeys(sorted(others.intersection(owned)), Hiding("allowlist"))
     if unlisted := sorted(others.difference(setup.listed, owned)):
         then = _settings(setup, before, after)[1]
-        if then.get(_POLICY) == STRICT and then.get(("defaults", "wwids_file"), _WWIDS_FILE) == _WWIDS_FILE:
+        if then.get(_POLICY) == STRICT and then.get(("defaults", "wwids_file"), WWIDS) == WWIDS:
             found |= dict.fromkeys(unlisted, Hiding("find_multipaths"))
     return found
 

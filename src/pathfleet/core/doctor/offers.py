@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from pathfleet.core.fabric.notes import OnDemandOffer
-from pathfleet.core.fabric.report import NO_PATH, profiles_of
+from pathfleet.core.fabric.report import profiles_of, targets_of
 from pathfleet.core.guests.references import serving_images
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.pasting import argument
@@ -63,8 +63,7 @@ def _unexpected(examined: Examined) -> Iterator[_Luns]:
             continue
         expected = {wwid for wwid, where in examined.expectations.items() if where.on(node) or where.storages}
         for profile, luns in profiles_of(report, column.counted_by(report) or ()):
-            over = zip(report.nexuses, profile, strict=True)
-            ports = [report.targets[target] for (_, target, _), letter in over if letter != NO_PATH]
+            ports = targets_of(report, profile)
             names = [port.name for port in ports]
             if luns and (arrays := examined.notes.arrays_of(names)) and not examined.notes.is_on_demand(names):
                 targets = {port.node for port in ports if port.node}

@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.fabric.report import NO_PATH, FabricReport, Target, portal_of, profiles_of
+from pathfleet.core.fabric.report import FabricReport, Target, portal_of, profiles_of, targets_of
 
 #: Stands for the letter of ports with a cable from a node straight to an array.
 DIRECT: Final = "direct"
@@ -155,8 +155,7 @@ def arrays(
 
 
 def _ports(report: FabricReport, profile: str) -> tuple[str, ...]:
-    used = zip(report.nexuses, profile, strict=True)
-    return tuple(report.targets[target].name for (_, target, _), letter in used if letter != NO_PATH)
+    return tuple(port.name for port in targets_of(report, profile))
 
 
 def _sharing_luns(reports: Mapping[str, FabricReport], wwids: Mapping[str, Sequence[str]]) -> set[tuple[str, str]]:

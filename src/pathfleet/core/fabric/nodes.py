@@ -165,10 +165,9 @@ def _rebooting(column: Column, graph: Graph) -> Rebooting:
 
 
 def _last_users(column: Column) -> Users | None:
-    """Return the users that a node reported last. Without multipathd, its agent finds no maps and so no users."""
+    """Return the users that a node reported last, None if they are unknown."""
     told = column.published
-    is_blind = column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING) and not column.is_nvme_only
-    if is_blind or column.by_proxmox or told.info is None or told.trouble:
+    if column.misses_users or column.by_proxmox or told.info is None or told.trouble:
         return None
     found = reported_users([replace(column, doubt=None)]).get(column.node)
     return found or (None if users.KEY in told.values else Users())  # who never had users does not write the key

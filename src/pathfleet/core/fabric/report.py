@@ -314,6 +314,12 @@ def connections_of(report: FabricReport) -> Iterator[ReportedConnection]:
         yield ReportedConnection(report.initiators[initiator], report.targets[target], session, there, usable)
 
 
+def targets_of(report: FabricReport, profile: str) -> list[Target]:
+    """Return the target port of each path in a profile."""
+    over = zip(report.nexuses, profile, strict=True)
+    return [report.targets[target] for (_, target, _), letter in over if letter != NO_PATH]
+
+
 def profiles_of(report: FabricReport, wwids: Sequence[str]) -> list[tuple[str, tuple[str, ...]]]:
     """Return each profile with its LUNs; `wwids` are those that `of` is the digest of."""
     found: dict[int, list[str]] = {}

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 
 from pathfleet.core.guests.configs import Guests
 from pathfleet.core.matrix.column import Column, reported_users
-from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import users
 from pathfleet.core.report.users import GROUP, GUEST, User, Users
 from pathfleet.core.wire import Time
@@ -117,10 +116,8 @@ def _replaces_kept(column: Column) -> bool:
 
 
 def _names_all(column: Column) -> bool:
-    # without multipathd, an agent finds no maps and so no users
-    is_blind = column.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING) and not column.is_nvme_only
     told = reported_users([replace(column, doubt=None, by_proxmox=False)]).get(column.node, Users())
-    return column.published.info is not None and not (is_blind or told.cut or told.unseen)
+    return column.published.info is not None and not (column.misses_users or told.cut or told.unseen)
 
 
 def remaining(

@@ -196,6 +196,11 @@ class Column(Struct, frozen=True, dict=True):
         return is_absent and self.dm.doubt is None and _uses_nvme(self.published)
 
     @property
+    def misses_users(self) -> bool:
+        """Whether its agent finds no users of LUNs, because it finds no maps without multipathd."""
+        return self.daemon in (Daemon.NOT_RUNNING, Daemon.NOT_RESPONDING) and not self.is_nvme_only
+
+    @property
     def broken_daemon(self) -> Daemon | None:
         """The state of multipathd if the node reports now that it does not work."""
         is_heard = self.online and not (self.is_unheard or self.is_misjudged or self.has_stopped)

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 
 from pathfleet.core.fabric.notes import Notes
-from pathfleet.core.fabric.report import NO_PATH, FabricReport, numbers_of, profiles_of
+from pathfleet.core.fabric.report import FabricReport, numbers_of, profiles_of, targets_of
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.matrix.disagreement import FRIENDLY
 from pathfleet.core.matrix.matrix import LunHead
@@ -105,8 +105,7 @@ def _arrays(report: FabricReport, wwids: tuple[str, ...], notes: Notes, vendors:
     """
     behind, found = defaultdict[frozenset[str], list[str]](list), dict[str, str]()
     for profile, luns in profiles_of(report, wwids):
-        over = zip(report.nexuses, profile, strict=True)
-        behind[frozenset(report.targets[target].name for (_, target, _), letter in over if letter != NO_PATH)] += luns
+        behind[frozenset(port.name for port in targets_of(report, profile))] += luns
     for ports, of_ports in behind.items():
         if named := notes.arrays_of(ports) & notes.names.keys():
             found |= dict.fromkeys(of_ports, notes.names[min(named)])

@@ -20,7 +20,7 @@ from pathfleet.core.fabric.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric.maintenance import Planned
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.redundancy import Weakness
-from pathfleet.core.fabric.report import NO_PATH, profiles_of
+from pathfleet.core.fabric.report import profiles_of, targets_of
 from pathfleet.core.fabric.users import Blocking
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.cells import cells
@@ -424,8 +424,7 @@ def _targets(column: Column | None, wwid: str) -> Iterator[str]:
     """Yield the target ports at which a node has or had a LUN."""
     if column and (report := column.published.fabric) and (wwids := column.counted_by(report)):
         for profile in (profile for profile, luns in profiles_of(report, wwids) if wwid in luns):
-            over = zip(report.nexuses, profile, strict=True)
-            yield from (report.targets[target].name for (_, target, _), letter in over if letter != NO_PATH)
+            yield from (port.name for port in targets_of(report, profile))
 
 
 def _reported(column: Column, luns: Iterable[str]) -> Iterator[NodeMap]:

@@ -103,6 +103,11 @@ class ClusterProblem(Finding, frozen=True, kw_only=True, rename="kebab"):
     offers: tuple[OnDemandOffer, ...] = ()
 
     @property
+    def is_by_lun(self) -> bool:
+        """Whether it joins the LUNs of a rule, whose alerts have other ids than the problem."""
+        return bool(self.cells) and not self.cause and self.id != f"{self.code}:{self.subject}"
+
+    @property
     def luns(self) -> tuple[str, ...]:
         """The WWIDs of all its cells."""
         return tuple(sorted({wwid for each in self.cells for wwid in each.luns}))

@@ -60,6 +60,8 @@ RULES = _rules(
 #: The codes of current failures, in the order in which the doctor lists them before all other findings.
 NOW = tuple(rule.code for rule in _rules(now))
 BY_CODE = {rule.code: rule for rule in RULES}
+#: The codes for a failure of the store itself.
+OF_STORE = tuple(rule.code for rule in RULES if rule.cause == "store")
 
 
 def rule_of(code: str) -> Rule:
