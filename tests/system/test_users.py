@@ -135,7 +135,8 @@ def test_guests_are_kept_when_the_value_is_full():
     assert (found.users[0].name, len(found.users) + found.cut, found.cut > 0) == ("VM 1", 1001, True)
 
 
-def test_a_container_has_its_hostname(tmp_path):
-    files = {"etc/pve/lxc/104.conf": "hostname: mail\n\n[before]\nhostname: old\n"}
+@pytest.mark.parametrize(("name", "title"), [("mail", "CT 104 (mail)"), ("CT104", "CT 104")])
+def test_a_container_has_its_hostname_without_pmxcfs(tmp_path, name, title):
+    files = {"var/lib/lxc/104/config": f"lxc.environment = TERM=linux\nlxc.uts.name = {name}\n"}
     reader = host(tmp_path, ("/usr/bin/lxc-start", "-F", "-n", "104"), files)
-    assert found(reader) == ALWAYS | {("guest", "CT 104 (mail)", MAP)}
+    assert found(reader) == ALWAYS | {("guest", title, MAP)}

@@ -29,6 +29,7 @@ _OF_ROOT: Final = re.compile(
 #: QEMU doubles a comma within a value.
 _VALUE: Final = r"(?:[^,]|,,)+"
 _FILE: Final = re.compile(rf'"filename": ?"(/[^"]+)"|(?:\A|[,.])file(?:name)?=(/{_VALUE})')
+_HOSTNAME: Final = re.compile(r"^lxc\.uts\.name = ([A-Za-z0-9._-]{1,63})", re.MULTILINE)
 _SCOPE: Final = re.compile(r"^0::/(.*?/machine-qemu[^/\n]*\.scope)", re.MULTILINE)
 
 
@@ -68,12 +69,10 @@ def _is_trusted(process: Path) -> bool:
 
 
 def _hostname(root: Path, number: str) -> str | None:
-    """Return the name of a container of Proxmox VE, which is not in its command line."""
-    from pathfleet.core.guests import configs  # noqa: PLC0415 - only nodes with containers need it
-
+    """Return the name of a container from the file that Proxmox VE writes for LXC, because /etc/pve can hang."""
     with suppress(OSError):
-        found = configs.parse({f"nodes/local/lxc/{number}.conf": (root / f"etc/pve/lxc/{number}.conf").read_bytes()})
-        return next((each.name for each in found.guests), None)
+        found = _HOSTNAME.search((root / f"var/lib/lxc/{number}/config").read_text("utf-8", "replace"))
+        return found[1] if found and found[1] != f"CT{number}" else None
     return None
 
 
