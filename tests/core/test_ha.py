@@ -64,6 +64,12 @@ def test_ha_that_does_not_work_is_trouble(status):
     assert manager(**status).trouble(1010)
 
 
+@pytest.mark.parametrize(("nodes", "guests"), [("a,d", ["vm:100"]), ("d", [])])
+def test_a_guest_of_a_fenced_node_takes_the_first_allowed_node_that_returns(nodes, guests):
+    waiting = {"vm:100": {"node": "d", "state": "recovery"}}
+    assert manager(groups=GROUP.replace("a,c", nodes), service_status=waiting).returning("a") == guests
+
+
 def test_a_missing_status_confirms_nothing():
     assert not Manager({}).is_confirmed("a", on=False)
 
@@ -77,7 +83,9 @@ def test_a_missing_status_confirms_nothing():
         (RULE.replace("a:2,", "") + "\taffinity negative\n", "", [100, 101, 102]),
         (APART.replace("negative", "positive"), "", [101, 102]),
         ("", GROUP, [100, 102]),
-        ("", GROUP + "\tnofailback 1\n", [102]),
+        ("", GROUP.replace("restricted", "nofailback"), [102]),
+        ("", GROUP.replace("a,c", "a:2,b") + "\tnofailback 1\n", [102]),
+        ("", GROUP.replace("a,c", "a") + "\tnofailback 1\n", [100, 102]),
     ],
 )
 def test_guests_return_to_the_node_that_they_left_or_prefer(rules, groups, numbers):

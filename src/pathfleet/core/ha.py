@@ -111,11 +111,12 @@ class Manager:
         return [*in_order(service for service, guest in self.guests.items() if node in (guest.node, guest.target))]
 
     def returning(self, node: str) -> list[str]:
-        """Return at least the guests that HA moves to a node after its mode: they left it, prefer it, or follow."""
+        """Return the guests that HA moves to a node after its mode: they left it, prefer or need it, or follow."""
         away = {service: guest for service, guest in self.guests.items() if guest.node != node}
         found = {service for service, guest in away.items() if guest.maintenance_node == node}
+        found |= {service for service in away if self._may_recover_on(service, node)}
         for section, services in self._members:
-            movable = () if _value(section, "nofailback") == "1" else (away.keys() & services) - self._settled
+            movable = (service for service in away.keys() & services if self._follows(section, service))
             found |= {service for service in movable if _rank(section, node) > _rank(section, away[service].node)}
         together = [
             away.keys() & services
@@ -125,6 +126,17 @@ class Manager:
         while more := set[str]().union(*(services for services in together if services & found)) - found:
             found |= more
         return [*in_order(found)]
+
+    def _may_recover_on(self, service: str, node: str) -> bool:
+        """Return whether a guest of a fenced node still waits for a place, which may be this node."""
+        limit = self._limits.get(service)
+        is_excluded = limit is not None and limit.is_strict and node not in limit.nodes
+        return self.guests[service].state == "recovery" and not is_excluded
+
+    def _follows(self, section: sections.Section, service: str) -> bool:
+        """Return whether a guest moves to a better node. Without failback, it leaves only one that is not allowed."""
+        is_settled = _value(section, "nofailback") == "1" if section.kind == "group" else service in self._settled
+        return not is_settled or (_is_strict(section) and _rank(section, self.guests[service].node) < 0)
 
     def choices(self, service: str) -> frozenset[str]:
         """Return at least the nodes that HA may choose when a guest must leave its node, or after a failed start.
@@ -166,8 +178,12 @@ def _limits(members: list[tuple[sections.Section, list[str]]]) -> Iterator[tuple
         )
         nodes = frozenset(entry.partition(":")[0] for entry in sections.listed(_value(section, "nodes")))
         if nodes and is_understood and all(mentions[service] == 1 for service in services):
-            limit = _Limit(nodes, "1" in (_value(section, "strict"), _value(section, "restricted")))
+            limit = _Limit(nodes, _is_strict(section))
             yield from ((service, limit) for service in services)
+
+
+def _is_strict(section: sections.Section) -> bool:
+    return "1" in (_value(section, "strict"), _value(section, "restricted"))
 
 
 def _value(section: sections.Section, key: str) -> str:
