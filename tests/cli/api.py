@@ -11,8 +11,13 @@ from pathlib import Path
 
 
 @asynccontextmanager
-async def answering(socket: Path, body: bytes, *, status: int = 200, hangs: bool = False) -> AsyncIterator[list[str]]:
-    """Send the same response to all clients, or none. Yields the first lines of the requests."""
+async def answering(
+    socket: Path, body: bytes, *, status: int = 200, hangs: bool = False, lacks: str = ""
+) -> AsyncIterator[list[str]]:
+    """Send the same response to all clients, or none. Yields the first lines of the requests.
+
+    A request that contains `lacks` gets the status 404.
+    """
     asked: list[str] = []
     ended = asyncio.Event()
 
@@ -21,7 +26,8 @@ async def answering(socket: Path, body: bytes, *, status: int = 200, hangs: bool
         asked.append(head.decode().splitlines()[0])
         if hangs:
             await ended.wait()
-        writer.write(b"HTTP/1.1 %d x\r\ncontent-length: %d\r\nconnection: close\r\n\r\n" % (status, len(body)) + body)
+        code, sent = (404, b'{"message":"no such path"}') if lacks and lacks.encode() in head else (status, body)
+        writer.write(b"HTTP/1.1 %d x\r\ncontent-length: %d\r\nconnection: close\r\n\r\n" % (code, len(sent)) + sent)
         with contextlib.suppress(ConnectionError):
             await writer.drain()
             writer.close()

@@ -14,6 +14,7 @@ from pathfleet.cluster import config
 from pathfleet.cluster.author import written_by
 from pathfleet.core.config import configuration, record
 from tests.api.site import LUN1, LUN2, Site, Speech, site
+from tests.cli.api import answering
 from tests.cli.commands import Ran, run_beside
 
 
@@ -65,6 +66,15 @@ async def test_a_change_of_the_configuration_is_in_the_history_of_the_cluster(cl
 async def test_an_unreadable_record_of_the_configuration_is_reported(cluster: Site) -> None:
     await cluster.store.swap(record.FILE, b"damaged", None)
     assert "changes of the configuration are missing" in (await ask(cluster)).err
+
+
+async def test_an_agent_of_release_0_4_still_gives_its_changes(tmp_path) -> None:
+    entry = {"kind": "gap", "text": "recording starts", "time": 1, "first": 1}
+    body = json.dumps({"data": {"entries": [entry], "since": 1}}).encode()
+    async with answering(tmp_path / "api", body, lacks="/outages"):
+        ran = await run_beside("history", api_socket=str(tmp_path / "api"))
+    assert "recording starts" in ran.out, ran.err
+    assert "warning: problems, their harm and alerts are not in this list" in ran.err
 
 
 async def test_csv_and_json_have_the_same_changes(cluster: Site) -> None:

@@ -9,7 +9,6 @@ import re
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 
 import click
 from msgspec.structs import replace
@@ -23,7 +22,7 @@ from pathfleet.core import quantities
 from pathfleet.core.history import Entry, History
 from pathfleet.core.outages import Outage, Outages
 from pathfleet.core.words import count, listed
-from pathfleet.errors import BadValue, NotFound
+from pathfleet.errors import BadValue, NotFound, PathfleetError
 
 _COLUMNS = ("time", "first", "times", "kind", "nodes", "luns", "lun-count", "before", "after", "text", "cause")
 #: A long change continues beside the times.
@@ -110,8 +109,11 @@ def history(
         form = {"each": "1"} if each else {"incidents": "1"} if incidents or is_folded else {}
         found = asyncio.run(client.get(_PATH, History, query | form))
         if is_folded:
-            with suppress(NotFound):  # an agent before release 0.5
+            try:
                 past = asyncio.run(client.get((*_PATH, "outages"), Outages, query))
+            except PathfleetError as error:  # for example, from an agent or a holder before release 0.5
+                missing = f"problems, their harm and alerts are not in this list: {error}"
+                found = replace(found, unseen=(*found.unseen, missing))
     if found.unknown:
         raise NotFound("; ".join(filter(None, (*found.unknown.values(), found.trouble))))
     if output == "csv":
