@@ -242,6 +242,13 @@ def test_advice_about_several_nodes_has_one_id_and_counts_once() -> None:
     assert lines[-1] == "1 suggestion; 2 nodes examined"
 
 
+def test_a_code_of_a_later_release_is_printed_with_its_remedies() -> None:
+    known = (BY_CODE["recheck-wwid-off"].finding(on_node(node, "it is off"), {}) for node in "ab")
+    findings = [replace(finding, code="later", remedy=f"Repair {finding.subject}.") for finding in known]
+    lines = ["".join(text for text, _ in line) for line in _lines(Diagnosis(findings, [], [], ["a", "b"]))]
+    assert {"  remedy   Repair a.", "  remedy   Repair b."} <= {*lines}
+
+
 async def test_an_alert_without_a_problem_is_explained_and_not_accepted(node: Node) -> None:
     await node.report("b", {LUN: MapReport("failed", 0, 2)})
     waits = Alert("Port 1 is down", "host-port", "warning", 1, ("b",), "<sent>")

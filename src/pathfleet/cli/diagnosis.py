@@ -119,8 +119,9 @@ def _of_code(rows: list[_Row]) -> Iterator[Line]:
 def _remedies(rows: list[_Row]) -> list[str]:
     """Return the remedy that findings share, or that of each problem if it depends on more than their rule."""
     first = rows[0][0]
-    if all(finding.remedy == first.remedy for finding, _ in rows):
-        return [first.remedy]
+    remedies = [*dict.fromkeys(finding.remedy for finding, _ in rows)]
+    if len(remedies) == 1 or first.code not in BY_CODE:  # a holder can have a later release
+        return remedies[:_SUBJECTS]
     rule, own = BY_CODE[first.code], {problem.short_id: problem.remedy for _, problem in rows[:_SUBJECTS] if problem}
     if not own or not (rule.adjust or rule.without_allowlist):
         return [rule.remedy]
@@ -154,7 +155,7 @@ def _summary(found: Diagnosis, rows: Iterable[_Row]) -> str:
     whole = (problem or finding for finding, problem in rows)
     counts = Counter({id(each): "advice" if each.advice else each.severity for each in whole}.values())
     total = ", ".join(number(counts[word], noun) for word, noun in _NOUNS.items() if counts[word])
-    nodes = f"{len(found.examined)} node{'' if len(found.examined) == 1 else 's'} examined"
+    nodes = f"{number(len(found.examined), 'node')} examined"
     if all(gap.kind == Unread.RECENT for gap in found.unexamined):
         return f"{total or 'no problems found'}; {nodes}"
     return f"{total or 'no problems found so far'}; {nodes}, but some checks did not run"
