@@ -110,8 +110,7 @@ async def examine(
     else:
         can_ask = sysfs == SYSFS and os.geteuid() == 0 and examine_lvm.installed(lvm)
         facts = await with_lvm(facts, Sysfs(sysfs), run, lvm, Lun().completes_io if can_ask else None)
-    udev = Sysfs(sysfs.parent / "run/udev/data")
-    volumes = await asyncio.to_thread(examine_lvm.physical_volumes, facts, Sysfs(sysfs), udev)
+    volumes = await asyncio.to_thread(examine_lvm.physical_volumes, facts, Sysfs(sysfs))
     facts = replace(facts, physical_volumes=volumes)
     return await asyncio.to_thread(with_initramfs, facts, Sysfs(sysfs), sysfs.parent)
 

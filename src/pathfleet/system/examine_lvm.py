@@ -17,6 +17,7 @@ from pathfleet.core.boot.facts import GROUP_OFF, SKIPPED, UNCLEAR, VOLUME_LISTS,
 from pathfleet.core.facts import Lvm, LvmDevice, LvmGroup, NodeFacts
 from pathfleet.core.storage import volumes
 from pathfleet.errors import CannotTell
+from pathfleet.system import udev
 from pathfleet.system.lvm import SEARCH_PATH, run_tool
 from pathfleet.system.program import Ended, Runner, is_blocked
 from pathfleet.system.sysfs import Sysfs
@@ -33,7 +34,6 @@ _SETTING = re.compile(
     re.MULTILINE,
 )
 _PATTERN = re.compile(r'"((?:[^"\\]|\\.)*)"')
-_UUID = re.compile(r"^E:ID_FS_UUID(?:_ENC)?=(.+)$", re.MULTILINE)
 _UNKNOWN_FIELD = "Unrecognised field"
 
 
@@ -42,10 +42,10 @@ def installed(lvm: Path | None = None) -> str | None:
     return str(lvm) if lvm else shutil.which("lvm", path=SEARCH_PATH)
 
 
-def physical_volumes(facts: NodeFacts, sysfs: Sysfs, udev: Sysfs) -> dict[str, str]:
+def physical_volumes(facts: NodeFacts, sysfs: Sysfs) -> dict[str, str]:
     """Return by WWID the UUID of the physical volume on each LUN, without opening a device.
 
-    `udev` has udev's records. They lack a volume that another node has created since, so an active logical volume
+    The records of udev lack a volume that another node has created since, so an active logical volume
     and LVM's view count too. These give no UUID, so that one is only there if udev can tell when it goes.
     """
     bare = [disk for disk in facts.disks or () if not disk.map]
@@ -56,11 +56,11 @@ def physical_volumes(facts: NodeFacts, sysfs: Sysfs, udev: Sysfs) -> dict[str, s
     scanned = {device.device: device.pv for device in facts.lvm.devices} if facts.lvm else {}
     found: dict[str, str] = {}
     for name, wwid in luns.items():
-        record = (udev.content(f"b{sysfs.text(f'block/{name}/dev')}") or b"").decode(errors="replace")
-        probed = _UUID.search(record) if "E:ID_FS_TYPE=LVM2_member\n" in record else None
+        record = udev.record(sysfs, f"block/{name}")
+        probed = record.get("ID_FS_TYPE") == "LVM2_member" and record.get("ID_FS_UUID_ENC", record.get("ID_FS_UUID"))
         holders = (sysfs.map_uuid(holder) or "" for holder in sysfs.names(f"block/{name}/holders") or ())
         if wwid and (probed or scanned.get(name) or any(holder.startswith("LVM-") for holder in holders)):
-            found[wwid] = probed[1] if probed else found.get(wwid, "")
+            found[wwid] = probed or found.get(wwid, "")
     return found
 
 
