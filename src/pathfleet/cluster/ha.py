@@ -32,7 +32,7 @@ from pathfleet.stored import Form
 from pathfleet.system import ha
 
 _FILE: Final = "priv/pathfleet-ha.json"
-#: While pmxcfs replaces a file that a process has open, the file is absent for some milliseconds.
+#: While pmxcfs replaces a file that another program has open, the file is absent for some milliseconds, even over IPC.
 _REPLACING_SECONDS: Final = 0.1
 
 
