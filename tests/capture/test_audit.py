@@ -143,3 +143,9 @@ def test_released_codes_keep_their_ids_and_their_place():
         f"luns-on-some-nodes:{wwid(2)}",
     }
     assert (found.result, found.advice) == ("warning", ())
+
+
+def test_a_label_does_not_change_an_id():
+    unnamed = "".join(listing(UP, UP, UP, UP, lun=lun, name=wwid(lun)) for lun in (2, 10))
+    found = audit_of(a=GOOD + listing(UP, UP, UP, UP, lun=3, name="9") + unnamed, b=GOOD)
+    assert [each.id for each in found.problems] == [f"luns-on-some-nodes:{wwid(2)}"]

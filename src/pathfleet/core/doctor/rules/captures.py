@@ -154,7 +154,8 @@ def luns_on_some_nodes(examined: Examined) -> Iterator[Match]:
         for wwid in {*examined.columns[node].maps, *examined.columns[node].had}:
             nodes[wwid].append(node)
     alike = defaultdict[tuple[str, ...], list[str]](list)
-    for wwid in sorted(nodes, key=lambda wwid: (examined.label(wwid), wwid)):
+    aliases = examined.aliases()  # the first LUN gives the id, which no label may change
+    for wwid in sorted(nodes, key=lambda wwid: (aliases.get(wwid, wwid), wwid)):
         if not known.issubset(nodes[wwid]):
             alike[tuple(nodes[wwid])].append(wwid)
     for of, luns in sorted(alike.items(), key=lambda each: -len(each[0])):
