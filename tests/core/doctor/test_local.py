@@ -176,3 +176,10 @@ def test_nodes_with_the_same_advice_for_many_luns_share_its_cells():
     results = (local.examination(replace(of_node, node=name, key_checksums={})) for name in "abc")
     (found,) = advice(cluster(*results, report=report))
     assert [(each.nodes, each.luns) for each in found.cells] == [(("a", "b", "c"), tuple(wwids))]
+
+
+def test_a_full_value_keeps_the_luns_whose_paths_reject_requests():
+    wwids, _ = many(1000)
+    traits = {examination.REJECTING: examination.trait({f"port{number}": wwids for number in range(8)})}
+    kept = examination.decode(examination.encode(Examination(VERSION, traits=traits)))
+    assert kept.traits == {examination.REJECTING: examination.trait({"": wwids})}

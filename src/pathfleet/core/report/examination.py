@@ -139,8 +139,12 @@ def encode(found: Examination, limit: int = wire.VALUE_LIMIT) -> bytes:
             few = {each.code: each for each in reversed(found.boot.faults)}
             boot = replace(found.boot, outcomes=(), faults=(*few.values(),), doubt="the node has too many LUNs")
             found = replace(found, boot=boot)
+        elif len(rejecting := found.traits.get(REJECTING, "")) > limit // 4 and "|" in rejecting:
+            # `impact` would trust these paths without the trait, so it only loses the ports
+            luns = {lun for _, at_port in values_in(rejecting) for lun in at_port}
+            found = replace(found, traits=found.traits | {REJECTING: f"{''.join(sorted(luns))}="})
         elif sum(map(len, found.traits.values())) > limit // 2:
-            largest = max(found.traits, key=lambda name: len(found.traits[name]))
+            largest = max(found.traits, key=lambda name: (name != REJECTING, len(found.traits[name])))
             why = f"the {largest} of LUNs, compared with other nodes", "the node has too many LUNs"
             traits = {name: text for name, text in found.traits.items() if name != largest}
             kinds = *(gap.kind for gap in found.gaps()), Unread.OTHER
