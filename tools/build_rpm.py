@@ -13,6 +13,7 @@ from pathfleet import __version__
 
 #: Chooses among the installed Pythons.
 PYTHON = "/usr/libexec/pathfleet/python"
+PRESET = "usr/lib/systemd/system-preset/98-pathfleet.preset"
 SCRIPTS = ("post", "posttrans", "preun", "postun")
 
 
@@ -24,6 +25,7 @@ def main() -> None:
         for machine in sys.argv[2:]:
             root = build_tree.tree(work, machine, python=PYTHON, zsh="usr/share/zsh/site-functions")
             write(root / PYTHON.lstrip("/"), (PACKAGING / "rpm/python").read_bytes(), mode=0o755)
+            write(root / PRESET, (PACKAGING / "rpm/pathfleet.preset").read_bytes())
             write(root / "etc/pathfleet/pathfleet.toml", (PACKAGING / "pathfleet.toml").read_bytes())
             write(root / "usr/share/licenses/pathfleet/copyright", build_tree.licenses(root))
             print(pack(spec(root, __version__), machine, Path(sys.argv[1]).absolute()))

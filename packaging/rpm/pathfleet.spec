@@ -39,6 +39,7 @@ cp -a '$root/.' '%{buildroot}'
 /usr/bin/pathfleet
 /usr/lib/pathfleet
 /usr/lib/systemd/system/*
+/usr/lib/systemd/system-preset/98-pathfleet.preset
 /usr/lib/sysusers.d/*
 /usr/libexec/pathfleet
 /usr/share/bash-completion/completions/*

@@ -44,6 +44,7 @@ Provides: python3.11, glibc = 2.36, openssl, systemd, findutils, /bin/sh, /usr/b
 #: A module that only the older release has.
 FORMER = "usr/lib/pathfleet/pathfleet/former"
 RUNNING = ["ActiveState=active", "UnitFileState=enabled"]
+OFF = ["ActiveState=inactive", "UnitFileState=disabled"]
 
 pytestmark = [
     pytest.mark.vm,
@@ -83,6 +84,8 @@ def node(built: dict[str, Path], builder: ModuleType, tmp_path: Path) -> Iterato
     with Machine(image.image("bookworm", rpm=True), memory_mib=768) as started:
         for name, file in packages.items():
             started.put(file, f"/root/{name}.rpm")
+        # as on RHEL and SLES
+        started.put(b"disable *\n", "/usr/lib/systemd/system-preset/99-default-disable.preset")
         connect_luns(started)
         yield started
 
@@ -131,6 +134,17 @@ def test_an_rpm_is_installed_upgraded_removed_and_replaces_pip(node: Guest) -> N
     assert node.get(SETTINGS) == settings
     check_installation_over_pip(node)
     assert node.get(SETTINGS) == settings
+
+
+def test_the_preset_of_a_site_counts_only_at_the_first_installation(node: Guest) -> None:
+    node.run("mkdir -p /etc/systemd/system-preset")
+    node.put(b"disable pathfleet-executor.service\n", "/etc/systemd/system-preset/90-site.preset")
+    rpm(node, "--install system.rpm")
+    rpm(node, "--install older.rpm")
+    assert services(node, "ActiveState", "UnitFileState") == RUNNING + OFF
+    node.run("systemctl enable --now pathfleet-executor && systemctl disable --now pathfleet-agent", deadline=SECONDS)
+    rpm(node, "--upgrade newer.rpm")
+    assert services(node, "ActiveState", "UnitFileState") == OFF + RUNNING
 
 
 def check_installation(node: Guest) -> None:
