@@ -221,3 +221,7 @@ def test_a_route_that_takes_no_message_as_it_is_gets_it_shortened(error: str, le
 @pytest.mark.parametrize("reason", ["http status: 413", "status code 413"], ids=["9", "8"])
 def test_a_target_of_proxmox_that_finds_a_message_too_long_gets_it_shortened_at_once(reason: str) -> None:
     assert is_shortened_at_once(f"target chat failed: {reason}")
+
+
+async def test_an_old_spelling_that_works_is_no_caution():
+    assert await cautions(Route("mailto://localhost?from=a@example.org&to=b@example.org&name=Ops")) == ()

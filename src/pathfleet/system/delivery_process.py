@@ -104,8 +104,8 @@ def _by_apprise(letter: Letter, progress: Progress) -> str | None:
                 "; for a webhook, write json:// instead of http://, or jsons:// instead of https://" if is_web else ""
             )
             return f"Apprise does not accept this URL: {log.getvalue().strip() or 'unknown service'}{hint}"
-        # such as a receiver that it has dropped; to install PGP would not help
-        remarks = (line for line in log.getvalue().splitlines() if "PGP" not in line)
+        # such as a receiver that it has dropped; to install PGP would not help, and a deprecated option works
+        remarks = (line for line in log.getvalue().splitlines() if not re.search("PGP|is deprecated", line))
         progress.cautions = tuple(f"Apprise: {_without_secrets(line, url)[:_REASON_LIMIT]}" for line in remarks)
         if isinstance(service, NotifyEmail):
             progress.cautions += tuple(_ignored(url, service))
