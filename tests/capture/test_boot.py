@@ -303,6 +303,14 @@ def test_the_script_reads_no_script_on_a_lun(below, is_read, tmp_path):
     assert ("iscsiadm --login" in host.printed()) is is_read
 
 
+@pytest.mark.parametrize(("mounted", "is_read"), [("nfs4 nas:/opt", False), ("zfs rpool/opt", True)])
+def test_the_script_reads_no_script_on_a_server(mounted, is_read, tmp_path):
+    files = {"opt/iscsi.sh": "#!/bin/sh\niscsiadm -m node --login\n"}
+    host = Host(tmp_path, MANUAL, files | {"proc/self/mountinfo": f"5 1 0:9 / /opt rw shared:3 - {mounted} rw\n"})
+    host.enable("san.service", "ExecStart=/opt/iscsi.sh\n", "etc")
+    assert ("iscsiadm --login" in host.printed()) is is_read
+
+
 def test_the_script_tells_a_masked_unit(tmp_path):
     host = Host(tmp_path)
     (host.root / "etc/systemd/system/multipathd.service").symlink_to(os.devnull)

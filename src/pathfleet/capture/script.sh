@@ -410,6 +410,7 @@ is_on_lun() (
     uuid=
     read -r uuid <dm/uuid
     case $PWD/$uuid in */session[0-9]* | */rport-* | */nvme-fabrics/* | */nvme-subsystem/* | *mpath-*) return 0 ;; esac
+    case $PWD in */rbd[0-9]* | */nbd[0-9]* | */drbd[0-9]*) return 0 ;; esac
     for below in slaves/*; do is_on_lun "$below" && return; done
 )
 
@@ -551,7 +552,8 @@ main() {
     remote=
     while read -r _ _ device _ place more; do
         case $device:$place in
-        0:* | *:/ | *:/usr | *[*?[]*) ;;
+        *:/ | *:/usr | *[*?[]*) ;;
+        0:*) case ${more#* - } in nfs* | cifs* | smb* | ceph* | fuse* | autofs* | gpfs* | lustre*) remote="$remote $place" ;; esac ;;
         *) is_on_lun "$root/sys/dev/block/$device" && remote="$remote $place" ;;
         esac
         # Btrfs has device numbers of its own, so its source counts
