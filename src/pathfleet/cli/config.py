@@ -135,7 +135,8 @@ def diff(ctx: click.Context, output: str) -> None:
     Also names the LUNs whose device entry outranks a default. Queries other nodes through the agent of this one. For a
     node that does not respond, it compares only the digest.
 
-    Exit code: 0 if all nodes have applied the configuration, 1 if a node has not, 3 if the state of a node is unknown.
+    Exit code: 0 if all nodes have applied the configuration, 1 if a node has not or its values differ, 3 if the state
+    of a node is unknown.
     """
     effective = Peers(local.settings(ctx)).effective
     found = local.in_store(ctx, lambda store: drift.look(store, effective), writing=False)
