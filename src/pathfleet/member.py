@@ -23,6 +23,7 @@ from pathfleet.agent.sessions import KnownSessions
 from pathfleet.agent.users import Reader, publish_users
 from pathfleet.api import history
 from pathfleet.api.alerts import elsewhere
+from pathfleet.api.exchange import transport_errors
 from pathfleet.api.forward import Peers
 from pathfleet.api.operation import Operation
 from pathfleet.api.relay import Relay
@@ -32,7 +33,6 @@ from pathfleet.cluster import drift, luns
 from pathfleet.cluster.accept import end_with_problems
 from pathfleet.cluster.access import Access, new_secret
 from pathfleet.cluster.alerts import Alerts
-from pathfleet.cluster.etcd_upkeep import Upkeep
 from pathfleet.cluster.fabric_notes import keep_ids
 from pathfleet.cluster.forgotten import end_with_returns, follow_kept_users
 from pathfleet.cluster.holders import Holders
@@ -53,12 +53,9 @@ from pathfleet.core.storage.tasks import Examine, ExamineWithoutLvm
 from pathfleet.errors import PathfleetError, Unreachable
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
-from pathfleet.store.etcd import EtcdStore
-from pathfleet.store.etcd_tls import certificate_end
-from pathfleet.store.large import LargeStore
+from pathfleet.store.large import LargeStore, extras
 from pathfleet.system import memory
 from pathfleet.system.deliver import deliver_with
-from pathfleet.system.etcd_service import EtcdService
 from pathfleet.system.examine import examine, signs
 from pathfleet.system.executor import Executor
 from pathfleet.system.multipathd import Multipathd
@@ -87,6 +84,8 @@ class Member:
     ) -> None:
         self._executor = Executor(Path(settings.executor_socket))
         store = open_store(settings.store_url, node=settings.node, do=self._executor.do)
+        if store.is_proxmox:
+            transport_errors()  # loads the HTTP client, as etcd does: alerts ask other nodes while the store fails
         holders, access = None, Access(store)
         if isinstance(store, LargeStore):
             holders = Holders(store, ScaledLive(store, on_own=self._check), is_reachable=bool(settings.api_public))
@@ -186,7 +185,7 @@ class Member:
 
     def _introduce(self, store: Store, info: NodeInfo) -> NodeInfo:
         """Return what the node publishes about itself, with its examination, its certificate and its API."""
-        end = certificate_end(store.address) if isinstance(store, EtcdStore) else None
+        end = extras(store).certificate_end()
         return self._server.introduce(replace(info, examined=self._examiner.published_at, store_certificate_end=end))
 
     def _check(self, stored: Mapping[str, bytes]) -> None:
@@ -247,6 +246,11 @@ def _cluster_tasks(store: Store, live: Live, alerts: Alerts, holders: Holders | 
         return {"live": live.run, **duties}
     tasks: dict[str, Body] = {name: partial(holders.duty, body) for name, body in duties.items()}
     tasks |= {"live": holders.follow, "role": holders.run}
+    # 3 MiB that other stores do not need; this runs at the start
+    from pathfleet.cluster.etcd_upkeep import Upkeep  # noqa: PLC0415
+    from pathfleet.store.etcd import EtcdStore  # noqa: PLC0415
+    from pathfleet.system.etcd_service import EtcdService  # noqa: PLC0415
+
     if isinstance(store, EtcdStore):
         tasks["etcd"] = Upkeep(store, lambda: holders.on_duty.value, EtcdService()).run
     return tasks

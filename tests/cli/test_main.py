@@ -53,6 +53,18 @@ async def test_listing_the_commands_imports_none_of_them(
     assert all(name in out.decode() for group in COMMANDS.values() for name in group)
 
 
+@pytest.mark.parametrize(
+    ("service", "unused"),
+    [("agent", ["store.etcd_errors"]), ("executor", ["store.etcd_errors", "core.doctor", "core.fabric.graph"])],
+)
+async def test_a_service_starts_without_large_modules_that_it_may_never_need(service: str, unused: list[str]) -> None:
+    code = f"import sys, pathfleet.cli.{service}; print(*sys.modules)"
+    process = await asyncio.create_subprocess_exec(sys.executable, "-c", code, stdout=asyncio.subprocess.PIPE)
+    out, _ = await asyncio.wait_for(process.communicate(), 30)
+    loaded = {name.removeprefix("pathfleet.") for name in out.decode().split()}
+    assert loaded & {f"cli.{service}", *unused} == {f"cli.{service}"}
+
+
 def test_the_help_describes_eight_daily_commands_first_and_names_all_others() -> None:
     _, _, daily, others, options = run("--help").out.split("\n\n")
     first = [line.split()[0] for line in daily.splitlines()[1:]]

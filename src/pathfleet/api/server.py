@@ -146,7 +146,7 @@ class Server:
         return not {*self._introduced_to}.issuperset(self._partners())
 
     def _partners(self) -> list[str]:
-        return self._relay.holders.partners() if self._relay else [*self._live.columns]
+        return self._relay.holders.partners() if self._relay else [*self._live.view.matrix.columns]
 
     def introduce(self, info: NodeInfo) -> NodeInfo:
         """Return the node's published value with its API address and the hashes of its secrets for other nodes."""

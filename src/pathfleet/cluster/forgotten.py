@@ -9,15 +9,15 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Mapping
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
+from pathfleet._released import names_of
 from pathfleet.cluster.live import Live, look
 from pathfleet.cluster.platform import platform_of
 from pathfleet.core import forgotten
 from pathfleet.core.guests import last_known
 from pathfleet.core.guests.last_known import LastKnown
 from pathfleet.core.report import proxmox, report
-from pathfleet.core.report.node import KEY
 from pathfleet.core.report.users import GROUP
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Busy, PathfleetError
@@ -97,12 +97,6 @@ async def _drop_moved(store: Store, live: Live) -> bool:
     return True
 
 
-async def is_removed(store: Store, name: str) -> bool:
-    """Return whether a node was removed, and its agent has not reported since. Raises StoreError."""
-    file = None if platform_of(store).keeps_members else await store.read(forgotten.FILE)
-    return file is not None and name in forgotten.salvage(file.content) and KEY not in await store.values(name)
-
-
 async def refuse_reporting(store: Store, name: str, member: Member, now: int) -> None:
     """Raise Busy if the agent of another node may still run; StoreError."""
     age = now - forgotten.last_report(await store.values(name))
@@ -178,3 +172,7 @@ async def end_returned(store: Store, live: Live) -> None:
     if back and live.ready and not live.outage:
         await change_file(store, forgotten.FILE, change, form=forgotten.FORM)
         await live.refresh()
+
+
+if not TYPE_CHECKING:
+    __getattr__ = names_of(__name__)

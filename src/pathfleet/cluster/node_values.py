@@ -8,7 +8,9 @@ from collections.abc import Callable, Mapping
 
 from msgspec import Struct
 
-from pathfleet.core import wire
+from pathfleet.cluster.platform import platform_of
+from pathfleet.core import forgotten, wire
+from pathfleet.core.report.node import KEY
 from pathfleet.core.wire import REFRESH, Content
 from pathfleet.errors import StoreError
 from pathfleet.store import Store
@@ -100,3 +102,9 @@ class NodeValues:
         """Log the end of a trouble."""
         if self._troubles.pop(what, None) is not None:
             log.info("store-recovered %s", what)
+
+
+async def is_removed(store: Store, name: str) -> bool:
+    """Return whether a node was removed, and its agent has not reported since. Raises StoreError."""
+    file = None if platform_of(store).keeps_members else await store.read(forgotten.FILE)
+    return file is not None and name in forgotten.salvage(file.content) and KEY not in await store.values(name)

@@ -12,8 +12,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet._version import __version__
-from pathfleet.cluster import forgotten, proxmox, rollout_state
-from pathfleet.cluster.node_values import NodeValues
+from pathfleet.cluster import proxmox, rollout_state
+from pathfleet.cluster.node_values import NodeValues, is_removed
 from pathfleet.cluster.patience import patiently
 from pathfleet.cluster.rollout_state import Cluster
 from pathfleet.core.config import applied, configuration, renames, rollout
@@ -337,7 +337,7 @@ class Follower:
         with contextlib.suppress(DiskTrouble):  # the outcome has this error
             kept = await self._applier.kept()
         content = applied.content(outcome.digest, outcome.error, left_out, kept)
-        self._is_removed = await forgotten.is_removed(self._store, self._node)
+        self._is_removed = await is_removed(self._store, self._node)
         if not self._is_removed:
             await self._values.write(applied.KEY, content)
         if (current := (outcome.digest, outcome.error)) == self._logged or not self._logs:

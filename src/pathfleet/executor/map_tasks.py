@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric import naming
+from pathfleet.core import words
 from pathfleet.core.paths.health import Facts, Verdict, judge, usable
 from pathfleet.core.paths.maps import Map
 from pathfleet.core.paths.nvme import Namespace
@@ -142,7 +142,7 @@ class MapWork:
         lvm, holders, activated = self._avoiding(queueing, luns), [*use.holders], []
         for group in await _groups(lvm, wwid):
             count = len(await lvm.volumes(group))
-            kind, name = ("group", f"{group} ({naming.count(count, 'volume')})") if count else ("empty-group", group)
+            kind, name = ("group", f"{group} ({words.count(count, 'volume')})") if count else ("empty-group", group)
             holders.append(Holder(kind, name, use.device))
             activated += [group] if count and not use.users and await lvm.autoactivates(group) else []
         active = next((judge(lun, Facts()).active for lun in luns if lun.uuid == wwid), None)

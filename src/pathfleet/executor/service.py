@@ -20,7 +20,6 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from pathfleet.cluster.config_import import files_to_send
 from pathfleet.core.config.effects import Setup
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.storage import messages, tasks, volumes
@@ -39,6 +38,7 @@ from pathfleet.executor.task_locks import TaskLocks
 from pathfleet.executor.task_log import Log
 from pathfleet.system import unix_socket, waiting
 from pathfleet.system.lvm import LVM
+from pathfleet.system.node_files import files_to_send
 from pathfleet.system.waiting import deadline
 
 log = logging.getLogger(__name__)
@@ -299,7 +299,7 @@ class TaskSocket:
         try:
             answer = await self._answer(reader, user)
             with contextlib.suppress(OSError, TimeoutError):  # the client disconnected; the task is done anyway
-                writer.write(msgspec.json.encode(answer))
+                writer.write(memoryview(msgspec.json.encode(answer)))  # bytes would be copied once more
                 async with asyncio.timeout(_READ_SECONDS):
                     await writer.drain()
         finally:

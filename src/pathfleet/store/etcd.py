@@ -62,6 +62,7 @@ from pathfleet.store.etcd_messages import (
     removing,
 )
 from pathfleet.store.etcd_seats import Seats
+from pathfleet.store.etcd_tls import certificate_end
 from pathfleet.store.etcd_url import Address
 from pathfleet.store.etcd_watch import Watch
 from pathfleet.store.large import LargeStore, Seat
@@ -223,6 +224,10 @@ class EtcdStore(LargeStore):
     async def remove_seats(self) -> None:
         self._writer()
         await self._seats.remove()
+
+    def certificate_end(self) -> int | None:
+        """Return when the client certificate in its file expires."""
+        return certificate_end(self.address)
 
     async def voters(self) -> int | None:
         """Return the number of etcd's voting members, None if this user may not ask. Raises StoreError."""

@@ -59,6 +59,10 @@ class Extras:
         """Return the number of servers that vote on each write, None if unknown."""
         return None
 
+    def certificate_end(self) -> int | None:
+        """Return when the client certificate expires (epoch seconds), None if there is none or that is unknown."""
+        return None
+
     async def verify(self) -> None:
         """Raise StoreError if the engine finds its own data damaged or unprotected."""
 

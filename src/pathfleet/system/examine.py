@@ -174,6 +174,7 @@ async def of_daemon(multipathd: Multipathd, seconds: float = _ASK_SECONDS) -> Ou
 
     try:
         maps = await multipathd.maps(deadline_seconds=seconds / 2)
+        multipathd.forget()
         version = await multipathd.version(deadline_seconds=left())
     except NotInstalled as error:
         return Outputs(Daemon.NOT_INSTALLED.value, str(error))

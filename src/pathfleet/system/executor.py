@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import io
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -83,11 +84,11 @@ class Executor:
             writer.write(document)
             writer.write_eof()
             await writer.drain()
-            reply = bytearray()
+            reply = io.BytesIO()  # it returns its megabytes without a copy
             while piece := await reader.read(65536):
-                reply += piece
-                if len(reply) > _REPLY_LIMIT:
+                reply.write(piece)
+                if reply.tell() > _REPLY_LIMIT:
                     raise Malformed(f"the reply of the executor at {self._socket} exceeds {_REPLY_LIMIT} bytes")
-            return bytes(reply)
+            return reply.getvalue()
         finally:
             writer.close()

@@ -109,6 +109,10 @@ class Multipathd:
             await asyncio.sleep(_PAUSE_SECONDS)
         raise AssertionError
 
+    def forget(self) -> None:
+        """Free the last reply with maps, which takes megabytes. The next one is decoded whole."""
+        self._replies = maps.Replies()
+
     async def version(self, *, deadline_seconds: float | None = None) -> str | None:
         """Return the version of multipath-tools, None if the reply has none."""
         return maps.version_in(await self.ask("help", deadline_seconds=deadline_seconds))

@@ -70,7 +70,7 @@ class LunUsers:
         # a service has mounts of its own, so those of process 1 come first
         of_host, block = mounts_of(self._proc / "1"), self._sysfs.names("block") or ()
         mounts = of_host or mounts_of(self._proc / "self") or []
-        made_of = luns, self._running, self._zfs.guids, mounts, block, self._calls // _CALLS
+        made_of = luns, self._running, self._zfs.guids, mounts, "/".join(block), self._calls // _CALLS
         if made_of != self._made_of:
             there = {*block}
             lost = {w: name for w, name in luns.items() if name not in there and name[:4] in ("", "nvme")}

@@ -317,6 +317,19 @@ def test_many_maps_share_their_words_when_a_switch_fails() -> None:
     assert len({id(each.path_groups[0].paths[1].chk_st) for each in after}) == 1
 
 
+def test_many_maps_share_their_words_in_the_first_reply() -> None:
+    assert len({id(each.vend) for each in Replies().decode(of_a_large_node())}) == 1
+
+
+def test_the_first_reply_can_have_odd_words_and_new_ones_in_its_last_map() -> None:
+    for said in (
+        of_a_large_node("failed", "a new word", changed=range(119, 120)),
+        of_a_large_node(vend='a "quote"'),
+        of_a_large_node(vend="a \\t backslash"),
+    ):
+        assert Replies().decode(said) == decode(said)
+
+
 def test_an_empty_reply_is_an_error_and_not_a_node_without_maps() -> None:
     with pytest.raises(CannotTell, match="empty reply"):
         Replies().decode(b"")

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from enum import StrEnum
+from itertools import islice
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
@@ -180,15 +181,21 @@ class Replies:
 
     def _whole(self, reply: bytes) -> tuple[Map, ...]:
         """Return the maps of a reply, with one object for each known word."""
+        if not self.last:  # these maps stay as long as nothing changes
+            with suppress(*_UNDECODABLE):
+                self._learn(_first_maps(reply))
         if self._of_words and b"\\" not in reply:
             with suppress(*_UNDECODABLE):
                 return cast("_ManyMaps", decoded(reply, self._of_words)).maps
         maps, self._of_words = decode(reply), None
+        self._learn(maps)
+        return maps
+
+    def _learn(self, maps: tuple[Map, ...]) -> None:
         if len(maps) >= _MANY_MAPS and len(self._words) <= _WORDS_LIMIT:
             self._words |= {*map(sys.intern, _words_of(maps))}  # the same objects as in the code compare faster
             if len(self._words) <= _WORDS_LIMIT:
                 self._of_words = cast("Any", _ManyMaps)[cast("Any", Literal)[*sorted(self._words)]]
-        return maps
 
     def _changed(self, reply: bytes) -> tuple[dict[int, bytes], list[int]]:
         """Return the new texts by their place, and all lengths. Nothing if many are new: `_whole` is faster then."""
@@ -228,6 +235,14 @@ def _words_of(maps: tuple[Map, ...]) -> set[str]:
         ),
     }
     return {group.dm_st for group in groups}.union(*kinds)
+
+
+def _first_maps(reply: bytes) -> tuple[Map, ...]:
+    """Return enough maps to learn the words of a large reply, and none of a small one."""
+    lengths = [*islice(_lengths(reply), _MANY_MAPS + 1)][:-1]
+    if len(lengths) < _MANY_MAPS:
+        return ()
+    return _many_maps.decode(reply[: sum(lengths) + len(_NEXT_MAP) * (_MANY_MAPS - 1)] + b"}]}").maps
 
 
 def _lengths(reply: bytes) -> Iterator[int]:
