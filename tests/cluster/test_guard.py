@@ -122,6 +122,16 @@ async def test_a_last_known_guest_ends_with_its_configuration(tmp_path):
     assert not san.volumes
 
 
+@pytest.mark.parametrize(
+    ("name", "lun", "stays"), [("VM 100", "3600b", True), ("VM 100", WWID, False), ("VM 100 (erp)", "3600b", False)]
+)
+def test_a_number_as_the_name_of_a_guest_is_not_unique_in_the_cluster(monkeypatch, name, lun, stays):
+    elsewhere = users.Users(users=(User("guest", name, frozenset([lun])),))
+    monkeypatch.setattr(last_known, "reported_users", lambda _: {"a": elsewhere})
+    last = last_known.LastKnown(1, (User("guest", name, frozenset([WWID])),))
+    assert bool(last_known.remaining({"b": last}, (), None)["b"].users) == stays
+
+
 async def test_a_damaged_file_may_have_a_user():
     san = San(volumes={"data": GIB})
     async with opened(san) as store:

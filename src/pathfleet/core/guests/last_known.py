@@ -134,10 +134,11 @@ def remaining(
     existing = {guest.number for guest in configured.guests} if configured and not configured.unread else None
 
     def stays(user: User) -> bool:
-        if number := number_of(user):
+        number = number_of(user)
+        if number and (configured is not None or "(" in user.name):  # a name in libvirt can be a number
             return number not in running and (existing is None or number in existing)
         if user.kind == GUEST:  # two hosts of libvirt can have different guests of one name
-            return not user.luns <= running.get(user.name, set())
+            return not user.luns <= running.get(number or user.name, set())
         return user.kind != UNNAMED or existing is None
 
     return {node: replace(last, users=tuple(filter(stays, last.users))) for node, last in nodes.items()}
