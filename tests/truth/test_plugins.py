@@ -47,6 +47,8 @@ async def offered(admin):
         ("purestorage", "", "LIO-ORG disk", "iqn.2003-01.org.example:pure", False),
         ("truenasplugin", f"tn_target_iqn {IQN}", "TrueNAS iSCSI Disk", IQN, True),
         ("truenasplugin", f"target_iqn {IQN}", "TrueNAS iSCSI Disk", f"{IQN}2", False),
+        ("truenasplugin", "target_iqn pve", "TrueNAS iSCSI Disk", IQN, True),
+        ("truenasplugin", "target_iqn ve", "TrueNAS iSCSI Disk", IQN, False),
         ("dellpowerstore", "", "DellEMC PowerStore", "", True),
         ("dellpowerstore", "", "DellEMC ME5", "", False),
         ("dellpowervault", "", "DellEMC ME5", "", True),
@@ -102,14 +104,15 @@ def test_the_offer_ends_the_loss_of_an_array_whose_plugin_has_not_logged_in_sinc
     on_site(work)
 
 
-def test_no_offer_hides_a_lun_of_a_shared_storage():
+@pytest.mark.parametrize(("kind", "other_array"), [("lvm", []), ("fcsan", [()])])
+def test_no_offer_hides_a_lun_of_a_shared_storage(kind, other_array):
     async def work(admin):
-        await write(admin, "storage.cfg", f"{PURE}lvm: vm1\n\tvgname vm1\n\tshared 1\n")
+        await write(admin, "storage.cfg", f"{PURE}{kind}: vm1\n\tvgname vm1\n\tshared 1\n")
         await asyncio.sleep(15)
-        assert [offer.at_risk for offer in await offered(admin)] == [(admin.wwid("vm1"),)]
+        assert [offer.at_risk for offer in await offered(admin)] == [(admin.wwid("vm1"),), *other_array]
         await write(admin, "multipath.cfg", f"wwid: {admin.wwid('vm1')}\n\tnodes pve1,pve2\n")
         await asyncio.sleep(15)
-        assert [offer.at_risk for offer in await offered(admin)] == [()]
+        assert [offer.at_risk for offer in await offered(admin)] == [(), *other_array]
 
     on_site(work)
 

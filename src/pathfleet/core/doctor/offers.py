@@ -50,7 +50,7 @@ def offers(examined: Examined) -> dict[OnDemandOffer, set[tuple[str, str]]]:
 def needed_by_storages(examined: Examined) -> set[str]:
     """Return the LUNs that are known to be below a shared storage, even if no file expects them."""
     storages = examined.storages.storages
-    shared = [one for one in storages.values() if (one.shared or one.base) and not (one.is_plugin or one.disabled)]
+    shared = [one for one in storages.values() if (one.shared or one.base) and not one.disabled]
     names = {name for one in shared for name in ((GROUP, one.vgname), (MOUNT, one.properties.get("path")))}
     users = (user for of_node in reported_users(examined.columns.values()).values() for user in of_node.users)
     bases = {base.wwid for storage in shared if (base := base_lun(storages, storage.base))}

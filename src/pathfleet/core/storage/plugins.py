@@ -24,7 +24,7 @@ _ARRAYS: Final = {
     "jovian": r"joviandss",
     "lightbits": r"lightbits",
 }
-#: The properties with the name of a target, or with the beginning of one for each guest.
+#: The properties with the name of a target, its last part (TrueNAS), or the beginning of one for each guest.
 _TARGET: Final = re.compile(r"(target_iqn|subsys(tem)?_nqn|target_prefix)$")
 
 
@@ -34,7 +34,7 @@ def may_attach(storage: Storage, model: str, targets: Collection[str]) -> bool:
         return False
     names = [name.lower() for name in (model, *targets)]
     if own := tuple(value.lower() for key, value in storage.properties.items() if _TARGET.search(key)):
-        return any(f"{name}:".startswith(f"{start.rstrip(':')}:") for name in names for start in own)
+        return any(f":{part.rstrip(':')}:" in f":{name}:" for name in names for part in own)
     of_type = {vendor for vendor in _ARRAYS if re.search(vendor, storage.kind)}
     of_array = {vendor for vendor, marks in _ARRAYS.items() if any(re.search(marks, name) for name in names)}
     return bool(of_type & of_array) or not (of_type or of_array)
