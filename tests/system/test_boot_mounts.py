@@ -86,6 +86,26 @@ def test_a_volume_without_autoactivation_is_not_mounted(host, options, loss):
     assert answer.after_reboot_unknown == ()
 
 
+@pytest.mark.parametrize(
+    ("tag", "setting", "obstacles"), [("", "", ("unclear",)), ("n1", "", ()), ("", 'volume_list="my-vg"', ())]
+)
+async def test_a_host_with_tags_and_no_list_activates_only_volumes_with_these(tag, setting, obstacles):
+    report = json.dumps({"report": [{"vg": [{"vg_name": "my-vg", "lv_name": "data", "vg_tags": tag}]}]})
+    found, _ = await examine_lvm.view(FakeRunner(vgs=report, lvmconfig=setting, tags="  n1\n"), LVM, needed=[VOLUME])
+    assert found.obstacles == {VOLUME: obstacles}
+
+
+@pytest.mark.parametrize(
+    ("role", "off", "obstacles", "active"),
+    [("thick", "data", (), ("base", "data")), ("thick", "base", ("unclear",), ()), ("thin", "base", (), ("data",))],
+)
+async def test_a_thick_snapshot_comes_with_its_origin(role, off, obstacles, active):
+    rows = [{"lv_name": "base"}, {"lv_name": "data", "origin": "base", "lv_role": f"public,snapshot,{role}snapshot"}]
+    rows = [row | {"vg_name": "my-vg", "lv_autoactivation": f"{row['lv_name'] != off:d}"} for row in rows]
+    found, _ = await examine_lvm.view(FakeRunner(vgs=json.dumps({"report": [{"vg": rows}]})), LVM, needed=[VOLUME])
+    assert (found.obstacles, found.groups[0].volumes) == ({VOLUME: obstacles}, active)
+
+
 def test_a_reader_that_lacks_the_kind_of_a_fault_has_a_doubt(host):
     (outcome,) = forecast(examined(host, LIST)).outcomes
     assert outcome.doubt == f"/srv is not mounted, because {LIST} in lvm.conf lacks {VOLUME}"

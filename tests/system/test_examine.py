@@ -153,7 +153,7 @@ class FakeRunner:
     """A fake LVM with its output by command."""
 
     def __init__(self, **says: str | Ended | Exception) -> None:
-        self.says = {"pvs": PVS, "vgs": VGS, "lvmconfig": SETTINGS, **says}
+        self.says = {"pvs": PVS, "vgs": VGS, "lvmconfig": SETTINGS, "tags": "", **says}
         self.asked: list[tuple[str, ...]] = []
 
     async def __call__(

@@ -132,7 +132,7 @@ class Tools:
             "pvs": self._pvs, "vgs": self._vgs, "lvs": self._lvs, "lvmconfig": lambda *_: Ended(0, _SETTINGS, ""),
             "vgcreate": self._vgcreate, "pvresize": self._pvresize, "lvcreate": self._lvcreate,
             "lvextend": self._lvextend, "lvrename": self._lvrename, "lvremove": self._lvremove,
-            "lvchange": self._lvchange, "pvscan": lambda *_: _DONE,
+            "lvchange": self._lvchange, "pvscan": lambda *_: _DONE, "tags": lambda *_: _DONE,
         }  # fmt: skip
 
     async def __call__(
@@ -208,6 +208,7 @@ class Tools:
                 "vg_partial": "" if len(self._maps(group)) == len(group.disks) else "partial",
                 "vg_autoactivation": 0, "lv_name": volume, "lv_autoactivation": 0,
                 "vg_tags": "", "vg_lock_type": "", "lv_tags": "", "lv_skip_activation": 0,
+                "lv_role": "public", "origin": "",
             }
             for group in self._seen(names)
             for volume in (group.volumes if "lv_name" in options["-o"] else [""])

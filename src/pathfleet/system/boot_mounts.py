@@ -72,7 +72,7 @@ class Stacked:
         `places` are all present mount points.
         """
         crypttab, below_root = _crypttab(files), {*self._needed(self._mounted.get("/"))}
-        # dracut activates these whatever their settings are (lvm_scan.sh)
+        # dracut activates these even without autoactivation (lvm_scan.sh)
         early = {"", *re.findall(r"\brd\.lvm\.(?:lv|vg)=(\S+)", files.texts.get(COMMAND_LINES[0], ""))}
         for number, line in enumerate(files.texts.get(FSTAB, "").split("\n"), 1):
             fields = [unescaped(each) for each in line.split()]

@@ -28,6 +28,7 @@ _CONFIG = 'devices { ignore_suspended_devices=1 hints="none" }'
 _REPORT = ("--readonly", "--nolocking", "--config", _CONFIG, "--binary", "--reportformat", "json")
 #: Without any lvm.conf, LVM prints nothing unless `log/verbose` is set.
 _SETTINGS = ("lvmconfig", "--type", "full", "--config", "log/verbose=0")
+_HOST_TAGS = ("tags", "--config", "log/verbose=0")
 _SETTING = re.compile(
     r"^\s*(multipath_component_detection|global_filter|filter|use_devicesfile|devicesfile|event_activation"
     rf"|{'|'.join(VOLUME_LISTS)})=(.*)$",
@@ -80,6 +81,7 @@ async def view(
     try:  # one at a time, since each takes several MiB
         devices, rows = await _devices(run, program), await _volumes(run, program)
         settings = await _ask(run, program, *_SETTINGS)
+        host_tags = (await _ask(run, program, *_HOST_TAGS)).out.split() if needed else []
     except CannotTell as error:
         return None, str(error)
     found = dict(_SETTING.findall(settings.out))
@@ -88,9 +90,10 @@ async def view(
     # LVM uses the file only if it exists (lvmdevices(8))
     file = etc / "devices" / found.get("devicesfile", "").strip('"')
     has_file = found.get("use_devicesfile") == "1" and await asyncio.to_thread(os.path.isfile, file)
-    obstacles = {_name(row): tuple(_obstacles(row, found)) for row in rows if _name(row) in needed}
+    of_all = _by_volume(rows, found, host_tags)
+    obstacles = {name: own for name, own in of_all.items() if name in needed}
     detects = None if detection is None else detection == "1"
-    return Lvm(devices, _groups(rows, found), detects, tuple(filters), has_file, obstacles), None
+    return Lvm(devices, _groups(rows, of_all), detects, tuple(filters), has_file, obstacles), None
 
 
 async def _devices(run: Runner, program: str) -> tuple[LvmDevice, ...]:
@@ -106,7 +109,7 @@ async def _devices(run: Runner, program: str) -> tuple[LvmDevice, ...]:
 
 
 async def _volumes(run: Runner, program: str) -> tuple[dict[str, str], ...]:
-    fields = f"vg_name,vg_tags,vg_lock_type,lv_name,lv_tags,{SKIPPED}"
+    fields = f"vg_name,vg_tags,vg_lock_type,lv_name,lv_tags,lv_role,origin,{SKIPPED}"
     ended = await _ask(run, program, "vgs", *_REPORT, "-o", f"{fields},{GROUP_OFF},{VOLUME_OFF}")
     if _UNKNOWN_FIELD in ended.complaint:  # before 2.03.12
         ended = await _ask(run, program, "vgs", *_REPORT, "-o", fields)
@@ -117,7 +120,25 @@ def _name(row: Mapping[str, str]) -> str:
     return f"{row['vg_name']}/{row['lv_name']}"
 
 
-def _obstacles(row: Mapping[str, str], settings: Mapping[str, str]) -> Iterator[str]:
+def _activated_with(row: Mapping[str, str]) -> str:
+    """Return the volume whose settings count: a thick snapshot comes with its origin."""
+    return f"{row['vg_name']}/{row['origin']}" if "thicksnapshot" in row.get("lv_role", "") else _name(row)
+
+
+def _by_volume(
+    rows: Collection[Mapping[str, str]], settings: Mapping[str, str], host_tags: Collection[str]
+) -> dict[str, tuple[str, ...]]:
+    """Return the obstacles of each volume."""
+    found = {_name(row): tuple(_obstacles(row, settings, host_tags)) for row in rows}
+    for row in rows:
+        if (origin := _activated_with(row)) != _name(row):
+            of_origin = found.get(origin, (UNCLEAR,))
+            # the remedy of any other obstacle would name the wrong volume
+            found[_name(row)] = of_origin if {GROUP_OFF}.issuperset(of_origin) else (UNCLEAR,)
+    return found
+
+
+def _obstacles(row: Mapping[str, str], settings: Mapping[str, str], host_tags: Collection[str]) -> Iterator[str]:
     """Yield why `vgchange -aay` leaves out a volume (`_activate_lvs_in_vg` and `_lv_passes_volumes_filter`)."""
     yield from (flag for flag, off in ((GROUP_OFF, "0"), (VOLUME_OFF, "0"), (SKIPPED, "1")) if row.get(flag) == off)
     tags = {f"@{tag}" for field in ("vg_tags", "lv_tags") for tag in row.get(field, "").split(",") if tag}
@@ -125,18 +146,21 @@ def _obstacles(row: Mapping[str, str], settings: Mapping[str, str]) -> Iterator[
         entries = _PATTERN.findall(settings[setting])
         if {row["vg_name"], _name(row), *tags}.isdisjoint(entries):
             yield UNCLEAR if tags and "@*" in entries else setting  # `@*` stands for the tags of the host
+    if host_tags and "volume_list" not in settings and tags.isdisjoint(f"@{tag}" for tag in host_tags):
+        yield UNCLEAR  # `_passes_activation_filter`; no remedy names the tags
     # without events, only older releases have units that activate
     if settings.get("event_activation") == "0" or row.get("vg_lock_type", "") not in ("", "none"):
         yield UNCLEAR
 
 
-def _groups(rows: Iterable[Mapping[str, str]], settings: Mapping[str, str]) -> tuple[LvmGroup, ...]:
+def _groups(rows: Iterable[Mapping[str, str]], obstacles: Mapping[str, tuple[str, ...]]) -> tuple[LvmGroup, ...]:
     activated: dict[str, list[str]] = {}
     of_group: dict[str, bool | None] = {}
     for row in rows:
         of_group[row["vg_name"]] = row[GROUP_OFF] != "0" if GROUP_OFF in row else None
         names = activated.setdefault(row["vg_name"], [])
-        if row["lv_name"] and {GROUP_OFF, UNCLEAR}.issuperset(_obstacles(row, settings)):
+        own = obstacles.get(_activated_with(row), ())
+        if row["lv_name"] and {GROUP_OFF, UNCLEAR}.issuperset(own):
             names.append(row["lv_name"])
     return tuple(LvmGroup(name, of_group[name], tuple(names)) for name, names in sorted(activated.items()))
 

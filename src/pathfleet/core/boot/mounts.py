@@ -32,7 +32,7 @@ def _of_volume(volume: str, boot: BootFacts, lvm: Lvm | None) -> Fate:
     group = volume.partition("/")[0]
     if faults := tuple(Fault(kind, group if kind == GROUP_OFF else volume) for kind in obstacles if kind != UNCLEAR):
         return Fate(False, faults)
-    return Fate(None, doubt=f"the activation of {volume} depends on host tags, lvmlockd or event_activation")
+    return Fate(None, doubt=f"activating {volume} depends on its origin, host tags, lvmlockd or event_activation")
 
 
 def _of_units(mount: Mount, boot: BootFacts, *, is_late: bool) -> Iterator[Fate]:
