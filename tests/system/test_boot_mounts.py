@@ -208,6 +208,12 @@ def test_dracut_activates_the_volumes_of_the_command_line(host, word, returns):
     assert_that_the_script_agrees(host)
 
 
+@pytest.mark.parametrize(("word", "faults"), [(f"lv={VOLUME}", []), ("vg=my-vg", ["lv_skip_activation"])])
+def test_dracut_ignores_the_skip_flag_only_for_a_named_volume(host, word, faults):
+    host.write("proc/cmdline", f"ro rd.lvm.{word}\n")
+    assert [fault.kind for fault in forecast(examined(host, *OFF, "lv_skip_activation")).faults] == faults
+
+
 def test_the_script_has_manual_scans_and_what_may_scan(host):
     host.record(B, more="node.session.scan = manual")
     host.write("etc/rc.local", "iscsiadm -m session --rescan\n")

@@ -72,7 +72,7 @@ class Stacked:
         `places` are all present mount points.
         """
         crypttab, below_root = _crypttab(files), {*self._needed(self._mounted.get("/"))}
-        # dracut activates these even without autoactivation (lvm_scan.sh)
+        # dracut runs `lvchange -K -ay` for these volumes, and `vgchange -ay` for these groups (lvm_scan.sh)
         early = {"", *re.findall(r"\brd\.lvm\.(?:lv|vg)=(\S+)", files.texts.get(COMMAND_LINES[0], ""))}
         for number, line in enumerate(files.texts.get(FSTAB, "").split("\n"), 1):
             fields = [unescaped(each) for each in line.split()]
@@ -106,7 +106,8 @@ class Stacked:
                     optional=optional,
                     mounted=place in self._mounted,
                     needs_map=path.startswith(_MAPPED) and bool(layer and _OF_MAP.fullmatch(layer.uuid or "")),
-                    volumes=tuple(sorted(volume for volume in volumes if volume.partition("/")[0] not in early)),
+                    volumes=tuple(sorted(volumes)),
+                    by_dracut=bool(volumes) and all(volume.partition("/")[0] in early for volume in volumes),
                     unlocking=tuple(sorted({_unlocking(part, path, crypttab) for part in needed} - {""})),
                     has_units=any(option.startswith(_UNIT_OPTIONS) for option in options),
                 )

@@ -106,6 +106,7 @@ class Mount(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     `netdev`: it waits for the network. `optional`: the boot continues without it. `mounted`: it is mounted now.
     `needs_map`: its source exists only with a map. `volumes`: the logical volumes that it needs, as GROUP/NAME.
     `unlocking`: BY_HAND, LOCAL or REMOTE for encrypted devices below it. `has_units`: its options name other units.
+    `by_dracut`: the initramfs activates the groups of its volumes, even without autoactivation.
     """
 
     place: str
@@ -119,6 +120,7 @@ class Mount(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     volumes: tuple[str, ...] = ()
     unlocking: tuple[str, ...] = ()
     has_units: bool = False
+    by_dracut: bool = False
 
 
 class Initramfs(Struct, frozen=True, omit_defaults=True, rename="kebab"):

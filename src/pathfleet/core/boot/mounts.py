@@ -7,24 +7,26 @@ from functools import reduce
 from operator import and_
 
 from pathfleet.core.boot import units
-from pathfleet.core.boot.facts import ACTIVATES, BY_HAND, GROUP_OFF, LOCAL, REMOTE, UNCLEAR, BootFacts, Mount
+from pathfleet.core.boot.facts import ACTIVATES, BY_HAND, GROUP_OFF, LOCAL, REMOTE, SKIPPED, UNCLEAR, BootFacts, Mount
 from pathfleet.core.boot.outlook import Fate, Fault
 from pathfleet.core.facts import Lvm
 
 
 def mount_fate(mount: Mount, boot: BootFacts, lvm: Lvm | None, *, is_late: bool) -> Fate:
     """Return whether a line of fstab is mounted if its LUNs return. `is_late`: they need the network."""
-    volumes = (_of_volume(volume, boot, lvm) for volume in mount.volumes)
+    volumes = (_of_volume(volume, boot, lvm, by_dracut=mount.by_dracut) for volume in mount.volumes)
     found = reduce(and_, (*_of_units(mount, boot, is_late=is_late), *volumes), Fate(True))
     if found.faults and mount.has_units:
         return Fate(None, doubt=f"{found.why}, but /etc/fstab names a unit that may provide {mount.place}")
     return found
 
 
-def _of_volume(volume: str, boot: BootFacts, lvm: Lvm | None) -> Fate:
+def _of_volume(volume: str, boot: BootFacts, lvm: Lvm | None, *, by_dracut: bool) -> Fate:
     obstacles = (lvm or boot).obstacles.get(volume)
     if obstacles is None:
         return Fate(None, doubt="`pathfleet doctor` has not examined whether LVM activates the volumes in /etc/fstab")
+    if by_dracut:
+        obstacles = (SKIPPED,) if SKIPPED in obstacles else ()
     if not obstacles:
         return Fate(True)
     if owners := [owner.name for owner in boot.owners if ACTIVATES in owner.transports]:
