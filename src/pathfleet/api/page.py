@@ -5,7 +5,6 @@ All its addresses are relative, so it also works below another path of a proxy.
 
 from __future__ import annotations
 
-import functools
 import gzip
 import mimetypes
 from collections.abc import Mapping
@@ -24,13 +23,15 @@ POLICY: Final = (
     "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types svelte-trusted-html"
 )
 _INDEX: Final = "index.html"
+#: The types of the build. `mimetypes` would keep all types of the system in memory.
+_MEDIA: Final = {"html": "text/html", "js": "text/javascript", "css": "text/css", "svg": "image/svg+xml"}
 _IMMUTABLE: Final = "public, max-age=31536000, immutable"
 _NOT_FOUND: Final = "No such page. The web UI is at /, the API at /api2/json, and metrics are at /metrics.\n"
 _NOT_BUILT: Final = "The web UI is not built; run `uv sync`. The API is at api2/json.\n"
 
 
 class _File(Struct, frozen=True):
-    content: bytes
+    compressed: bytes
     media: str
     headers: dict[str, str]
 
@@ -55,8 +56,8 @@ class Page:
             return PlainTextResponse(_NOT_FOUND if "/" in self._files else _NOT_BUILT, 404)
         headers = file.headers | {"vary": "accept-encoding"}
         if takes_gzip(request.headers.get("accept-encoding", "")):
-            return Response(_compressed(file.content), 200, headers | {"content-encoding": "gzip"}, file.media)
-        return Response(file.content, 200, headers, file.media)
+            return Response(file.compressed, 200, headers | {"content-encoding": "gzip"}, file.media)
+        return Response(gzip.decompress(file.compressed), 200, headers, file.media)
 
 
 def _file(name: str, content: bytes) -> _File:
@@ -64,10 +65,5 @@ def _file(name: str, content: bytes) -> _File:
     headers = {"cache-control": _IMMUTABLE if name.startswith("assets/") else "no-store"}
     if name == _INDEX:
         headers["content-security-policy"] = POLICY
-    media = mimetypes.guess_type(name)[0] or "application/octet-stream"
-    return _File(content, media, headers)
-
-
-@functools.cache
-def _compressed(content: bytes) -> bytes:
-    return gzip.compress(content, 9, mtime=0)
+    media = _MEDIA.get(name.rpartition(".")[2]) or mimetypes.guess_type(name)[0] or "application/octet-stream"
+    return _File(gzip.compress(content, 6, mtime=0), media, headers)
