@@ -76,7 +76,8 @@ export class Row {
   }
 
   get name(): string {
-    return this.head.label;
+    // A holder with release 0.4 sends no label.
+    return this.head.label || this.head.name || this.head.alias || this.wwid;
   }
 
   /** The flags of the LUN, each with its number of nodes. */

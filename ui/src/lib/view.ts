@@ -85,8 +85,8 @@ function searched({ rows, columns }: Selection, text: string): { nodes: string[]
   return { nodes, luns: words.filter((word) => !nodes.includes(word)) };
 }
 
-function about({ head }: Row): string {
-  return [head.label, head.alias ?? "", head.wwid, head.array ?? "", ...head.storages].join(" ").toLowerCase();
+function about({ head, name }: Row): string {
+  return [name, head.alias ?? "", head.wwid, head.array ?? "", ...head.storages].join(" ").toLowerCase();
 }
 
 /** Return rows sorted by state. Rows in `before` keep their order, and new ones follow. */

@@ -19,7 +19,7 @@
   const problems = $derived([...status.counted, ...status.problems.filter((problem) => (problem.cause || isWindow(problem)) && !problem.mute && problem.severity === "info")]);
   const muted = $derived(status.all.filter((each) => each.mute && !each.advice).length);
   /** The list of guests beside it makes the card higher than a few lines need. */
-  const hasRoom = $derived(problems.length + status.harm.length <= SHOWN && status.harm.some(({ guests }) => guests.length));
+  const hasRoom = $derived(problems.length + status.harm.length <= SHOWN && status.harm.some(({ guests }) => guests?.length));
   const urgent = $derived(status.openAdvice.filter(({ severity }) => severity !== "info").length);
   const { sign, text } = $derived(verdict(feed.state === "lost"));
 </script>
