@@ -88,6 +88,6 @@ function format(options: Intl.DateTimeFormatOptions): (seconds: number) => strin
 }
 export const day = format({ day: "numeric", month: "short" });
 export const minute = format({ timeStyle: "short" });
-export const second = format({ timeStyle: "medium" });
+const second = format({ timeStyle: "medium" });
 export const when = (seconds: number) => `${day(seconds)} ${minute(seconds)}`;
 export const exactly = (seconds: number) => `${day(seconds)} ${second(seconds)}`;

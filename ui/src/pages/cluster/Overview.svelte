@@ -1,8 +1,8 @@
 <!-- Above the matrix: whether anything is wrong, who is affected, and what happened lately. -->
 <script lang="ts">
+  import History from "../../components/History.svelte";
   import Affected from "./Affected.svelte";
   import Summary from "./Summary.svelte";
-  import Today from "./Today.svelte";
 
   /** `chosen`: the cause that filters the matrix. `cramped`: a panel is open. */
   let { chosen, cramped }: { chosen: string | null; cramped: boolean } = $props();
@@ -10,7 +10,7 @@
 
 <div class="overview" class:cramped>
   <Summary {chosen} />
-  <div class="side"><Affected /><Today /></div>
+  <div class="side"><Affected /><History level={2} /></div>
 </div>
 
 <style>

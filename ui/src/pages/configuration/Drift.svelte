@@ -30,7 +30,7 @@
   <Table label={t.title} columns={[t.node, t.state, t.section, t.keyword, t.wanted, t.effective]} {rows} key={({ node, at }) => `${node} ${at}`} empty={found ? t.none : undefined}>
     {#snippet row({ node, state, difference, differences, error, reason })}
       <th scope="row"><a href={link(["nodes", node])}>{node}</a></th>
-      <td><span class="state"><Glyph state={SIGNS[state]} />{t.states[state]}</span></td>
+      <td><span class="signed state"><Glyph state={SIGNS[state]} />{t.states[state]}</span></td>
       {#if difference}
         <td class="mono">{difference.section}</td>
         <td class="mono">{difference.keyword}</td>
@@ -45,9 +45,6 @@
 
 <style>
   .state {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
     white-space: nowrap;
   }
 </style>

@@ -1,5 +1,6 @@
 <!-- Outages, windows, changes and alerts on one time axis. -->
 <script lang="ts">
+  import More from "../../components/More.svelte";
   import { lanes, type Outage, type Outages, when } from "../../lib/outages.svelte";
   import { texts } from "../../lib/texts";
   import Bar from "./Bar.svelte";
@@ -10,8 +11,8 @@
 
   let { found, chosen }: { found: Outages; chosen: Outage | undefined } = $props();
   const t = texts.history;
-  const [STEP, APART, TICK_PIXELS] = [25, 3, 56];
-  let limit = $state(STEP);
+  const [APART, TICK_PIXELS] = [3, 56];
+  let limit = $state(25);
   let width = $state(480);
   const marks = $derived(ticks(found, Math.max(Math.floor(width / TICK_PIXELS), 2)));
   const gaps = $derived<Outages["gaps"]>([...found.gaps, ...found["only-causes"], ...(found.cut ? [[found.since, found.cut] as [number, number]] : [])]);
@@ -59,12 +60,7 @@
       {/each}
     </tbody>
   </table>
-  {#if shown.length < rows.length}
-    <p class="dim">
-      {texts.table.shown(shown.length, rows.length)}
-      <button type="button" class="link" onclick={() => (limit += 4 * STEP)}>{texts.table.more(Math.min(4 * STEP, rows.length - shown.length))}</button>
-    </p>
-  {/if}
+  <More bind:limit shown={shown.length} all={rows.length} />
   <Legend {found} />
 </div>
 
@@ -111,7 +107,7 @@
     color: var(--text);
     font-weight: 600;
   }
-  p {
+  .chart > :global(p) {
     padding: var(--space-2) var(--inset) 0;
   }
   @container (max-width: 700px) {

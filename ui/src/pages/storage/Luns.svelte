@@ -29,7 +29,7 @@
 <Table label={t.volumes} columns={[t.volume, t.health, { title: t.size, end: true }, t.consumers, { title: t.volid, wide: true }, { title: t.acts, hidden: true }]} rows={volumes} key={(volume) => volumes.indexOf(volume)} empty={t.noLuns}>
   {#snippet row(volume)}
     <th scope="row"><a href={link(["cluster"], { lun: wwidOf(volume) })}>{nameOf(volume)}</a></th>
-    <td><span class="health"><Glyph state={sign(volume.health)} />{volume.health ?? t.cannotTell}</span></td>
+    <td><span class="signed"><Glyph state={sign(volume.health)} />{volume.health ?? t.cannotTell}</span></td>
     <td class="end">{bytes(volume.size) || t.sizeUnknown}</td>
     <td>{#each volume.storages as user, place (place)}{place ? ", " : ""}<a href={link(["storage", user])}>{user}</a>{:else}<span class="dim">{t.noConsumer}</span>{/each}</td>
     <td class="mono dim wide">{volume.volid}</td>
@@ -41,11 +41,3 @@
   {/snippet}
 </Table>
 {#if act}<LunWork kind={act.kind} wwid={wwidOf(act.volume)} name={nameOf(act.volume)} onclose={closed} />{/if}
-
-<style>
-  .health {
-    display: inline-flex;
-    align-items: center;
-    gap: 5px;
-  }
-</style>
