@@ -141,6 +141,13 @@ def test_crlf_lines_do_not_end_a_section() -> None:
     found = parse("a: b\r\n\tkey x\r\n\r\nc: d\r\n")
     assert [section.id for section in found.sections] == ["b"]
     assert [problem.line for problem in found.problems] == [3, 4]
+    assert "carriage returns" in found.problems[0].message
+
+
+def test_a_file_with_only_carriage_returns_is_not_taken_for_a_comment() -> None:
+    (problem,) = parse(TEXT.replace("\n", "\r")).problems
+    assert "carriage returns" in problem.message
+    assert not parse("# nothing yet\r\n").problems
 
 
 def test_kinds_are_lower_case_if_the_file_requires_it() -> None:

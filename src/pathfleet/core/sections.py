@@ -21,6 +21,7 @@ _BLANKS = " \t\r\f\v"
 _WORD = re.compile(r"\S+", re.ASCII)
 _KEY_AND_VALUE = re.compile(r"(\S+)\s*(.*)", re.ASCII | re.DOTALL)
 _BETWEEN = re.compile(r"[;,\s\0]+", re.ASCII)
+_LINE_FEEDS = "save the file with line feeds and without carriage returns"
 
 
 class Problem(Struct, frozen=True):
@@ -141,6 +142,8 @@ def _read(lines: list[str], fold: bool) -> Sections:
     while number < len(lines):
         line = lines[number]
         number += 1
+        if number == 1 and "\r" in line.rstrip(_BLANKS) and not any(lines[1:]):
+            problems.append(Problem(number, f"the whole file counts as one line; {_LINE_FEEDS}"))
         if _ends_section(line) or _is_comment(line):
             continue
         header = _header(line)
@@ -167,6 +170,8 @@ def _body(
         found = _property(line)
         if found is not None:
             properties.append(Property(*found, number))
+        elif line == "\r":
+            problems.append(Problem(number, f"this line does not end its section; {_LINE_FEEDS}"))
         elif not line.strip(_BLANKS):
             problems.append(Problem(number, "a line of blanks does not end a section; it must be empty"))
         elif _header(line):
