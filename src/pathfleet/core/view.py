@@ -5,9 +5,9 @@ It needs no store and no clock. `cluster/live.py` feeds it from a store, and `ca
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from copy import copy
-from statistics import mode
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from msgspec import Struct
@@ -360,7 +360,8 @@ def status_of(document: Document) -> Status:
     for row in document.nodes:
         noticed.cells[row.node] = {lun.wwid: lun.nodes[row.node] for lun in document.luns if row.node in lun.nodes}
     columns = {row.node: _shown(row, noticed.cells[row.node]) for row in document.nodes}
-    digest = mode([row.apply.digest for row in document.nodes if row.apply] or [None])
+    digests = Counter(row.apply.digest for row in document.nodes if row.apply)
+    digest = digests.most_common(1)[0][0] if digests else None
     warnings = [f"{row.node}: {text}" for row in document.nodes for text in row.warnings]
     warnings += [f"LUN {lun.label}: {text}" for lun in document.luns for text in lun.warnings]
     examined = Examined(
