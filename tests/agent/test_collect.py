@@ -8,12 +8,14 @@ import pytest
 
 from pathfleet.agent.baseline import Baseline
 from pathfleet.agent.collect import Collector
+from pathfleet.agent.connections import Connections
 from pathfleet.agent.known_maps import KnownMaps
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.core.paths.health import Flag, Health, flags
 from pathfleet.core.paths.maps import Daemon, Map
 from pathfleet.errors import CannotTell, NotRunning
+from pathfleet.system.connections import Connections as SysfsConnections
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.uevents import Uevent
@@ -54,9 +56,9 @@ def collector(told: Told, root: Path, *, baseline: Baseline | None = None) -> Co
     return Collector(told, sysfs=Sysfs(root), baseline=baseline, kernel_paths=kernel_has_nothing)
 
 
-def disk(root: Path, name: str, session: int) -> None:
+def disk(root: Path, name: str, session: int, number: int = 1) -> None:
     """An iSCSI disk in sysfs."""
-    device = root / f"devices/platform/host{session}/session{session}/target{session}:0:0/{session}:0:0:1"
+    device = root / f"devices/platform/host{session}/session{session}/target{session}:0:0/{session}:0:0:{number}"
     (device / "block" / name).mkdir(parents=True)
     (device / "block" / name / "device").symlink_to("../..")
     (root / "block").mkdir(exist_ok=True)
@@ -374,3 +376,21 @@ async def test_a_damaged_state_file_is_reported_and_kept_until_all_is_accepted(t
     await node.accept(found, None)
     assert (await node.collect()).unread_state == ()
     assert WWID in (tmp_path / name).read_text()
+
+
+async def test_the_published_lun_numbers_follow_the_disks(tmp_path: Path) -> None:
+    async def numbers(first, second):
+        told.answers = [reply(map_(WWID, group(first)), map_(f"{WWID}0", group(second)))]
+        return (await made.collect()).connections["numbers"]
+
+    told, sysfs = Told(), Sysfs(tmp_path)
+    made = Collector(told, sysfs=sysfs, connections=Connections(SysfsConnections(sysfs)))
+    disk(tmp_path, "sda", 1, 3)
+    disk(tmp_path, "sdb", 1, 7)
+    assert await numbers(path("sda"), path("sdb")) == "3,7"
+    assert await numbers(path("sda", "failed", "faulty"), path("sdb")) == "3,7"
+    assert await numbers(path("sdb"), path("sda")) == "7,3"
+    (tmp_path / "block/sda").unlink()
+    disk(tmp_path, "sda", 1, 5)
+    made.hear(Uevent("change", "dm-0"))
+    assert await numbers(path("sdb"), path("sda")) == "7,5"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import math
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, KeysView, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Protocol, runtime_checkable
@@ -111,7 +111,8 @@ class Connections:
         self._log = Log(int(clock()))
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
-        self._numbers: Mapping[str, int | None] = {}
+        #: The LUN numbers, their text, and the `Facts.devices` for which they hold.
+        self._numbers: tuple[Mapping[str, int | None], str, object] = {}, "", None
         self._known, self._written = Known(), Memory()
         self._kept: object = None
         self._load()
@@ -238,17 +239,21 @@ class Connections:
             failing, now = found.failing(), int(self._clock())
             self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)
-            self._add_numbers(found.luns, verdicts or (), facts)
+            self._add_numbers(found.luns.keys(), verdicts or (), facts)
             self._made_of = made_of
         return self._content
 
-    def _add_numbers(self, wwids: Iterable[str], verdicts: Iterable[Verdict], facts: Facts) -> None:
+    def _add_numbers(self, wwids: KeysView[str], verdicts: Iterable[Verdict], facts: Facts) -> None:
         """Add the LUN numbers to the content, if it has room. A LUN without paths keeps its last one."""
-        numbers = {wwid: self._numbers.get(wwid) for wwid in wwids}
-        for map_ in (verdict.map for verdict in verdicts if verdict.map.uuid in numbers):
-            numbers[map_.uuid] = _number(map_, facts.ports, numbers[map_.uuid])
-        self._numbers = numbers
-        if (text := numbers_text(numbers)) and fits(more := {**self._content, "numbers": text}, VALUE_LIMIT):
+        before, text, devices = self._numbers
+        # each reading of the ports makes a new object, and any other device in a map causes such a reading
+        if devices is None or devices is not facts.devices or wwids != before.keys():
+            numbers = {wwid: before.get(wwid) for wwid in wwids}
+            for map_ in (verdict.map for verdict in verdicts if verdict.map.uuid in numbers):
+                numbers[map_.uuid] = _number(map_, facts.ports, numbers[map_.uuid])
+            text = numbers_text(numbers)
+            self._numbers = numbers, text, facts.devices
+        if text and fits(more := {**self._content, "numbers": text}, VALUE_LIMIT):
             self._content = more
 
     def _observe(self, verdicts: Sequence[Verdict] | None, facts: Facts, gone: Reports, complete: bool) -> Observation:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
+from itertools import repeat
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
@@ -23,7 +24,7 @@ class Reused(Generic[T, R]):
         is_known = len(items) == len(self._items) and arguments == self._arguments
         function, share = self._function, dict[R, R]().setdefault
         if not is_known:
-            self._results = [share(new := function(item, *arguments), new) for item in items]
+            self._results = [share(new, new) for new in map(function, items, *map(repeat, arguments))]
         elif items is not self._items:
             self._results = [
                 result if item is old else share(new := function(item, *arguments), new)
