@@ -11,6 +11,7 @@ from typing import Final
 from pathfleet.cluster.expected_luns import read_files
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.live import NoView as NoView  # noqa: PLC0414 - also a name of this module
+from pathfleet.core import wire
 from pathfleet.core.cluster_files import FILES
 from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.view import Change as ViewChange
@@ -133,6 +134,8 @@ class ScaledLive(Live):
         if change == Change():
             self._values, self._has_all = {}, True
         is_burst = sum(self._is_first_news(node, values[node]) for node in change.nodes) > SMALL
+        # after a failure or a rollout, all nodes repeat their values in the same seconds of each minute
+        is_burst = is_burst and sum(not self._only_repeats(node, values[node]) for node in change.nodes) > 1
         self._burst_until = time.monotonic() + 2 * READ_SECONDS if is_burst else 0
         self._values |= values
         return []
@@ -143,6 +146,14 @@ class ScaledLive(Live):
         shown = column.published.values if column else {}
         waiting = self._values.get(node, shown)
         return any(value != shown.get(key) == waiting.get(key) for key, value in values.items())
+
+    def _only_repeats(self, node: str, values: Mapping[str, bytes]) -> bool:
+        """Return whether the view has these values of a node as current ones, except for their time."""
+        column = self._view.matrix.columns.get(node)
+        if column is None or column.doubt:
+            return False
+        shown = column.published.values
+        return values.keys() == shown.keys() and all(wire.is_repeated(values[key], shown[key]) for key in shown)
 
     async def _update(self) -> None:
         """Apply what was read to a copy of the view in a thread. Until that is complete, the last one answers."""

@@ -5,6 +5,7 @@ Decoders are not `strict`, because Perl may write a number as text.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Annotated, TypeVar
 
@@ -30,10 +31,17 @@ Bytes = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
 
 T = TypeVar("T")
 
+_TIME = re.compile(rb'"time":\d+')
+
 
 def stamp(content: Mapping[str, object], time: int) -> bytes:
     """Return the node value with `content` and `time`: sorted keys, no blanks."""
     return msgspec.json.encode({**content, "time": time}, order="sorted")
+
+
+def is_repeated(value: bytes, before: bytes) -> bool:
+    """Return whether two values differ at most in fields named `time`."""
+    return value == before or _TIME.split(value) == _TIME.split(before)
 
 
 def read(decoder: msgspec.json.Decoder[T], value: bytes, key: str) -> T:

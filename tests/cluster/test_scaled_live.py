@@ -1,0 +1,51 @@
+"""For which news the update of a large view waits."""
+
+import time
+
+import pytest
+
+from pathfleet.cluster.scaled_live import READ_SECONDS, Pace, ScaledLive
+from pathfleet.core import wire
+from pathfleet.core.cluster_size import SMALL
+from pathfleet.core.report import node, report
+from pathfleet.store import Change
+from tests.cluster.test_live import FAILED, OPTIMAL
+from tests.fakes import Memory, MemoryStore
+from tests.truth import timelapse
+
+NODES = [f"node{number}" for number in range(SMALL + 1)]
+
+
+async def publish(memory, *, failing=0, age=0):
+    now = int(time.time()) - age
+    for number, name in enumerate(NODES):
+        async with MemoryStore(name, memory) as store:
+            await store.alive()
+            await store.put(node.KEY, wire.stamp({"multipathd": "running", "start": 0, "versions": {}}, now))
+            await store.put(report.KEY, report.plain(FAILED if number < failing else OPTIMAL, now))
+
+
+@pytest.mark.parametrize(
+    ("age", "failing", "waits"),
+    [
+        pytest.param(wire.REFRESH, 0, False, id="all repeat their values"),
+        pytest.param(wire.REFRESH, 1, False, id="one fails meanwhile"),
+        pytest.param(wire.REFRESH, 2, True, id="a failure spreads meanwhile"),
+        pytest.param(wire.REFRESH, len(NODES), True, id="all fail"),
+        pytest.param(2 * wire.STALE, 0, True, id="stale nodes return"),
+    ],
+)
+def test_an_update_waits_only_if_several_of_many_writing_nodes_have_news(age, failing, waits):
+    async def simulated_wait():
+        async with MemoryStore(None, Memory()) as store:
+            live = ScaledLive(store)
+            live.pace = Pace.BATCHES
+            await publish(store.memory, age=age)
+            await live.read()
+            await publish(store.memory, failing=failing)
+            await live._gather(Change(frozenset(NODES)))
+            began = time.monotonic()
+            await live.calm()
+            return time.monotonic() - began
+
+    assert (timelapse.run(simulated_wait()) > READ_SECONDS) == waits
