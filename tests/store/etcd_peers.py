@@ -78,6 +78,10 @@ class GeneratedPeers:
         if keys := [key for key in before | self._contents if self._contents.get(key) != before.get(key)]:
             await self._write(self.names, lambda name: self._values(name, keys))
 
+    async def repeat(self, names):
+        """Write the values of these nodes again, with the current time."""
+        await self._write(names, self._values)
+
     async def stop(self):
         """Take all nodes offline."""
         self.names = []
@@ -89,7 +93,7 @@ class GeneratedPeers:
         while True:
             second += 1
             await asyncio.sleep(second - time.monotonic())
-            await self._write(self.names[second % wire.REFRESH :: wire.REFRESH], self._values)
+            await self.repeat(self.names[second % wire.REFRESH :: wire.REFRESH])
 
     def _membership(self, name):
         yield putting(f"{self._address.prefix}/member/{name}", b"{}")
