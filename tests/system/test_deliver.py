@@ -11,7 +11,7 @@ from email.message import EmailMessage
 from importlib import import_module
 
 import pytest
-from aiosmtpd.smtp import SMTP, Envelope
+from aiosmtpd.smtp import SMTP, AuthResult, Envelope
 from msgspec.structs import replace
 
 from pathfleet.core.alerts import record
@@ -86,6 +86,51 @@ async def test_a_mail_has_our_id_and_continues_the_thread(server: Server) -> Non
     assert (mail["message-id"], mail["in-reply-to"]) == ("<2@x>", "<1@x>")
     assert (mail["subject"], mail["to"]) == ("Resolved: Switch 1", "you@example.com")
     assert mail.get_content().split() == ["It", "wörks."]
+    assert mail.as_bytes().isascii()  # 8 bits would need an agreement with the server
+
+
+@pytest.mark.filterwarnings("ignore:Session.login_data")
+@pytest.mark.parametrize(("password", "mails"), [("s3%C2%A7", 1), ("s3%C3%A4", 0), ("s3", 1)])
+async def test_a_password_need_not_be_ascii(password: str, mails: int) -> None:
+    def check(*given):
+        return AuthResult(success=given[-1].password.decode() in ("s3§", "s3"), handled=False)
+
+    found, loop = Server(), asyncio.get_running_loop()
+    async with await loop.create_server(
+        lambda: SMTP(found, authenticator=check, auth_require_tls=False), "127.0.0.1", 0
+    ) as listening:
+        found.port = listening.sockets[0].getsockname()[1]
+        error = await here(found.route.url.replace("://", f"://me:{password}@"))
+    assert (len(found.mails), "535" in str(error)) == (mails, not mails)
+
+
+@pytest.mark.parametrize(
+    ("service", "code", "location", "outcome"),
+    [
+        ("json", 301, "/new", "refused"),
+        ("ntfy", 301, "/new", "refused"),
+        ("json", 302, "https://{}/old", "refused"),
+        ("json", 302, "/new", "doubted"),
+        ("json", 308, "/new", "sent"),
+    ],
+)
+async def test_a_redirect_that_drops_the_message_is_noticed(service, code, location, outcome, caplog) -> None:
+    async def web(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        head = await reader.readuntil(b"\r\n\r\n")
+        if head.startswith(b"POST"):
+            await reader.readuntil(b"}")
+        status = 200 if b" /new " in head else code
+        writer.write(f"HTTP/1.0 {status} X\r\nLocation: {location.format(address)}\r\n\r\n".encode())
+        writer.close()
+
+    async with await asyncio.start_server(web, "127.0.0.1", 0) as hook:
+        address = f"127.0.0.1:{hook.sockets[0].getsockname()[1]}"
+        url = f"{service}://{address}/old?mode=private&rto=100"
+        if outcome == "refused":
+            assert f"redirects ({code})" in str(await here(url))
+        else:
+            await deliver(Route(url), MESSAGE, deadline_seconds=BUSY_SECONDS)
+    assert ("may not have arrived" in caplog.text) == (outcome == "doubted")
 
 
 async def test_the_reason_of_a_failure_contains_no_secret(server: Server) -> None:

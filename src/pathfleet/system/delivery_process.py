@@ -12,6 +12,7 @@ import socket
 import ssl
 import sys
 import time
+from base64 import b64encode
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
@@ -91,7 +92,7 @@ def _by_apprise(letter: Letter, progress: Progress) -> str | None:
     import apprise  # noqa: PLC0415 - takes half a second
     from apprise.plugins.email.base import NotifyEmail  # noqa: PLC0415
 
-    from pathfleet.system.delivery_services import send  # noqa: PLC0415
+    from pathfleet.system.delivery_services import checked_redirects, send  # noqa: PLC0415
 
     url, message = letter.url, letter.message
     with apprise.LogCapture(  # type: ignore[no-untyped-call]
@@ -115,8 +116,10 @@ def _by_apprise(letter: Letter, progress: Progress) -> str | None:
             message = replace(message, text=message.text + "".join(f"Warning: {why}\n" for why in progress.cautions))
         if isinstance(service, NotifyEmail) and message:
             return _by_mail(message, service, progress)
-        if message and not send(url, service, message, progress):
-            return log.getvalue().strip().rpartition("\n")[2] or "the service did not accept the message"
+        with checked_redirects(progress) as moved:
+            if message and not send(url, service, message, progress):
+                reason = moved[0] if moved else log.getvalue().strip().rpartition("\n")[2]
+                return reason or "the service did not accept the message"
     return None
 
 
@@ -173,7 +176,7 @@ def _by_mail(message: Message, route: NotifyEmail, progress: Progress) -> str | 
         if route.secure_mode == "starttls":
             server.starttls(context=context)
         if route.user and route.password:
-            server.login(route.user, route.password)
+            _log_in(server, route.user, route.password)
         try:
             refused = server.send_message(mail, str(route.from_addr[1]), left)
         except smtplib.SMTPRecipientsRefused as error:  # after 421, even those that it has accepted get nothing
@@ -188,6 +191,19 @@ def _by_mail(message: Message, route: NotifyEmail, progress: Progress) -> str | 
     is_over_limit = any(text.startswith(b"5.5.3") for _, text in refused.values())
     progress.is_final = bool(progress.reached) and code >= 500 and not is_over_limit
     return f"the server refused {len(refused)} of {len(receivers)} receivers: {code} {reply.decode(errors='replace')}"
+
+
+def _log_in(server: smtplib.SMTP, user: str, password: str) -> None:
+    """Log in. smtplib sends only ASCII, but the mechanism PLAIN takes UTF-8 (RFC 4616)."""
+    if (user + password).isascii():
+        server.login(user, password)
+        return
+    server.ehlo_or_helo_if_needed()
+    if "PLAIN" not in server.esmtp_features.get("auth", "").split():
+        raise smtplib.SMTPNotSupportedError("the server does not offer AUTH PLAIN, which a login beyond ASCII needs")
+    code, reply = server.docmd("AUTH PLAIN", b64encode(f"\0{user}\0{password}".encode()).decode())
+    if code != 235:
+        raise smtplib.SMTPAuthenticationError(code, reply)
 
 
 @contextmanager
@@ -211,7 +227,7 @@ def _server(host: str, port: int, tls: ssl.SSLContext | None = None) -> Iterator
 
 
 def _mail(message: Message, sender: str, receivers: list[str]) -> EmailMessage:
-    mail = EmailMessage(policy.default.clone(refold_source="none"))
+    mail = EmailMessage(policy.default.clone(refold_source="none", cte_type="7bit"))
     mail["From"], mail["To"] = sender, ", ".join(receivers)
     subject = " ".join(message.title.split())
     if "=?" in subject:  # an assignment would decode it, even to line breaks

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from functools import partial
 from typing import Final
-from urllib.parse import parse_qs, quote, urlencode
+from urllib.parse import parse_qs, quote, urlencode, urlsplit
 
 import msgspec
 import requests
@@ -50,6 +51,33 @@ def send(url: str, service: NotifyBase, message: Message, progress: Progress | N
     with ThreadPoolExecutor(_AT_ONCE) as pool:
         accepted = [*pool.map(partial(_to_incident, url, parameter, progress), _events(message))]
     return all(accepted)
+
+
+@contextmanager
+def checked_redirects(progress: Progress) -> Iterator[list[str]]:
+    """Make a request fail if its address has moved, and yield the list that gets the reasons.
+
+    Except after 307 and 308, requests follows a redirect without the body, and Apprise takes any page for success.
+    """
+    rebuild, reasons = requests.Session.rebuild_method, list[str]()
+
+    def check(session: requests.Session, following: requests.PreparedRequest, response: requests.Response) -> None:
+        code, asked = response.status_code, response.request
+        if asked.body and code not in (307, 308):
+            old, new = (urlsplit(each.url or "") for each in (asked, following))
+            if code == 301 or (old.scheme != new.scheme and old.path == new.path):
+                reasons.append(f"the server redirects ({code}), which drops the message; use its new address, or TLS")
+                raise requests.RequestException(reasons[-1])
+            # a page to sign in, or the result of a service that has the message
+            caution = f"the server redirects ({code}), so the message may not have arrived"
+            progress.cautions = tuple(dict.fromkeys((*progress.cautions, caution)))
+        rebuild(session, following, response)
+
+    setattr(requests.Session, "rebuild_method", check)  # noqa: B010 - Apprise takes no session
+    try:
+        yield reasons
+    finally:
+        setattr(requests.Session, "rebuild_method", rebuild)  # noqa: B010
 
 
 def _to_webhook(url: str, message: Message, progress: Progress) -> bool:
