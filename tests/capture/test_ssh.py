@@ -19,6 +19,13 @@ def test_a_host_that_fails_or_hangs_is_an_unknown_column(tmp_path):
         assert reason in found["nodes"][0]["reason"]
 
 
+@pytest.mark.skipif(not shutil.which("ssh"), reason="ssh is not installed")
+def test_the_reason_of_a_jump_host_is_kept(tmp_path):
+    (tmp_path / "ssh").write_text("ProxyCommand sh -c 'read version; echo Host key verification failed. >&2'\n")
+    _, found = audited("-", "--ssh-config", tmp_path / "ssh", "ssh://inner", stdin=listing(UP, UP).encode())
+    assert "Host key verification failed" in found["nodes"][0]["reason"]
+
+
 @pytest.mark.parametrize("host", ["-V", "a b", "a;b", "", "me:secret@a"])
 def test_only_a_name_is_a_host(host, monkeypatch):
     monkeypatch.setenv("PATH", "/nonexistent")

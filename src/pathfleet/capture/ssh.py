@@ -29,6 +29,8 @@ _URL: Final = re.compile(
 )
 #: Nobody could answer the prompts of many hosts. The others undo what a configuration sets up for a terminal.
 _OPTIONS: Final = ("-T", "-a", "-x", "-oBatchMode=yes", "-oClearAllForwardings=yes", "-oRemoteCommand=none")
+#: ssh prints these after the reason, such as a refusal by a jump host.
+_AFTER_REASON: Final = (b"Disconnected from ", b"Connection closed by UNKNOWN ", b"kex_exchange_identification: ")
 #: Threads would only take turns, and each would hold a parsed sysfs.
 _PARSING: Final = threading.Lock()
 
@@ -94,8 +96,15 @@ def _run(command: list[str], seconds: float) -> bytes:
         if texts.SCRIPT_START.encode() in printed:
             return printed
         errors.seek(0)
-        last = (errors.read(SIZE_LIMIT).strip() or printed.strip()).rpartition(b"\n")[2][:300]
+        last = _reason(errors.read(SIZE_LIMIT).strip() or printed.strip())
         raise CannotTell(last.decode(errors="replace") or f"ssh ended with code {process.returncode} and no output")
+
+
+def _reason(errors: bytes) -> bytes:
+    """Return the last line, and those before it if it says only that the connection has ended."""
+    lines = [line.strip() for line in errors.rsplit(b"\n", 3)[-3:]]
+    first = max((place for place, line in enumerate(lines) if not line.startswith(_AFTER_REASON)), default=0)
+    return b"; ".join(filter(None, lines[first:]))[:300]
 
 
 def _output(process: subprocess.Popen[bytes], errors: int, seconds: float) -> bytes:
