@@ -48,6 +48,8 @@ async def offered(admin):
         ("truenasplugin", f"tn_target_iqn {IQN}", "TrueNAS iSCSI Disk", IQN, True),
         ("truenasplugin", f"target_iqn {IQN}", "TrueNAS iSCSI Disk", f"{IQN}2", False),
         ("truenasplugin", "target_iqn pve", "TrueNAS iSCSI Disk", IQN, True),
+        ("truenasplugin", "target_iqn pve", "SYNOLOGY Storage", "iqn.2000-01.com.synology:pve", False),
+        ("truenasplugin", "target_iqn pve", "TrueNAS iSCSI Disk", f"{IQN}:backup", False),
         ("truenasplugin", "target_iqn ve", "TrueNAS iSCSI Disk", IQN, False),
         ("dellpowerstore", "", "DellEMC PowerStore", "", True),
         ("dellpowerstore", "", "DellEMC ME5", "", False),

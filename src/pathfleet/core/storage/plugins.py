@@ -33,8 +33,12 @@ def may_attach(storage: Storage, model: str, targets: Collection[str]) -> bool:
     if WITHOUT_LUNS.search(storage.kind):
         return False
     names = [name.lower() for name in (model, *targets)]
-    if own := tuple(value.lower() for key, value in storage.properties.items() if _TARGET.search(key)):
-        return any(f":{part.rstrip(':')}:" in f":{name}:" for name in names for part in own)
     of_type = {vendor for vendor in _ARRAYS if re.search(vendor, storage.kind)}
     of_array = {vendor for vendor, marks in _ARRAYS.items() if any(re.search(marks, name) for name in names)}
+    if own := tuple(value.lower() for key, value in storage.properties.items() if _TARGET.search(key)):
+        if any(f"{name}:".startswith(f"{start.rstrip(':')}:") for name in names for start in own):
+            return True
+        if not any(name.endswith(f":{end}") for name in names for end in own):
+            return False
+    # a short name such as `pve` is not unique, so the vendor must fit too
     return bool(of_type & of_array) or not (of_type or of_array)
