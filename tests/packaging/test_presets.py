@@ -91,3 +91,11 @@ def test_the_debian_package_enables_what_the_site_allows(root: Path, state: str)
     for previous in ("", "0.4.0"):
         run(root, "debian/postinst", "configure", previous)
         assert systemctl(root, "is-enabled", *UNITS) == ["enabled", state]
+
+
+def test_an_upgrade_on_debian_does_not_enable_a_service_that_was_only_unmasked(root: Path) -> None:
+    choose(root, "masked")
+    run(root, "debian/postinst", "configure", "")
+    (root / "etc/systemd/system" / EXECUTOR).unlink()
+    run(root, "debian/postinst", "configure", "0.4.0")
+    assert systemctl(root, "is-enabled", *UNITS) == ["enabled", "disabled"]
