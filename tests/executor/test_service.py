@@ -131,8 +131,16 @@ async def test_a_group_with_volumes_is_listed(host: Host) -> None:
     assert (use.groups, use.users) == (("vms",), ())
 
 
+async def test_an_exported_or_foreign_group_is_listed(host: Host) -> None:
+    host.tools.ends |= {"pvs": report("pv", disk(WWID)), "lvs": Ended(5, "", "Volume group vms is exported")}
+    use = await host.executor.do(tasks.Holders(WWID))
+    assert isinstance(use, tasks.MapUse)
+    assert use.holders == (Holder("group", "vms (1 volume)", "dm-3"),)
+    assert ["--foreign" in told for told in host.tools.told if told[1] == "pvs"] == [True]
+
+
 async def test_an_empty_group_is_listed_and_does_not_block(host: Host) -> None:
-    host.tools.ends |= {"pvs": report("pv", disk(WWID)), "lvs": report("lv")}
+    host.tools.ends["pvs"] = report("pv", {**disk(WWID), "lv_count": "0"})
     use = await host.executor.do(tasks.Holders(WWID))
     assert isinstance(use, tasks.MapUse)
     assert use.holders == (Holder("empty-group", "vms", "dm-3"),)
@@ -358,6 +366,9 @@ async def test_a_group_is_made_on_an_empty_map_and_adopted_where_it_is(host: Hos
     assert not made.adopted
     host.tools.told.clear()
     host.tools.ends["pvs"] = report("pv", disk(WWID))
+    host.tools.ends["lvs"] = [Ended(5, "", "Volume group vms is exported"), report("lv")]
+    with pytest.raises(CannotTell, match="exported"):
+        await host.executor.do(tasks.CreateGroup(wwid=WWID, vgname="vms"))
     again = await host.executor.do(tasks.CreateGroup(WWID, "vms"))
     assert isinstance(again, tasks.MadeGroup)
     assert again.adopted

@@ -26,6 +26,7 @@ def disk(wwid: str, group: str = "vms", size: int = 1 << 30, device_size: int | 
         "pv_size": str(size),
         "dev_size": str(device_size if device_size is not None else size + (1 << 20)),
         "pv_missing": "",
+        "lv_count": "1",
     }
 
 

@@ -31,6 +31,7 @@ def tools() -> Tools:
 
 
 async def test_every_command_accepts_only_maps(tools: Tools) -> None:
+    tools.ends["lvs"] = report("lv", volume("vm-100-disk-0", active=True))
     await LVM(tools, tools).activate("vms", "vm-100-disk-0")
     assert len(tools.configs) == len(tools.told)
     for config in tools.configs:
@@ -221,7 +222,13 @@ async def test_a_volume_grows_and_never_shrinks(tools: Tools) -> None:
     assert tools.changes == ["lvextend --size 16777728b vms/vm-100-disk-0"]
 
 
+async def test_a_volume_that_lvm_skips_does_not_count_as_activated(tools: Tools) -> None:
+    with pytest.raises(Refused, match="--setactivationskip n vms/vm-100-disk-0"):
+        await LVM(tools, tools).activate("vms", "vm-100-disk-0")
+
+
 async def test_activation_refreshes_the_size(tools: Tools) -> None:
+    tools.ends["lvs"] = report("lv", volume("vm-100-disk-0", active=True))
     await LVM(tools, tools).activate("vms", "vm-100-disk-0")
     assert tools.changes == ["lvchange -aey vms/vm-100-disk-0", "lvchange --refresh vms/vm-100-disk-0"]
 

@@ -61,6 +61,7 @@ class GroupWork:
         await self._maps.refuse_strays(wwid)
         on_it = await lvm.disks(wwid)
         if any(disk.group == vgname for disk in on_it):
+            await lvm.volumes(vgname)  # this fails for an exported group
             return MadeGroup(await lvm.group(vgname), adopted=True)
         if on_it:
             owner = f"group {on_it[0].group}" if on_it[0].group else "LVM, but no group (`pvremove` frees it)"

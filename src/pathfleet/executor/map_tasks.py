@@ -140,8 +140,7 @@ class MapWork:
             return replace(use, usable=0, stale=stale, rejects=await self._rejects(luns, wwid))
         # the same answer of the paths: a LUN that LVM ignores would seem to have no group
         lvm, holders, activated = self._avoiding(queueing, luns), [*use.holders], []
-        for group in await _groups(lvm, wwid):
-            count = len(await lvm.volumes(group))
+        for group, count in (await lvm.groups_on(wwid)).items():
             kind, name = ("group", f"{group} ({words.count(count, 'volume')})") if count else ("empty-group", group)
             holders.append(Holder(kind, name, use.device))
             activated += [group] if count and not use.users and await lvm.autoactivates(group) else []
@@ -172,7 +171,7 @@ class MapWork:
 
     async def groups(self, wwid: str) -> tuple[str, ...]:
         """Return the volume groups on a LUN's map."""
-        return await _groups(await self.lvm(), wwid)
+        return tuple(await (await self.lvm()).groups_on(wwid))
 
     async def holders(self, device: str) -> tuple[Holder, ...]:
         """Return the users of a namespace or a device-mapper device, or how often it is open if they are hidden."""
@@ -402,10 +401,6 @@ class MapWork:
             if time.monotonic() >= end:
                 raise CannotTell(f"{otherwise} {self._settle_seconds:g} s after multipathd replied ok")
             await asyncio.sleep(_AGAIN_SECONDS)
-
-
-async def _groups(lvm: LVM, wwid: str) -> tuple[str, ...]:
-    return tuple(sorted({disk.group for disk in await lvm.disks(wwid) if disk.group}))
 
 
 def listed(users: tuple[Holder, ...]) -> str:

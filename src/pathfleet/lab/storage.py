@@ -193,7 +193,7 @@ class Tools:
             {
                 "pv_name": _path(map_, by_id=by_id),
                 "pv_uuid": map_.wwid, "vg_name": group.name, "pv_size": group.disks[map_.wwid],
-                "dev_size": map_.size, "pv_missing": "", "pv_duplicate": 0,
+                "dev_size": map_.size, "pv_missing": "", "pv_duplicate": 0, "lv_count": len(group.volumes),
             }
             for group in self._seen()
             for map_ in self._maps(group)

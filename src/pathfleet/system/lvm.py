@@ -106,6 +106,13 @@ class LVM:
         found = volumes.disks(await self._report("pvs", volumes.DISK_FIELDS))
         return tuple(disk for disk in found if wwid is None or disk.wwid == wwid)
 
+    async def groups_on(self, wwid: str) -> dict[str, int]:
+        """Return the number of volumes of each group on a LUN, even if it is exported or has another system ID."""
+        fields = "pv_name,vg_name,lv_count"
+        rows = volumes.rows(await self._report("pvs", fields, options=("--foreign",)), "pv", fields)
+        own = (row for row in rows if row["vg_name"] and volumes.wwid_in(row["pv_name"]) == wwid)
+        return {row["vg_name"]: volumes.count_in(row) for row in own}
+
     async def group(self, name: str) -> Group:
         """Return a group with its disks. Raises NotFound."""
         found = volumes.groups(await self._report("vgs", volumes.GROUP_FIELDS, name))
@@ -121,7 +128,7 @@ class LVM:
         """Return whether LVM may activate volumes of a group when its disk appears. Before 2.03.12, it always may."""
         fields = "vg_autoactivation,lv_name,lv_autoactivation"
         try:
-            rows = volumes.rows(await self._report("vgs", fields, group, "--binary"), "vg", fields)
+            rows = volumes.rows(await self._report("vgs", fields, group, options=("--binary",)), "vg", fields)
         except CannotTell:
             return True
         return any("0" not in (row["vg_autoactivation"], row["lv_autoactivation"]) for row in rows)
@@ -152,7 +159,7 @@ class LVM:
         """Check all disks of the node: LVM cannot handle two groups of the same name on any of them."""
         done = await run_tool(
             self._run, "lvm", "vgs", "--nolocking", "--reportformat", "json", "--config", self._everywhere,
-            "-o", "vg_name", seconds=_READ_SECONDS,
+            "-o", "vg_name", "--foreign", seconds=_READ_SECONDS,
         )  # fmt: skip
         trouble = f"cannot check whether the group name {name} is free, nothing was changed"
         try:
@@ -206,7 +213,13 @@ class LVM:
         await self.volume(group, name)
         await self._change("lvchange", "-aey", f"{group}/{name}")
         await self.refresh(group, name)
-        return await self.volume(group, name)
+        volume = await self.volume(group, name)
+        if not volume.active:  # lvchange succeeds if it skips a volume
+            raise Refused(
+                f"LVM did not activate volume {group}/{name}; if it is set to skip activation, run"
+                f" `lvchange --setactivationskip n {group}/{name}`"
+            )
+        return volume
 
     async def refresh(self, group: str, name: str) -> None:
         """Reload an active volume from the group's current metadata."""
@@ -220,11 +233,11 @@ class LVM:
         """Grow the physical volume on a map to the size of the map."""
         await self._change("pvresize", volumes.map_path(wwid, native=wwid in self._native))
 
-    async def _report(self, command: str, fields: str, *arguments: str) -> str:
+    async def _report(self, command: str, fields: str, *arguments: str, options: Iterable[str] = ()) -> str:
         """Return a report. It takes no lock, which would stop the node's own LVM commands if a LUN failed now."""
         done = await run_tool(
             self._run, "lvm", command, "--nolocking", "--reportformat", "json", "--units", "b", "--nosuffix",
-            "--config", self._config, "-o", fields, *arguments, seconds=_READ_SECONDS,
+            "--config", self._config, "-o", fields, *arguments, *options, seconds=_READ_SECONDS,
         )  # fmt: skip
         if done.code != 0:
             if _ABSENT.search(done.complaint) and arguments:

@@ -225,7 +225,7 @@ def groups(text: str) -> tuple[Group, ...]:
     return tuple(
         Group(
             row["vg_name"], row["vg_uuid"], _bytes(row, "vg_size"), _bytes(row, "vg_free"),
-            _bytes(row, "vg_extent_size"), _bytes(row, "lv_count"), row["vg_partial"] != "",
+            _bytes(row, "vg_extent_size"), count_in(row), row["vg_partial"] != "",
         )
         for row in rows(text, "vg", GROUP_FIELDS)
     )  # fmt: skip
@@ -242,6 +242,11 @@ def volumes(text: str) -> tuple[LogicalVolume, ...]:
         for row in rows(text, "lv", VOLUME_FIELDS)
     ]  # fmt: skip
     return tuple(sorted(found, key=lambda volume: volume.name))
+
+
+def count_in(row: dict[str, str]) -> int:
+    """Return the number of volumes of the group in a row. Raises CannotTell."""
+    return _bytes(row, "lv_count")
 
 
 def _bytes(row: dict[str, str], field: str) -> int:
