@@ -274,6 +274,8 @@ def test_fibre_channel_and_sas_return_without_a_login_or_netdev(host, parent):
             "systemctl unmask open-iscsi.service && systemctl enable open-iscsi.service",
         ),
         ({"iscsid": "disabled"}, WHOLE, None),
+        ({"iscsid": "disabled", "iscsid.socket": "masked"}, (0, 2), None),
+        ({"iscsid": "enabled", "iscsid.socket": "masked"}, WHOLE, None),
         ({"iscsid": "masked"}, (0, 0), "systemctl unmask iscsid.service && systemctl enable iscsid.service"),
         ({"open-iscsi": "absent"}, (0, 2), None),
         ({"open-iscsi": "absent", "iscsi": "enabled"}, WHOLE, None),
@@ -408,7 +410,8 @@ FIRST = f"--transport=tcp --traddr={A} --trsvcid=4420\n"
         (f"-t tcp -a {B} -s 4420", WHOLE),
         (f"-ttcp -a{B} -s4420 -l -1", WHOLE),
         (f"--transport tcp --traddr {B} --trsvcid 4420 --dhchap-secret={SECRET} # fabric B", WHOLE),
-        (f"-t tcp -a {B}", WHOLE),
+        (f"-t tcp -a {B} -s 8009", WHOLE),
+        (f"-t tcp -a {B}", (1, 1)),
         (f"-t tcp -a {B} -s 4420 -n nqn.2014-08.org.nvmexpress.discovery", WHOLE),
         (f"-t tcp -a {B} -s 4420 -w 10.0.2.9", (1, 1)),
         (f"-t tcp -a {B} --trsvid=4420", (1, 1)),
@@ -419,7 +422,7 @@ FIRST = f"--transport=tcp --traddr={A} --trsvcid=4420\n"
         (f"-t rdma -a {B} -s 4420", (1, 0)),
         ("-t fc -a nn-0x1:pn-0x2", (1, 0)),
         ("-t tcp -a san.example -s 4420", (1, 1)),
-        ("-t tcp -a 10.0.9.9", (1, 1)),
+        ("-t tcp -a 10.0.9.9 -s 8009", (1, 1)),
         (f"-t tcp -a {B} -s 4420 -n {NQN}", (1, 1)),
         (f"-t tcp -a {B} -s 4420\r", (1, 1)),
         (f"-t tcp -a {SECRET}", (1, 1)),
@@ -458,6 +461,13 @@ def test_config_json_counts_and_keeps_its_keys(host):
     assert [(each.what, each.why) for each in host.facts().unexamined] == [
         (ENTRIES, "/etc/nvme/config.json is not understood")
     ]
+
+
+@pytest.mark.parametrize(("first", "ports"), [("tcp", ["8009"] * 2), ("tcp -s 4420", ["4420"]), ("rdma", ["4420"])])
+def test_a_line_without_a_port_is_unclear_after_another_port(first, ports):
+    unread = {}
+    found = boot_logins.entries({boot_files.DISCOVERY: f"-a {A} -t {first}\n-a {B} -t tcp\n"}, unread)
+    assert ([login.to.port for login in found], bool(unread)) == (ports, len(ports) == 1)
 
 
 def test_a_unit_with_reversed_conditions_may_not_connect(host):

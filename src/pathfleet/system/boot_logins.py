@@ -93,13 +93,8 @@ def _plain(name: str) -> str:
 
 def entries(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]:
     """Yield the ports that `nvme connect-all` asks. Adds to `unread` what is not understood."""
-    lines = enumerate(texts.get(DISCOVERY, "").split("\n"), 1)
-    found = [
-        (DISCOVERY, f"line {number} of {DISCOVERY}", options)
-        for number, line in lines
-        # only the first column starts a comment, and a line without options does nothing
-        if not line.startswith("#") and ((options := _options(line)) or line.strip()[:1] not in ("", "#"))
-    ]
+    lines = _lines(texts.get(DISCOVERY, ""))
+    found = [(DISCOVERY, f"line {number} of {DISCOVERY}", options) for number, options in lines]
     try:
         hosts = decoded(texts.get(CONFIG, "").strip().encode() or b"[]", tuple[_Host, ...])
     except (msgspec.DecodeError, UnicodeError):
@@ -128,6 +123,21 @@ def entries(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]
     for path, text in texts.items():
         if path.startswith(FABRICS) and re.search(r"^\s*[^#;\s]", text, re.MULTILINE):
             unread.setdefault(ENTRIES, f"{path} is not understood")
+
+
+def _lines(text: str) -> Iterator[tuple[int, dict[str, str]]]:
+    """Yield the options of each line of discovery.conf with its number. An unclear line has no address.
+
+    A line without a port gets the default only at first. Later it gets what an earlier line has left in the buffer
+    (`discover_from_conf_file`).
+    """
+    earlier = None
+    for number, line in enumerate(text.split("\n"), 1):
+        # only the first column starts a comment, and a line without options does nothing
+        if not line.startswith("#") and ((options := _options(line)) or line.strip()[:1] not in ("", "#")):
+            default = _PORTS.get(options.get("transport", ""))
+            earlier = options.get("trsvcid") or earlier or default
+            yield number, options if "trsvcid" in options or earlier == default else {**options, "traddr": ""}
 
 
 def _options(line: str) -> dict[str, str]:

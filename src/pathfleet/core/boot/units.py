@@ -10,7 +10,7 @@ from pathfleet.core.boot.outlook import Fate, Fault
 #: Debian has the first, with the second as its alias. RHEL 9 starts the second through the third.
 _OPEN_ISCSI, _ISCSI, _STARTER = "open-iscsi.service", "iscsi.service", "iscsi-starter.service"
 #: iscsiadm starts it through its socket, so it need not be enabled.
-_ISCSID: Final = "iscsid.service"
+_ISCSID, _ISCSID_SOCKET = "iscsid.service", "iscsid.socket"
 AUTOCONNECT: Final = "nvmf-autoconnect.service"
 _MULTIPATHD, _SOCKET = "multipathd.service", "multipathd.socket"
 _FC_CONNECT: Final = "nvmefc-boot-connections.service"
@@ -18,7 +18,7 @@ REMOTE_FS, REMOTE_CRYPT = "remote-fs.target", "remote-cryptsetup.target"
 #: The units that the prediction reads.
 JUDGED: Final = (
     *(_OPEN_ISCSI, _ISCSI, _STARTER, _ISCSID, AUTOCONNECT, _MULTIPATHD, _SOCKET),
-    *(_FC_CONNECT, REMOTE_FS, REMOTE_CRYPT),
+    *(_FC_CONNECT, REMOTE_FS, REMOTE_CRYPT, _ISCSID_SOCKET),
 )
 _NVME: Final = NETWORKS[1:]
 #: It is an owner only where its storages are unknown, as in an audit.
@@ -46,6 +46,9 @@ def iscsi(boot: BootFacts) -> Fate:
     own = _fate(boot, name)
     if name == _ISCSI and name in boot.units and boot.units.get(_STARTER) != "enabled":
         own &= target(boot, REMOTE_FS)  # open-iscsi's own unit is wanted by it
+    # open-iscsi's own unit requires the socket; Debian's needs it only to start the daemon
+    if boot.units.get(_ISCSID_SOCKET) == "masked" and (name, boot.units.get(_ISCSID)) != (_OPEN_ISCSI, "enabled"):
+        own &= Fate(None, doubt=f"{_ISCSID_SOCKET} is masked, so the login may fail")
     return Fate(False, (*own.faults, Fault("masked", _ISCSID))) if boot.units.get(_ISCSID) == "masked" else own
 
 
