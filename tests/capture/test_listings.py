@@ -31,6 +31,8 @@ def test_paths_of_one_scsi_host_may_have_two_sas_ports():
         (25, [UP, "active ghost running"], "1 alua", True),
         (50, [UP] * 4, "1 alua", False),
         (130, [UP] * 4, "1 alua", False),
+        (70, [UP] * 4, "1 alua", True),
+        (90, [UP] * 3, "1 alua", False),
         (30, [UP] * 3, "1 alua", False),
         (30, [UP] * 4, "0", False),
     ],

@@ -21,6 +21,8 @@ from pathfleet.core.words import count, listed
 
 #: The priorities that multipath gives to ALUA states (libmultipath/prioritizers/alua.c).
 _OPTIMIZED, _NON_OPTIMIZED, _STANDBY = 50, 10, 1
+#: Those of optimized and other active paths. A preferred port adds 80, if optimized only with `exclusive_pref_bit`.
+_PAIRS = ((_OPTIMIZED, _NON_OPTIMIZED), (130, _NON_OPTIMIZED), (_OPTIMIZED, 90))
 #: No smaller group of different states has a mean of 10: one optimized path and four in standby.
 _FEWEST_FOR_TEN = 5
 _DISKS_NAMED = 8
@@ -68,7 +70,7 @@ def mixed(capture: Capture) -> frozenset[str]:
 
 
 def _is_mixed(group: PathGroup) -> bool:
-    if group.pri == _OPTIMIZED:  # no mean of different states is as high
+    if group.pri in (_OPTIMIZED, 90, 130):  # equal paths have these
         return False
     if group.pri == _NON_OPTIMIZED and len(group.paths) < _FEWEST_FOR_TEN:
         return False
@@ -78,7 +80,7 @@ def _is_mixed(group: PathGroup) -> bool:
     if not active or any(path.pri > 0 for path in working):
         return False
     counts = range(active + 1) if standby else range(1, active)
-    sums = (best * _OPTIMIZED + (active - best) * _NON_OPTIMIZED + standby * _STANDBY for best in counts)
+    sums = (best * one + (active - best) * other + standby * _STANDBY for best in counts for one, other in _PAIRS)
     return group.pri in (each // len(working) for each in sums)
 
 
