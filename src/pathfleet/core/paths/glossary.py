@@ -72,8 +72,8 @@ FLAGS = {
     ),
     Flag.READ_ONLY: Meaning(
         "the map is read-only, so writes fail",
-        "if that is not intended, remove the write protection on the array, rescan the working paths and run "
-        "`multipathd reload map NAME`",
+        "if that is not intended, remove the write protection on the array, repair failed paths, rescan all paths "
+        "and run `multipathd reload map NAME`",
     ),
 }
 

@@ -62,7 +62,8 @@ def _path_read_only(examined: Examined) -> Iterator[Match]:
     "A path has a lower `max_sectors_kb` than its map. A larger request fails the path, and the kernel logs "
     '"over max size limit". The path checker then reinstates it.',
     "If I/O hangs, first write the map's value to queue/max_sectors_kb of each path in /sys/block, because queued "
-    "requests keep their size. On NODE, write the limit that you want to that file of all its paths, and run "
+    "requests keep their size. On NODE, write the limit that you want to that file of all its paths, but a lower "
+    "one first to that of the map, or large requests fail every path. Then run "
     "`multipathd reload map MAP`. Set `max_sectors_kb` only in multipath.conf, not by a udev rule or a script.",
     title="{luns} {have} paths that reject large requests on {nodes}",
     action="give map and paths the same limit",
