@@ -138,8 +138,9 @@ def test_the_history_stays(data):
     with closing(file):
         entries, _ = file.read(lambda db: tables.find(db, Query(0), shown["time"]))
         past = file.read(lambda db: history_outages.find(db, Wanted(0, shown["time"]), is_recording=False))
-    assert {(outage.id, outage.harm) for outage in past.outages} == {
-        (entry.cause, None) for entry in entries if entry.cause
+        has_harm = bool(file.read(history_outages.watched))  # from 0.5 on
+    assert {(outage.id, outage.harm is not None) for outage in past.outages} == {
+        (entry.cause, has_harm) for entry in entries if entry.cause
     }
     # changes of the configuration come from the store
     assert_whole(entries, [each for each in shown["history"]["entries"] if not each["text"].startswith("changed by")])

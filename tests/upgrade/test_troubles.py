@@ -3,16 +3,21 @@
 import gzip
 import json
 import sqlite3
+import zlib
 from contextlib import closing
 
 import pytest
 
-from pathfleet.agent import failed_io, known_maps, namespaces, sessions
+from pathfleet.agent import failed_io, history_outages, known_maps, namespaces, sessions
 from pathfleet.capture import bundle
+from pathfleet.cluster import ha
 from pathfleet.cluster.store_files import FORMS
+from pathfleet.core.doctor.lvm_scan import Scan
 from pathfleet.core.fabric.observation import Memory
 from pathfleet.core.matrix import published
+from pathfleet.core.outages import Outage, Wanted
 from pathfleet.core.report import etcd
+from pathfleet.decoding import decoded
 from pathfleet.lab import san_file
 from pathfleet.store import open_store
 from pathfleet.system.dropins import Files
@@ -21,10 +26,22 @@ from tests.upgrade import session, troubles
 from tests.upgrade.test_data import assert_whole, read, unpacked
 from tests.upgrade.test_interface import RELEASES
 
+RECORDED = [each for each in RELEASES if each.name not in ("0.1", "0.2", "0.3")]
 
-@pytest.fixture(params=[each for each in RELEASES if each.name not in ("0.1", "0.2", "0.3")], ids=lambda of: of.name)
+
+@pytest.fixture(params=RECORDED, ids=lambda of: of.name)
 def data(request, tmp_path):
     return unpacked(request.param / "troubles.tar.xz", tmp_path)
+
+
+@pytest.fixture(params=[each for each in RECORDED if each.name != "0.4"], ids=lambda of: of.name)
+def since_0_5(request, tmp_path):
+    return unpacked(request.param / "troubles.tar.xz", tmp_path)
+
+
+def file_of_store(data, name):
+    with closing(sqlite3.connect(data / "store/cluster.db")) as db:
+        return db.execute("SELECT content FROM file WHERE name = ?", (name,)).fetchone()[0]
 
 
 async def test_the_values_of_nodes_mean_what_they_meant(data):
@@ -44,10 +61,45 @@ async def test_the_values_of_nodes_mean_what_they_meant(data):
     ("name", "field"), [("maintenance.json", "windows"), ("fabric.json", None), ("pathfleet-forgotten.json", None)]
 )
 def test_files_of_the_store_stay(data, name, field):
-    with closing(sqlite3.connect(data / "store/cluster.db")) as db:
-        (content,) = db.execute("SELECT content FROM file WHERE name = ?", (name,)).fetchone()
+    content = file_of_store(data, name)
     stored = json.loads(content)
     assert_whole(FORMS[name].read(content), stored[field] if field else stored)
+
+
+@pytest.mark.parametrize(
+    ("name", "field"),
+    [
+        ("pathfleet-alerts.json", "messages"),
+        ("pathfleet-deliveries.json", "entries"),
+        ("pathfleet-last-users.json", "nodes"),
+        ("pathfleet-work.json", "runs"),
+        ("priv/pathfleet-ha.json", "node"),
+    ],
+)
+def test_later_files_of_the_store_stay(since_0_5, name, field):
+    content = file_of_store(since_0_5, name)
+    assert json.loads(content)[field]
+    assert_whole({**FORMS, ha._FILE: ha._FORM}[name].read(content), json.loads(content))
+
+
+def test_the_last_scan_of_lvm_stays(since_0_5):
+    stored = read(since_0_5 / "pve1/lvm.json")
+    assert stored["physical-volumes"]
+    assert_whole(StateFile(since_0_5 / "pve1", "lvm.json", Scan).read(), stored)
+
+
+def test_outages_keep_their_harm(since_0_5):
+    def in_order(fields):
+        return {key: sorted(of) if isinstance(of, list) else of for key, of in fields.items()}
+
+    with closing(sqlite3.connect(since_0_5 / "pve1/history.db")) as db:
+        for row, brief, whole in db.execute("SELECT rowid, brief, whole FROM episode_1").fetchall():
+            assert_whole(decoded(brief, Outage), json.loads(brief))
+            assert_whole(history_outages._whole(db, row), json.loads(zlib.decompress(whole), object_hook=in_order))
+        watched = db.execute("SELECT start, end FROM watched_1 ORDER BY start").fetchall()
+        assert history_outages.watched(db) == watched
+        past = history_outages.find(db, Wanted(0, watched[-1][1]), is_recording=False)
+    assert any(harm.guests for outage in past.outages for harm in outage.harm or ())
 
 
 def test_commands_print_what_the_release_printed(data):

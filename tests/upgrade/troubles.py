@@ -1,10 +1,12 @@
-"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.4."""
+"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.5."""
 
+import asyncio
 import time
 
 import msgspec
 
-from pathfleet.core import wire
+from pathfleet.cluster import ha
+from pathfleet.core import unfinished, wire
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
 from pathfleet.store import open_store
@@ -13,13 +15,19 @@ SAN = """
 name = "troubled"
 defaults = { no_path_retry = "fail" }
 switches = [{ name = "switch-a", fabric = "a" }, { name = "switch-b", fabric = "b" }]
-arrays = [{ name = "array1", transport = "iscsi" }, { name = "flash", transport = "nvme-tcp", native = true }]
+arrays = [
+    { name = "array1", transport = "iscsi" },
+    { name = "flash", transport = "nvme-tcp", native = true },
+    { name = "fibre", transport = "fc" },
+]
 hosts = [{ name = "pve", count = 3 }]
 luns = [
     { name = "vm", count = 4, size = "500G" },
     { name = "ns", count = 2, size = "500G", array = "flash" },
     { name = "old", size = "1G", in-use = false },
     { name = "data", size = "9G", mount = "/data" },
+    { name = "new", size = "1G", in-use = false },
+    { name = "db", size = "9G", array = "fibre" },
 ]
 """
 #: Commands that print what is stored.
@@ -32,6 +40,12 @@ async def cause(admin):
     await admin.types("store forget pve3 --yes")
     with admin.hurrying():
         await admin.types(f"storage retire {admin.wwid('old')} --yes")
+    await admin.types(f"config lun add {admin.wwid('new')} --no-canary")
+    await asyncio.sleep(30)
+    await admin.types(f"storage add lvm new --base luns:{admin.wwid('new')} --vgname new")
+    await admin.breaks("pve1", "agent", wait=200)
+    await admin.expects_more_paths("pve1")
+    await admin.types(f"accept {(await admin.problem('luns-below-expected'))['short-id']} --yes")
     await admin.types("name set fabric:A left")
     await admin.types(f"name set {admin.wwid('vm1')} erp")
     await admin.types("maintenance start fabric:A --for 1h --reason firmware --force")
@@ -44,17 +58,45 @@ async def cause(admin):
     await admin.types("doctor", code=None)
     await admin.types("maintenance start pve2 --for 2h --reason kernel --force")
     await admin.types(f"accept {(await admin.problem('component-device-in-use'))['short-id']} --days 3650")
-    await admin.breaks("array1", wait=200)
-    await admin.repairs("array1")
+    for _ in range(2):
+        await admin.breaks("array1", wait=200)
+        await admin.repairs("array1")
     await admin.breaks("ns2", "unmap", "pve1", wait=0)
     await admin.breaks("vm1", "unmap", "pve1", wait=200)
+    await admin.breaks("fibre-ct0", "drop", wait=40)
+    await _send_alerts(admin)
     await admin.types(f"bundle --save {admin.directory}/bundle.gz")
     printed = {line: await admin.reads(line, code=0) for line in STORED}
     audit = await admin.reads(f"audit {admin.directory}/bundle.gz")
     async with open_store(f"sqlite://{admin.directory}/store/cluster.db", node="pve1") as store:
-        # the lab has no etcd
-        of_etcd = etcd.Troubles({"pve2": "down"}, voters=3, is_own=True, percent=91, stays_down=True)
+        work = unfinished.Work("grow", {"WWID": admin.wwid("vm2")})
+        run = unfinished.Run("1", work, int(time.time()), "root", "pve1", stopped=True)
+        await store.swap(unfinished.FILE, unfinished.encode([run]), None)
+        # the lab has neither an HA manager nor etcd
+        await store.swap(ha._FILE, msgspec.json.encode(ha.Claim("pve2", 2, int(time.time()))), None)
+        of_etcd = etcd.Troubles({"pve2": "down"}, voters=3, is_own=True, percent=91, stays_down=True, needed_mib=900)
         await store.put(etcd.KEY, wire.stamp(etcd.content(of_etcd), int(time.time())))
         values = {node: published.read(of) for node, of in (await store.all_values()).items()}
     shown = {"printed": printed, "audit": audit, "published": values}
     (admin.directory / "shown.json").write_bytes(msgspec.json.encode(shown, order="deterministic"))
+
+
+async def _send_alerts(admin):
+    """Send the open alerts to a route that accepts them, and to one that refuses them."""
+
+    async def respond(reader, writer):
+        head = (await reader.readuntil(b"\r\n\r\n")).lower()
+        await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
+        status = b"503 Busy" if b"/busy" in head else b"200 OK"
+        writer.write(b"HTTP/1.1 %b\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % status)
+        writer.close()
+
+    async with await asyncio.start_server(respond, "127.0.0.1", 0) as server:
+        for name in ("busy", "ops"):
+            await admin.types(f"alerts routes add {name} json://127.0.0.1:{server.sockets[0].getsockname()[1]}/{name}")
+        # a real process sends, and time passes at normal speed only during a command
+        deadline, outcomes = time.monotonic() + 120, set()
+        while not outcomes >= {"sent", "waiting"}:
+            assert time.monotonic() < deadline, outcomes
+            await asyncio.sleep(0.5)
+            outcomes = {each["outcome"] for each in (await admin.reads("history --outages"))["deliveries"]}
