@@ -90,7 +90,7 @@ described.config.phases.update(phases=["examples", "fuzzing", *(["coverage"] if 
 
 @described.parametrize()
 @settings(
-    max_examples=100 if is_fuzzing else 5,
+    max_examples=101 if is_fuzzing else 5,  # schemathesis takes 100 for unset, and would use the number for parsers
     derandomize=True,
     database=None,
     suppress_health_check=list(HealthCheck),
