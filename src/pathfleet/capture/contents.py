@@ -161,7 +161,7 @@ def _text(stream: Stream, job: _Job) -> list[_Found]:
     is_sure = _is_marked(content)
     # a file of a report may have these bytes by chance; another member without a mark is unknown anyway
     for mark, before in _STARTS.items() if is_sure or not job.is_member else ():
-        if (end := content.find(mark, before + 1)) > 0:
+        if min(mark) in content and (end := content.find(mark, before + 1)) > 0:  # one byte is quicker to find
             stream.unread(content[end - before :])
             content = content[: end - before]
     if len(content) > SIZE_LIMIT:

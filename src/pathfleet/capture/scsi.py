@@ -49,7 +49,9 @@ def maybe_connected(capture: Capture) -> set[str]:
 
     multipath prints `running` for a blocked disk, and in 0.9 also for one that is `transport-offline`.
     """
-    maps, down = () if capture.sessions else capture.maps, {("sd", "faulty", "running")}
+    if capture.sessions or "faulty" not in {path.chk_st for path in paths(*capture.maps)}:
+        return set()
+    maps, down = capture.maps, {("sd", "faulty", "running")}
     return {map_.uuid for map_ in maps if {(path.dev[:2], path.chk_st, path.dev_st) for path in paths(map_)} == down}
 
 

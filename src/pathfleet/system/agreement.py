@@ -45,6 +45,8 @@ def rejects_requests(sysfs: Sysfs, path: str) -> bool:
 def _read_only(sysfs: Sysfs, paths: Sequence[Path]) -> tuple[str, ...]:
     """A failed path counts, because it keeps its map read-only (`needs_ro_update` of multipathd)."""
     flags = {path.dev: sysfs.text(f"block/{path.dev}/ro") for path in paths}
+    if "1" not in flags.values():
+        return ()
     is_writable = any(flags[path.dev] == "0" and path.chk_st == "ready" for path in paths)
     return tuple(device for device, flag in flags.items() if flag == "1" and is_writable)
 
@@ -79,7 +81,10 @@ def _idle_paths(facts: NodeFacts, maps: Iterable[Map]) -> Iterator[tuple[str, tu
 
 
 def _equal_but_apart(map_: Map) -> tuple[str, ...]:
-    highest = max((group.pri for group in map_.path_groups), default=0)
+    priorities = [group.pri for group in map_.path_groups]
+    highest = max(priorities, default=0)
+    if priorities.count(highest) < 2:
+        return ()
     best = [
         group
         for group in sorted(map_.path_groups, key=lambda group: group.dm_st != "active")

@@ -5,7 +5,7 @@ Synchronous, and reads nothing but the given sysfs.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Mapping
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -122,8 +122,8 @@ def reservation_keys(outputs: Outputs) -> Mapping[str, str]:
     return reservations.of_luns(effective.of_text(outputs.effective), (map_.uuid for map_ in outputs.maps or ()))
 
 
-def _paths(*maps: Map) -> Iterator[Path]:
-    return (path for map_ in maps for group in map_.path_groups for path in group.paths)
+def _paths(*maps: Map) -> list[Path]:
+    return [path for map_ in maps for group in map_.path_groups for path in group.paths]
 
 
 def _maps_and_ports(
@@ -151,7 +151,7 @@ def _maps(
     kernel = kernel or {}
     named = [map_ for map_ in listed or () if map_.uuid]
     # SATA disks in a shelf and the LUNs of a guest can have several paths
-    shared = {(map_.vendor, map_.product) for map_ in named if len([*_paths(map_)]) > 1}
+    shared = {(map_.vendor, map_.product) for map_ in named if len(_paths(map_)) > 1}
     found = [_listed(map_, facts, kernel.get(map_.uuid), shared) for map_ in named]
     is_listed, flagged = (None, ()) if listed is None else (False, ("unmanaged",))
     for wwid in kernel.keys() - {each.wwid for each in found}:
@@ -166,25 +166,26 @@ def _listed(map_: Map, facts: Facts, device: MapDevice | None, shared: Container
     # a listing alone shows the kernel's table, too
     slaves = device.slaves if device else None
     model = map_.vendor, map_.product
-    transports = [facts.ports.get(path.dev, Port()).transport for path in _paths(map_)]
+    paths = _paths(map_)
+    is_alone = len(paths) == 1 and model not in shared
     return MapFacts(
         map_.uuid,
         map_.name or map_.uuid,
         map_.sysfs or None,
         verdict.size,
-        tuple(path.dev for path in _paths(map_) if path.dev.isalnum()) if slaves is None else slaves,
+        tuple(path.dev for path in paths if path.dev.isalnum()) if slaves is None else slaves,
         True,
         verdict.active,
         verdict.total,
         tuple(flag.value for flag in flags(verdict, facts)),
         queues,
-        is_local=len(transports) == 1 and model not in shared and is_local(transports[0], *model),
+        is_local=is_alone and is_local(facts.ports.get(paths[0].dev, Port()).transport, *model),
     )
 
 
 def _is_non_optimized(lun: Map, sysfs: Sysfs, shown: Mapping[str, Mapping[str, str]]) -> bool:
     """Return whether all paths work, and the array calls each of them non-optimized."""
-    paths = [*_paths(lun)]
+    paths = _paths(lun)
     if not paths or not all(map(usable, paths)):
         return False
     has_alua = shown.get(lun.uuid, {}).get("hwhandler") == "1 alua"

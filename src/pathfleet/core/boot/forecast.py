@@ -78,6 +78,11 @@ class Maps:
         self.policy = self._disks.choice.policy
         self._daemon = units.multipathd(facts.boot or BootFacts())
 
+    def is_unlisted(self, wwid: str) -> bool:
+        """Return whether `wwids` is known to lack a LUN. Only such a LUN can be sure not to be `allowed`."""
+        wwids = self._disks.choice.wwids
+        return wwids is not None and wwid not in wwids
+
     def allowed(self, wwid: str, paths: int = 2) -> Fate:
         """Return whether `find_multipaths` and `wwids` give a map to a LUN with this many paths."""
         choice = Choice({}, self.policy, self._disks.choice.wwids)

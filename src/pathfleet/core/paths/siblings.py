@@ -36,8 +36,8 @@ def unscanned(maps: Collection[Map], ports: Mapping[str, Port]) -> Ends:
     luns, working = defaultdict[frozenset[str], list[str]](list), set[str]()
     for map_ in maps:
         ways = {way_of(path, ports): usable(path) for group in map_.path_groups for path in group.paths}
-        if ways and all(way.partition(":")[0].isdecimal() for way in ways):
-            luns[frozenset(ways)] += [map_.uuid] * all(ways.values())
+        if (own := frozenset(ways)) in luns or (own and all(way.partition(":")[0].isdecimal() for way in own)):
+            luns[own] += [map_.uuid] * all(ways.values())
             working.update(way for way, works in ways.items() if works)
     targets = {port.hctl.rpartition(":")[0]: port.target for port in ports.values() if port.hctl and port.target}
     found: Ends = {}

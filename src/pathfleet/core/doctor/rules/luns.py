@@ -216,7 +216,7 @@ def map_not_allowed(examined: Examined) -> Iterator[Match]:
         maps = Maps(facts, examined.configuration.wwids)
         if examined.configuration.wwids:  # the node is about to have the cluster's policy
             maps.policy = "strict" if is_strict(examined.configuration, examined.overrides) else None
-        for map_ in facts.maps or ():
+        for map_ in (map_ for map_ in facts.maps or () if maps.is_unlisted(map_.wwid)):
             if maps.allowed(map_.wwid).returns is False and not examined.is_on_demand(node, map_.wwid):
                 mounts = (each for each in (facts.boot.mounts if facts.boot else ()) if map_.wwid in each.luns)
                 effects = "".join(
