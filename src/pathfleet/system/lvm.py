@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
+from shlex import quote
 from typing import Final
 
 from msgspec.structs import replace
@@ -217,7 +218,7 @@ class LVM:
         if not volume.active:  # lvchange succeeds if it skips a volume
             raise Refused(
                 f"LVM did not activate volume {group}/{name}; if it is set to skip activation, run"
-                f" `lvchange --setactivationskip n {group}/{name}`"
+                f" `lvchange --setactivationskip n {quote(group)}/{quote(name)}`"
             )
         return volume
 
