@@ -12,10 +12,10 @@ from pathfleet.cluster.nodes import InUse
 from pathfleet.cluster.retire import retire, scope_of, warnings_of
 from pathfleet.cluster.volumes import Volumes
 from pathfleet.core.guests import last_known
-from pathfleet.core.guests.usage import Target
+from pathfleet.core.guests.usage import Target, Usage
 from pathfleet.core.report import users
 from pathfleet.core.report.users import User
-from pathfleet.core.storage.tasks import Holder
+from pathfleet.core.storage.tasks import Holder, MapUse
 from pathfleet.errors import CannotTell, Unreachable
 from pathfleet.store.pmxcfs import PmxcfsStore
 from tests.cluster.hosts import GIB, WWID, Host, San, Told, goes_down, opened
@@ -206,3 +206,12 @@ async def test_free_does_not_spend_the_time_of_its_lock_on_the_reports_of_all_no
     order = [name for name, _, _ in requests.mock_calls]
     assert "all_values" in order[: order.index("lock")]
     assert "all_values" not in order[order.index("lock") :]
+
+
+@pytest.mark.parametrize(
+    ("names", "warnings"), [(("wwn-0x6-part1", "lvm-pv-uuid-a"), 1), (("wwn-0x6-part1",), 0), (("lvm-pv-uuid-a",), 0)]
+)
+def test_retire_warns_of_a_physical_volume_in_a_partition(names, warnings):
+    use = MapUse("dm-3", usable=2, links=tuple(f"/dev/disk/by-id/{name}" for name in names))
+    usage = Usage(Target(("36",)), {"a": use})
+    assert ["a partition of the LUN" in text for text in warnings_of(usage)] == [True] * warnings

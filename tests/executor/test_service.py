@@ -423,6 +423,13 @@ async def test_a_lun_has_the_links_of_its_map_and_its_paths(host: Host) -> None:
     assert [each for each in links if "by-id" not in each] == ["/dev/disk/by-path/fc-1", "/dev/disk/by-uuid/1"]
 
 
+async def test_a_physical_volume_in_a_partition_of_the_map_is_found(host: Host) -> None:
+    host.node.dm("dm-4", f"part1-mpath-{WWID}", f"{WWID}-part1", "dm-3")
+    for name in (f"dm-name-{WWID}-part1", "lvm-pv-uuid-a"):
+        (host.node.dev / "disk/by-id" / name).symlink_to("../../dm-4")
+    assert (await host.executor.do(tasks.Holders(WWID))).has_lvm_in_partition
+
+
 async def test_a_new_group_is_scanned_with_the_hints_of_the_node(host: Host) -> None:
     host.tools.ends["pvscan"] = Ended(0, "", "")
     await host.executor.do(tasks.NoticeGroup(WWID))

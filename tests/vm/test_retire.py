@@ -115,6 +115,24 @@ def test_a_volume_of_a_deleted_lun_is_deactivated_as_the_refusal_says(node: Mach
     node.run(f"vgchange -an gone; dd if=/dev/zero of={MAP} bs=1M count=1 oflag=direct")
 
 
+def test_a_group_in_a_partition_gets_a_warning(node: Machine) -> None:
+    node.put(TABLE, "/root/table")
+    node.run(f"dd if=/root/table of={MAP} conv=fsync && udevadm settle && kpartx -u -p -part {MAP} && udevadm settle")
+    assert "physical volume" not in text(node, f"{RETIRE} --dry-run")
+    small = "--config 'devices { data_alignment_detection=0 }'"  # LIO asks for an alignment of 8 MiB
+    node.run(f"vgcreate {small} --setautoactivation n inner {MAP}-part1")
+    node.run("lvcreate -an -Zn -l 1 -n disk inner && udevadm settle")
+    assert "is a physical volume" in text(node, f"{RETIRE} --dry-run")
+    done = text(node, RETIRE)
+    assert "is a physical volume" in done
+    assert "before you unmap it" in done
+
+    node.run(f"pathfleet storage rescan; pathfleet config lun add {WWID} --yes")
+    is_ok(node, 3)
+    until(node, "lvs inner/disk")
+    node.run(f"dd if=/dev/zero of={MAP} bs=1M count=2 oflag=direct && udevadm settle && kpartx -d {MAP}")
+
+
 def test_retired_first(node: Machine) -> None:
     assert "unmap it on the array now" in text(node, RETIRE)
     assert "it was retired on" in text(node, "pathfleet storage rescan")

@@ -254,6 +254,8 @@ def _retired(done: Retired, seen: Outlook | None) -> Iterator[str]:
         step = (
             f"; on the array, unmap it only from {', '.join(done.served)}, and keep it for {', '.join(done.keeping)}"
         )
+    elif seen and any(use.has_lvm_in_partition for use in seen.nodes.values()):
+        step = "; before you unmap it on the array, make sure that nothing needs the LVM volumes in its partition"
     yield f"removed LUN {done.wwid} from {', '.join(done.nodes)}" + step * bool(done.served)
     if done.served and seen and seen.place:
         yield f"the LUN is {seen.place}"

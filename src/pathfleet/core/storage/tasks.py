@@ -85,6 +85,13 @@ class MapUse(Struct, frozen=True, rename="kebab"):
         named = (holder.name for holder in self.holders if holder.kind in ("group", "empty-group"))
         return tuple(name.partition(" ")[0] for name in named)
 
+    @property
+    def has_lvm_in_partition(self) -> bool:
+        """Whether udev has found a physical volume in a partition of a usable LUN. `groups` lacks its group."""
+        has_partition = any(link.rpartition("-part")[2].isdecimal() for link in self.links)
+        has_lvm = any(link.startswith("/dev/disk/by-id/lvm-pv-uuid-") for link in self.links)
+        return has_partition and has_lvm and bool(self.usable) and not self.groups
+
 
 class Paths(Struct, frozen=True, rename="kebab"):
     """Path devices, with remarks about problems."""
