@@ -46,7 +46,7 @@ def test_a_path_needs_the_size_and_the_limit_of_its_map(tmp_path, states, size, 
         told = [(one.code, "sdbb" in one.seen, "sdba" in one.seen) for one in found if one.code in CODES]
         assert told == ([(code, True, False)] if code else [])
     assert not code or audit.result == "warning"
-    assert code != LIMIT or "a lower one first to that of the map" in found_in(audit)[code].remedy
+    assert code != LIMIT or "First give the paths the limit of their map" in found_in(audit)[code].remedy
 
 
 @pytest.mark.parametrize(

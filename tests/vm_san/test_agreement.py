@@ -84,8 +84,9 @@ def test_a_failover_to_paths_of_size_zero_hangs_until_the_rescan(san, lun):
 def test_a_request_above_the_limit_of_all_paths_hangs(san, lun):
     files = " ".join(f"{device}/block/*/queue/max_sectors_kb" for device in devices(san, lun, "ct1", "ct2"))
     of_map = san.run(f"cat /sys/block/$(basename $(readlink {san.disk(lun)}))/queue/max_sectors_kb")
+    command = f"multipathd reload map $(basename $(readlink {san.disk(lun)}))"
     san.run(f"echo 64 | tee {files}")
-    command = command_for(san, "path-limit-below-map")
+    assert command_for(san, "path-limit-below-map")
     san.text(f"storage retire {san.topology.luns[1].wwid} --dry-run")
     assert "over max size limit" not in san.run("dmesg"), "LVM has read the map"
     start_read_that_hangs(san, lun, "over max size limit")

@@ -42,7 +42,8 @@ def path_size_zero(examined: Examined) -> Iterator[Match]:
     "Until then, a write on that path fails without a failover.",
     "If the LUN needs writes, allow them at these ports of the array. Repair its failed paths, because a rescan can "
     "set their size to 0. On NODE, run `for ro in $(grep -lx 1 /sys/block/$(basename $(realpath /dev/mapper/MAP))"
-    "/slaves/sd*/ro); do echo 1 > ${ro%ro}device/rescan; done`, followed by `multipathd reload map MAP`.",
+    "/slaves/sd*/ro); do echo 1 > ${ro%ro}device/rescan; done`. Then run `udevadm settle` and "
+    "`multipathd reload map MAP`. If the map is still read-only, repeat the reload.",
     title="{luns} {have} both read-only and writable paths on {nodes}",
     action="check the write protection at these ports",
     is_advice=True,
@@ -61,10 +62,10 @@ def _path_read_only(examined: Examined) -> Iterator[Match]:
     "warning",
     "A path has a lower `max_sectors_kb` than its map. A larger request fails the path, and the kernel logs "
     '"over max size limit". The path checker then reinstates it.',
-    "If I/O hangs, first write the map's value to queue/max_sectors_kb of each path in /sys/block, because queued "
-    "requests keep their size. On NODE, write the limit that you want to that file of all its paths, but a lower "
-    "one first to that of the map, or large requests fail every path. Then run "
-    "`multipathd reload map MAP`. Set `max_sectors_kb` only in multipath.conf, not by a udev rule or a script.",
+    "First give the paths the limit of their map, so that hanging I/O continues. On NODE, run "
+    "`(cd /sys/block/$(basename $(realpath /dev/mapper/MAP)) && tee slaves/*/queue/max_sectors_kb "
+    "< queue/max_sectors_kb)`. Then remove the udev rule or script that lowered the limit. If you need a lower "
+    "limit, set `max_sectors_kb` in multipath.conf and reboot the node.",
     title="{luns} {have} paths that reject large requests on {nodes}",
     action="give map and paths the same limit",
     is_advice=True,
