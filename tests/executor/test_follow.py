@@ -112,10 +112,15 @@ async def _ended(tasks: list[asyncio.Task[None]]) -> None:
 
 
 @pytest.fixture
-async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Cluster]:
+def san_text() -> str:
+    return THREE
+
+
+@pytest.fixture
+async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, san_text: str) -> AsyncIterator[Cluster]:
     monkeypatch.setattr(follow, "CHECK_SECONDS", 0.3)
     monkeypatch.setattr(follow, "AGAIN_SECONDS", 0.1)
-    async with lab(tmp_path, THREE) as hosts:
+    async with lab(tmp_path, san_text) as hosts:
         yield Cluster(hosts, f"sqlite://{tmp_path}/cluster.db")
 
 
@@ -546,3 +551,24 @@ async def test_a_large_cluster_has_a_canary_too(cluster, tmp_path):
             await large.write(OVERRIDES_FILE, HARMFUL.format(wwid(large.hosts["pve1"], "vm1")).encode())
             await large.errors(3)
             assert len({name for _, name in large.log}) == 1
+
+
+@pytest.mark.parametrize("san_text", [THREE.replace("no_path_retry = 6", "")], ids=["no-local-retries"])
+@pytest.mark.parametrize("is_rollback", [False, True])
+async def test_a_node_names_the_maps_that_still_queue_until_their_reload(cluster: Cluster, is_rollback: bool) -> None:
+    async with cluster.following():
+        if is_rollback:
+            harmful = HARMFUL.format(wwid(next(iter(cluster.hosts.values())), "vm1"))
+            await cluster.write(OVERRIDES_FILE, f"{harmful}overrides {{\n\tno_path_retry 7\n}}\n".encode())
+        else:
+            await cluster.write(FILE, CFG)
+            await cluster.all_say(DIGEST)
+            assert not any(each.left_out for each in (await cluster.said()).values())
+            await cluster.write(FILE, b"")
+        said = await until(cluster.said, lambda said: any(each.left_out for each in said.values()))
+        node = next(node for node in said if said[node].left_out)
+        assert "`multipathd reload map MAP`" in (said[node].left_out or "")
+        assert bool(said[node].error) == is_rollback
+        for name in await cluster.hosts[node].names():
+            await cluster.hosts[node].multipathd.ask(f"reload map {name}")
+        await until(cluster.said, lambda said: said[node].left_out is None)

@@ -248,6 +248,31 @@ def test_a_change_waits_while_a_map_queues_without_disks(machine: Machine, clust
     cluster.wait_applied()
 
 
+def test_changes_that_do_not_reach_a_map_are_reported(machine: Machine, cluster: Cluster) -> None:
+    machine.run("san debug-disk ACME Disk 1")  # the built-in entry for LIO has a no_path_retry
+    try:
+        cluster.config("set find-multipaths=greedy 'features=1 queue_if_no_path'")
+        assert b"warning" not in cluster.tries("apply").stderr
+        (name,) = (name for name in cluster.maps().values() if "ACME" in name)
+        limit = f"cat /sys/block/$(basename $(realpath /dev/mapper/{name}))/queue/max_sectors_kb"
+        before = machine.run(limit).stdout
+        assert "need a reboot" in cluster.config("set no-path-retry=5 max-sectors-kb=128")
+        cluster.wait_applied()
+        assert "I/O waits indefinitely, until" in cluster.config("unset no-path-retry features")
+        cluster.wait_applied()
+        assert b"queue_if_no_path" in machine.run(f"dmsetup table {name}").stdout
+        assert name.encode() in cluster.tries("apply").stderr
+        (node,) = json.loads(cluster.config("status -o json"))["nodes"]
+        assert f"I/O to {name} waits indefinitely" in node["left-out"]
+
+        machine.run(node["left-out"].split("`")[1].replace("MAP", name))
+        assert b"queue_if_no_path" not in machine.run(f"dmsetup table {name}").stdout
+        assert machine.run(limit).stdout == before
+        cluster.applied("applied and 'left-out' not in applied")
+    finally:
+        machine.run("san no-debug-disk")
+
+
 def test_an_invalid_override_is_rejected_with_its_line(machine: Machine, cluster: Cluster) -> None:
     before = machine.run(FINGERPRINT).stdout
     machine.put(b'blacklist {\n    devnode "^(sd[a"\n}\n', "/root/bad.conf")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from pathfleet.cli import confirm, local, logs
+from pathfleet.cli import confirm, local, logs, render
 from pathfleet.errors import PathfleetError
 from pathfleet.executor.apply import Applier
 from pathfleet.executor.follow import Follower
@@ -62,7 +62,10 @@ def apply(
         from pathfleet.cluster.caution import cautions  # noqa: PLC0415
 
         heed(local.in_store(ctx, cautions, writing=False), "Apply the configuration now?", yes=yes)
-    outcome = asyncio.run(follower_of(current, directory).once(retry=retry, no_canary=no_canary))
+    follower = follower_of(current, directory)
+    outcome = asyncio.run(follower.once(retry=retry, no_canary=no_canary))
+    if follower.still_queueing:
+        render.say(f"warning: {follower.still_queueing}", err=True)
     if outcome.error is not None:
         raise PathfleetError(f"node {current.node}: {outcome.error}")
     click.echo(

@@ -46,10 +46,10 @@ class NodeDrift(Struct, frozen=True, rename="kebab"):
     """One node with the `digest` that it reports, and the `age` of the report in seconds.
 
     `pending`: it has not applied the configuration yet, and `reason` can name the node that it waits for. `drifted`:
-    it has, but effective values differ. `left-out` has settings that the node does not support, `kept` the maps that
-    keep other names. `differences` is null if the effective values are unknown. `outranked` has the settings that some
-    maps do not use because of a `device` entry, null if that is unknown. One that no map uses makes the node
-    `drifted`.
+    it has, but effective values differ. `left-out` has settings that the node does not support or that its maps lack,
+    `kept` the maps that keep other names. `differences` is null if the effective values are unknown. `outranked` has
+    the settings that some maps do not use because of a `device` entry, null if that is unknown. One that no map uses
+    makes the node `drifted`.
     """
 
     node: str

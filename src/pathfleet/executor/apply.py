@@ -99,6 +99,13 @@ class Applier:
         """Return the maps whose names differ from the configuration. Raises DiskTrouble."""
         return await asyncio.to_thread(self._naming.kept)
 
+    async def still_queueing(self) -> str | None:
+        """Return a remark about the maps that queue I/O without a setting. Raises NotRunning, CannotTell."""
+        try:
+            return map_changes.still_queueing(await self._multipathd.maps())
+        finally:
+            self._multipathd.forget()
+
     async def version(self) -> str | None:
         """Return the version of multipath-tools, or the last known one. Raises DiskTrouble."""
         with contextlib.suppress(NotRunning, CannotTell):

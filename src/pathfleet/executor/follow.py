@@ -21,7 +21,7 @@ from pathfleet.core.config.names import Kept
 from pathfleet.core.config.render import Wanted, wanted
 from pathfleet.core.config.retired import is_allowed
 from pathfleet.core.config.rollout import Go, Stopped, Turn, turn
-from pathfleet.errors import LockBusy, Refused, StoreError
+from pathfleet.errors import CannotTell, LockBusy, NotRunning, Refused, StoreError
 from pathfleet.executor.apply import Applier, Outcome
 from pathfleet.store import Change, Store
 from pathfleet.store.large import extras
@@ -40,6 +40,8 @@ CHECK_SECONDS = 30.0
 AGAIN_SECONDS = 3.0
 #: How long `config apply` waits for its turn.
 _PATIENCE_SECONDS = 180.0
+#: The time to read the maps after an apply, while the canary node still has the store lock.
+_MAPS_SECONDS = 3.0
 _LOST = (
     f"the store has no {configuration.FILE}, not even an empty one: it lost the file, or this is another store; the"
     " node keeps its configuration. Restore the file, or remove the configuration from all nodes: `pathfleet config"
@@ -87,6 +89,10 @@ class Follower:
         #: The node was removed from the store. Any value would make it a member again, which only its agent may do.
         self._is_removed = False
         self._is_large = Mode(False)
+        #: A remark about the maps that still queue I/O after a change or a rollback.
+        self.still_queueing: str | None = None
+        #: The outcome at which the maps were last read for it.
+        self._checked: Outcome | None = Outcome(None)
 
     @property
     def store(self) -> Store:
@@ -138,6 +144,7 @@ class Follower:
         `retry` forgets which nodes failed with this configuration. With `no_canary`, no node waits for a canary.
         """
         self._logs = False  # the caller tells the outcome
+        self._checked = None
         async with self._store:
             await proxmox.refuse(self._store)
             digest = (await self._wanted(await rollout_state.look(self._store))).digest if retry or no_canary else None
@@ -331,8 +338,19 @@ class Follower:
         self._plan = replace(plan, renames=cluster.renames.get(self._node, {}))
         return self._plan
 
+    async def _check_queueing(self, outcome: Outcome) -> None:
+        """Read the maps after each new outcome, and while one of them still queues I/O."""
+        if outcome != self._checked or self.still_queueing:
+            with contextlib.suppress(NotRunning, CannotTell, TimeoutError):  # the next cycle tries again
+                async with asyncio.timeout(_MAPS_SECONDS):
+                    self.still_queueing = await self._applier.still_queueing()
+                self._checked = outcome
+
     async def _publish(self, outcome: Outcome) -> None:
+        await self._check_queueing(outcome)
         left_out = self._plan.left_out if self._plan.digest == outcome.digest else ()
+        if self.still_queueing:
+            left_out = self.still_queueing, *left_out
         kept: tuple[Kept, ...] = ()
         with contextlib.suppress(DiskTrouble):  # the outcome has this error
             kept = await self._applier.kept()

@@ -78,6 +78,7 @@ class Assembly:
             self._kernel.rename(map_, name)
         groups = self.groups(map_.wwid, paths)
         if {frozenset(group) for group in groups} != {frozenset(group) for group in map_.groups}:
+            self._queueing.reloading(map_)
             self._kernel.load(map_, groups)
         self._queueing.restore(map_)
 
@@ -93,6 +94,7 @@ class Assembly:
         """Reload a map from the existing devices. Without any, remove it unless it is open."""
         paths = self._kernel.by_wwid.get(map_.wwid, [])
         if paths or map_.open:
+            self._queueing.reloading(map_)
             self._kernel.load(map_, self.groups(map_.wwid, paths))
         else:
             self._kernel.remove(map_)

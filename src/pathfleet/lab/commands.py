@@ -121,6 +121,7 @@ _MAP_COMMANDS: Mapping[str, Callable[[Daemon, Map], None]] = {
     "list map json": lambda _, __: None,
     "add map": lambda _, __: None,
     "remove map": lambda daemon, map_: daemon.kernel.remove(map_),
+    "reload map": lambda daemon, map_: daemon.assembly.regroup(map_),
     "resize map": _resize,
     "disablequeueing map": lambda daemon, map_: daemon.queueing.disable(map_),
     "restorequeueing map": lambda daemon, map_: daemon.queueing.enable(map_),

@@ -8,6 +8,8 @@ from pathfleet.lab.clock import Clock
 from pathfleet.lab.configuration import Configuration
 from pathfleet.lab.devices import Map
 
+_UNSET = ("", "undef")
+
 
 class Queueing:
     """The queueing of all maps of one daemon."""
@@ -22,10 +24,16 @@ class Queueing:
         return int(value) if value.isdigit() else 0
 
     def restore(self, map_: Map) -> None:
-        """Reset a map's queueing to the configured state."""
+        """Reset a map's queueing to the configured state. Without a setting, it stays as it is."""
         map_.exhausted = False
-        map_.queue = not map_.queue_disabled and (self._setting(map_) == "queue" or self.retries(map_) > 0)
+        is_kept = map_.queue and self._setting(map_) in _UNSET
+        map_.queue = not map_.queue_disabled and (is_kept or self._setting(map_) == "queue" or self.retries(map_) > 0)
         map_.changed()
+
+    def reloading(self, map_: Map) -> None:
+        """End the queueing of a map without a setting, because its new table lacks the feature."""
+        if self._setting(map_) in _UNSET:
+            map_.queue = False
 
     def lost_last_path(self, map_: Map) -> None:
         """Start the countdown of a map without a usable path."""
@@ -59,7 +67,7 @@ class Queueing:
     def word(self, map_: Map) -> str:
         """Return the `queueing` of a map as multipathd prints it."""
         setting = self._setting(map_)
-        if not map_.watched or setting in ("", "undef"):
+        if not map_.watched or setting in _UNSET:
             return "-"
         if setting in ("fail", "0") or map_.queue_disabled or map_.exhausted:
             return "off"

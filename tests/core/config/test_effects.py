@@ -183,3 +183,18 @@ def test_outranked_key_of_a_node_is_an_effect():
     node = Setup(Seen({W1: "db"}, earlier=("defaults {\nreservation_key hidden\n}",)))
     assert "own reservation key" in told(node, defaults(), defaults("reservation_key file\n"), "luns")[0]
     assert told(node, defaults(), defaults("prio alua\n"), "luns") == []
+
+
+@pytest.mark.parametrize(("old", "keeps_queueing"), [("12", True), ("queue", True), ("fail", False)])
+def test_maps_queue_until_a_reload_after_an_unset(old: str, keeps_queueing: bool) -> None:
+    line = f"\tno_path_retry {old}\n"
+    (found,) = told(setup(line), defaults(line), defaults(), "queueing")
+    assert ("`multipathd reload map MAP`" in found) == keeps_queueing
+    assert ("fails immediately" in found) != keeps_queueing
+
+
+def test_existing_maps_need_a_reboot_for_a_new_request_limit() -> None:
+    line = "\tmax_sectors_kb 128\n"
+    late = "existing maps need a reboot for the change of max_sectors_kb: mpatha, mpathb"
+    assert late in told(setup(), defaults(), defaults(line), "luns")
+    assert late not in told(setup(line), defaults(line), defaults(line), "luns")

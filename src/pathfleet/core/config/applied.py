@@ -19,7 +19,8 @@ class Applied(Struct, frozen=True, rename="kebab"):
     """The value, with the `time` on the clock of the node.
 
     `digest` is the applied configuration, None for none. `error` tells why the node has not applied a newer one.
-    `left_out` has settings that the node does not support, `kept` the maps that keep other names than configured.
+    `left_out` has settings that the node does not support or that its maps lack, `kept` the maps that keep other
+    names than configured.
     """
 
     time: Time

@@ -12,7 +12,7 @@ from pathfleet.core.config import fatal, hiding, names, outranking, proxmox, res
 from pathfleet.core.config.choice import WWIDS, Candidate
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.hiding import Hiding, Paths
-from pathfleet.core.config.map_changes import some, why_wait
+from pathfleet.core.config.map_changes import UNTIL_RELOAD, some, why_wait
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
 from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
 from pathfleet.core.config.properties import STRICT
@@ -217,6 +217,11 @@ def _queueing(setup: Setup, before: Configured, after: Configured) -> Iterator[E
     for (old, new, is_sure), maps in changed.items():
         where = "all maps" if len(maps) == len(setup.names.maps) else some(sorted(maps))
         meaning = _meaning(new, int(polling) if polling.isdigit() else _POLLING_SECONDS)
+        if new is None and old not in (None, "fail", "0"):
+            meaning = (
+                f"when no path works, I/O waits indefinitely, {UNTIL_RELOAD}; "
+                "to make it fail without a reload, set `no-path-retry=fail` instead"
+            )
         what = f"{_RETRY} {new or 'unset'} instead of {old or 'unset'} for {where}: {meaning}"
         if old == new:
             what = f"{_RETRY} can change for {where}"
@@ -268,6 +273,18 @@ def _luns(setup: Setup, before: Configured, after: Configured) -> Iterator[Effec
     if _POLICY in then:
         yield from _policy(setup, now.get(_POLICY, STRICT), then[_POLICY], after)
     yield from _keys(setup, before, after)
+    yield from _limits(setup, Resolver(now), Resolver(then))
+
+
+def _limits(setup: Setup, now: Resolver, then: Resolver) -> Iterator[Effect]:
+    """Yield the maps whose `max_sectors_kb` changes. Not even a reload applies it (sysfs_set_max_sectors_kb)."""
+
+    def changes(wwid: str) -> bool:
+        was, will = (each.choose(wwid, setup.model(wwid), "max_sectors_kb").value for each in (now, then))
+        return was != will
+
+    if late := sorted(name for wwid, name in setup.names.maps.items() if changes(wwid)):
+        yield Effect("luns", f"existing maps need a reboot for the change of max_sectors_kb: {some(late)}")
 
 
 def _blocked(setup: Setup, after: Configured, wwids: list[str]) -> dict[str, str]:

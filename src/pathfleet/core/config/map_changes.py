@@ -10,6 +10,8 @@ from pathfleet.core.paths.maps import Map
 from pathfleet.core.words import first_few
 
 _NAMED = 3
+#: multipathd leaves the queueing of a map alone if no `no_path_retry` applies to it (select_action).
+UNTIL_RELOAD = "until you run `multipathd reload map MAP` for each map while it has a usable path"
 
 
 def verdicts(maps: Iterable[Map]) -> dict[str, Verdict]:
@@ -37,6 +39,15 @@ def renamed(names: Mapping[str, str], after: Mapping[str, Verdict]) -> tuple[str
     """Return a phrase for each map that does not have its name in `names` anymore."""
     found = ((name, after[wwid].map) for wwid, name in names.items() if wwid in after)
     return tuple(f"map {name} is now called {map_.name}" for name, map_ in found if map_.name != name)
+
+
+def still_queueing(maps: Iterable[Map]) -> str | None:
+    """Return a remark about the maps that queue I/O although no setting asks for it, None without any."""
+    # multipathd also shows `-` for a map that it does not manage, but then no paths
+    unset = (map_ for map_ in maps if map_.queueing == "-" and any(group.paths for group in map_.path_groups))
+    if names := sorted(map_.name for map_ in unset if "queue_if_no_path" in map_.features):
+        return f"no_path_retry is unset, but I/O to {some(names)} waits indefinitely without a path, {UNTIL_RELOAD}"
+    return None
 
 
 def why_wait(stranded: Collection[str]) -> str | None:
