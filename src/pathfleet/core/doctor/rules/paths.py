@@ -63,9 +63,9 @@ def _path_read_only(examined: Examined) -> Iterator[Match]:
     "A path has a lower `max_sectors_kb` than its map. A larger request fails the path, and the kernel logs "
     '"over max size limit". The path checker then reinstates it.',
     "First give the paths the limit of their map, so that hanging I/O continues. On NODE, run "
-    "`(cd /sys/block/$(basename $(realpath /dev/mapper/MAP)) && tee slaves/*/queue/max_sectors_kb "
-    "< queue/max_sectors_kb)`. Then remove the udev rule or script that lowered the limit. If you need a lower "
-    "limit, set `max_sectors_kb` in multipath.conf and reboot the node.",
+    "`echo LIMIT | tee /sys/block/$(basename $(realpath /dev/mapper/MAP))/slaves/*/queue/max_sectors_kb`, with the "
+    "larger number of this problem as LIMIT. Then remove the udev rule or script that lowered the limit. If you "
+    "need a lower limit, set `max_sectors_kb` in multipath.conf and reboot the node.",
     title="{luns} {have} paths that reject large requests on {nodes}",
     action="give map and paths the same limit",
     is_advice=True,
