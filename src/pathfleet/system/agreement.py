@@ -20,6 +20,8 @@ def with_disagreements(facts: NodeFacts, sysfs: Sysfs, listed: Iterable[Map]) ->
     idle = dict(_idle_paths(facts, by_wwid.values()))
 
     def compared(map_: MapFacts) -> MapFacts:
+        if facts.disks is None:  # there is no sysfs, as for pasted text
+            return replace(map_, idle_paths=idle.get(map_.wwid, ()))
         paths = [path for group in by_wwid.get(map_.wwid, Map()).path_groups for path in group.paths]
         # I/O fails such paths only in the kernel. One that fails its check has size 0 if its LUN is unmapped.
         checked = [path.dev for path in paths if path.chk_st in USABLE_CHECKS]
