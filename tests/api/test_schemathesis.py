@@ -14,6 +14,7 @@ import pytest
 import schemathesis
 from hypothesis import HealthCheck, settings
 from schemathesis import Case
+from schemathesis.specs.openapi.checks import positive_data_acceptance
 
 from pathfleet.agent.loop import ALIVE_SECONDS
 from pathfleet.api import auth
@@ -35,6 +36,8 @@ lvm: vms
 """
 
 DOCUMENT = Path(__file__).parents[2] / "ui/openapi.json"
+#: The parameters with a rule that no schema can state: printable characters, and a WWID unless a LUN has that name.
+IN_WORDS = {"POST /cluster/multipath/fabric/name": "name", "POST /storage": "wwid"}
 
 
 class Running:
@@ -96,4 +99,9 @@ described.config.phases.update(phases=["examples", "fuzzing", *(["coverage"] if 
     suppress_health_check=list(HealthCheck),
 )
 def test_responses_match_the_document(case: Case[Any], here: Site) -> None:
-    case.call_and_validate(base_url=f"{here.url}/api2/json", headers=here.headers(Role.ADMIN), timeout=30)
+    request = {"base_url": f"{here.url}/api2/json", "headers": here.headers(Role.ADMIN), "timeout": 30}
+    response = case.call(**request)
+    in_words = IN_WORDS.get(case.operation.label)
+    is_explained = in_words and response.status_code == 400 and [*response.json().get("errors", ())] == [in_words]
+    excluded = [positive_data_acceptance] if is_explained else None
+    case.validate_response(response, excluded_checks=excluded, headers=request["headers"], transport_kwargs=request)

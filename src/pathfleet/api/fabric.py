@@ -54,7 +54,7 @@ class JoinedArrays(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class OwnName(Struct, frozen=True, forbid_unknown_fields=True):
-    """A part, a LUN (also as `lun:WWID`) or `cluster`, and its new name. Null removes the name."""
+    """A part, a LUN (also as `lun:WWID`) or `cluster`, and its new, printable name. Null removes the name."""
 
     component: str
     name: Annotated[str, Meta(min_length=1, max_length=NAME_LIMIT)] | None

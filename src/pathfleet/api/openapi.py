@@ -60,6 +60,8 @@ def document(operations: Sequence[Operation]) -> Json:
     for operation in operations:
         if operation.query is not None:
             components.pop(operation.query.__name__, None)  # its fields become parameters
+        if operation.body is not None:
+            _allow_numbers(components[operation.body.__name__])
     paths: dict[str, Json] = {}
     for operation in operations:
         paths.setdefault(operation.path, {})[operation.method.lower()] = _operation(operation, of_type)
@@ -90,6 +92,13 @@ def _number_booleans(components: Json, answers: Iterable[Json]) -> None:
                 if "default" in part:
                     part["default"] = int(part["default"])
             waiting += part.values()
+
+
+def _allow_numbers(body: Json) -> None:
+    """Add 1 and 0 to the booleans of a request's body."""
+    for field in body["properties"].values():
+        if field.get("type") == "boolean":
+            field["anyOf"] = [{"type": field.pop("type")}, {"type": "integer", "enum": [0, 1]}]
 
 
 def _types(operations: Iterable[Operation]) -> list[Any]:
