@@ -43,7 +43,10 @@ async def test_a_node_of_the_storage_without_a_map_is_named(nodes, warned) -> No
     san = San()
     san.hosts["b"].map = None
     async with opened(san, storages=SAN) as store:
+        planned = await storage.making(store, san, replace(PLAN, nodes=nodes))
         made = await storage.make(store, san, replace(PLAN, nodes=nodes))
+    assert [step.what for step in planned[2:]] == [f"warning: {warning}" for warning in made.warnings]
+    assert all("`pathfleet storage rescan`" in warning for warning in made.warnings)
     assert [each.partition(" has no map of LUN")[0] for each in made.warnings] == warned
 
 

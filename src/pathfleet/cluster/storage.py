@@ -207,10 +207,11 @@ async def making(
     use = usage.uses.get(plan.node, tasks.MapUse(None))
     lun = f"LUN {await luns.title(store, wwid)}" + (f" of {size_text(use.size)}" if use.size else "")
     create = f"create group {plan.vgname} on {lun}, if it is blank and has two usable paths"
+    warnings = *unchecked(without), *usage.warnings, *_lacking(plan, wwid, usage.uses)
     return [
         Step(plan.node, f"use the existing group {plan.vgname} on {lun}" if plan.vgname in use.groups else create),
         Step(None, f"add storage {plan.name}"),
-        *(Step(None, f"warning: {warning}") for warning in (*unchecked(without), *usage.warnings)),
+        *(Step(None, f"warning: {warning}") for warning in warnings),
     ]
 
 
@@ -259,15 +260,20 @@ async def make(
         f"node {node} may not see group {plan.vgname} yet: {errors[node]}; run `pvscan --cache` there"
         for node in typed.in_order(errors)
     )
-    uses = usage.uses
+    lacking = _lacking(plan, wwid, usage.uses)
+    return replace(made, warnings=(*unchecked(without), *usage.warnings, *lacking, *unseen))
+
+
+def _lacking(plan: Plan, wwid: str, uses: Mapping[str, tasks.MapUse]) -> list[str]:
+    """Return a warning for each node of a new storage that has no map of its LUN."""
     offering = plan.nodes.split(",") if plan.nodes else uses
-    lacking = (
-        f"node {node} has no map of LUN {wwid}, so the storage does not work there; map the LUN to it, or leave it"
-        f" out with `pathfleet storage set {quote(plan.name)} nodes=NAMES`"
+    return [
+        f"node {node} has no map of LUN {wwid}, so the storage does not work there; check that the array maps the"
+        " LUN to it and run `pathfleet storage rescan`, or leave the node out of the added storage with"
+        f" `pathfleet storage set {quote(plan.name)} nodes=NAMES`"
         for node in typed.in_order(uses)
         if node in offering and not uses[node].device
-    )
-    return replace(made, warnings=(*unchecked(without), *usage.warnings, *lacking, *unseen))
+    ]
 
 
 def _work(plan: Plan) -> Work:
