@@ -1,5 +1,6 @@
 """The short answer of `impact` is true in the lab, and hides nothing that decides safety."""
 
+import asyncio
 import random
 import re
 from collections import Counter
@@ -138,3 +139,29 @@ def test_a_terminal_gets_the_answer_and_what_decides_safety(monkeypatch):
         assert await lines("impact san-b", 3) == ["Cannot tell: multipathd does not respond on pve2."]
 
     admin.rehearse(admin.site(hosts=2).replace("9G", "500G"), work)
+
+
+def test_a_node_that_never_reported_gets_no_plain_yes_and_has_no_last_report():
+    async def work(typist):
+        await asyncio.sleep(40)
+        found = await typist.reads("impact pve3")
+        assert found["summary"].startswith("Yes, but pve3 does not report, so guests may run there.")
+        assert found["cautions"] == []
+        await typist.breaks("pve2", "agent", wait=70)
+        refused = await typist.types("storage grow vm1", code=69)
+        said = " ".join((refused.out + refused.err).split())
+        assert "pve2 is offline; the status" in said
+        assert re.search("pve3 is offline(?!; the status)", said)
+
+    admin.rehearse('faults = [{fault = "agent", component = "pve3"}]' + admin.site(), work)
+
+
+def test_a_no_names_only_the_repair_that_decides_it():
+    async def work(typist):
+        await typist.breaks("vm1", "unmap", "pve3")
+        await typist.breaks("cable:pve2-hba1")
+        found = await typist.reads("impact fabric:A")
+        assert re.fullmatch(r"No\. pve2 would lose .* Repair host port \S+ on pve2 first\.", found["summary"])
+        assert any("is not served to pve3" in caution for caution in found["cautions"])
+
+    admin.rehearse(admin.site(), work)

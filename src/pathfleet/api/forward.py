@@ -153,7 +153,9 @@ class Peers:
                 if column.online is False
                 else "may be offline, because the store has no quorum or does not respond"
             )
-            raise Unreachable(f"node {node} {state}; the status of the cluster has its last report")
+            has_reported = column.published.info or column.published.report or column.published.proxmox
+            last = "; the status of the cluster has its last report" if has_reported else ""
+            raise Unreachable(f"node {node} {state}{last}")
         info = column.published.info
         if info is None:
             raise Unreachable(f"node {node} does not run pathfleet; install it there, or start pathfleet-agent")

@@ -29,6 +29,7 @@ class Summing(Struct, frozen=True):
 
     `users` has the last ones of silent nodes too. `repairs`: the causes to repair first. `in_doubt`: all unknown
     nodes. `silence`: why those of the answer are unknown. `distrust`: why no report can be relied on.
+    `unheard`: the doubts about guests on silent nodes that are taken out.
     """
 
     found: Impact
@@ -40,16 +41,20 @@ class Summing(Struct, frozen=True):
     in_doubt: Sequence[str]
     silence: Sequence[str]
     distrust: str | None
+    unheard: Sequence[str] = ()
 
     def result(self) -> Impact:
         """Return the answer with its `summary` and all its `cautions`."""
         found, harms, to_stop = self.found, [*self._harms()], self._users_of(self.found.leaving, with_groups=False)
         doubts = [*self.silence, *(f"on {listed(doubt.nodes)}, {doubt.reason}" for doubt in found.doubts)]
         later = [cause for cause in self.repairs if cause.maintenance is None]
+        but = ""
         if found.is_safe:
-            summary = [f"Yes, but first move or stop {to_stop}." if to_stop else "Yes.", *self._meanwhile()]
+            but = f"first move or stop {to_stop}" if to_stop else next(iter(self.unheard), "")
+            summary = [f"Yes, but {but}." if but else "Yes.", *self._meanwhile()]
         elif found.answer == "no":
-            first = [cause for cause in later if any(_meets(cause, loss) for loss in self._losses)]
+            deciding = found.lost + found.standby + found.unsteady or found.pathless
+            first = [cause for cause in later if any(_meets(cause, loss) for loss in deciding)]
             later = [cause for cause in later if cause not in first]
             summary = ["No.", harms.pop(0) if harms else _sentence(found.reason), *self._steps(first)]
         else:
@@ -62,7 +67,7 @@ class Summing(Struct, frozen=True):
             *(f"In maintenance: {window.subject}, window {window.id}: {window.purpose}" for window in self.windows),
             *([f"I/O pauses for up to about {found.pause} s."] if (found.pause or 0) >= _LONG_PAUSE_SECONDS else []),
             *found.cautions,
-            *found.limits,
+            *(limit for limit in found.limits if limit != f"{but}."),
         )
         return replace(found, summary=" ".join(summary), cautions=cautions)
 

@@ -406,7 +406,13 @@ class Fabric:
             in_doubt=self._in_doubt,
             silence=self.why_unknown(found.unknown),
             distrust=self._distrust,
+            unheard=self._unheard(found),
         ).result()
+
+    def _unheard(self, found: Impact) -> tuple[str, ...]:
+        """Return in words that guests may run on the silent nodes that are taken out."""
+        silent = {f"node:{node}" for node in self.unknown}
+        return self.guests(part for part in found.components if part in silent)
 
     def effect(self, components: Iterable[str]) -> Impact:
         """Return the `impact` without its summary, for a caller that knows more. Raises NotFound."""
@@ -421,8 +427,7 @@ class Fabric:
 
     def _with_limits(self, found: Impact, parts: Sequence[Part]) -> Impact:
         """Return an effect with what it leaves out. It is not called safe if the store or its files fail."""
-        unheard = self.guests(part.id for part in parts if part.kind == "node" and part.name in self.unknown)
-        unseen = *unheard, *self._unseen, *self._left_behind()
+        unseen = *self._unheard(found), *self._unseen, *self._left_behind()
         found = replace(found, limits=(*(f"{text}." for text in unseen), *found.limits))
         if self._distrust and (found.is_safe or (self.is_store_lost and found.answer == "cannot-tell")):
             found = replace(found, answer="cannot-tell", reason=self._distrust)
