@@ -219,6 +219,14 @@ async def _removed_lun(admin):
     await admin.loses("spare", "pve2")
 
 
+@case("disks-without-map", "storage retire", san=site() + "listed = false")
+async def _node_that_missed_a_retirement(admin):
+    await configures(admin, *(f"lun add {admin.wwid(lun)}" for lun in LUNS))
+    await admin.breaks("pve3", "agent", wait=70)
+    await admin.types(f"storage retire {admin.wwid('spare')} --without pve3")
+    await admin.repairs("pve3", "agent", wait=120)
+
+
 @case("luns-missing", "accept", san=site(NVME, hosts=2))
 async def _removed_namespace(admin):
     await admin.breaks("spare", "unmap", wait=2)

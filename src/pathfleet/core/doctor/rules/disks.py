@@ -44,8 +44,11 @@ REMEDIES: Final = {
         f"If the LUN needs a map, run `multipath -a WWID` and {_RECONFIGURE} on NODE. {_UNLESS}",
     ),
     "allowlist": (
-        "add it to the allowlist if it needs a map",
-        f"If the LUN needs a map, run `pathfleet config lun add WWID`. {_UNLESS}",
+        "allow it if it needs a map, or finish retiring it",
+        (
+            "If the LUN needs a map, run `pathfleet config lun add WWID`. If it was retired while NODE was down, run "
+            f"`pathfleet storage retire WWID --node NODE`. {_UNLESS}"
+        ),
     ),
     "size": (
         "rescan the disks of the LUN",
