@@ -33,3 +33,19 @@ def test_a_map_that_only_a_program_has_open_is_in_use():
 
     raw = '[[luns]]\nname = "raw"\narray = "array1"\nsize = "1G"\n'
     rehearse(site(hosts=2) + raw + '[defaults]\nno_path_retry = "fail"', work)
+
+
+def test_a_failure_after_an_accepted_one_is_told_apart():
+    async def work(admin):
+        async def fails(lun):
+            await admin.breaks(lun, "unmap")
+            await admin.repairs(lun, "unmap")
+            return await admin.problem("io-failed")
+
+        await fails("vm1")
+        await admin.types("accept io-failed:cluster")
+        problem = await fails("vm2")
+        assert problem["title"] == "I/O to 2 LUNs in use failed on pve1, pve2, most recently to 1 of these LUNs"
+        assert "most recently on vm2." in problem["seen"]
+
+    rehearse(site(hosts=2) + '[defaults]\nno_path_retry = "fail"', work)

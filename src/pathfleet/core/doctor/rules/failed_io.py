@@ -17,6 +17,7 @@ from pathfleet.core.words import and_more
 
 IO_FAILED: Final = "io-failed"
 _USERS_NAMED: Final = 200
+_TITLE: Final = "I/O to {luns} in use failed on {nodes}"
 
 
 def failures(examined: Examined) -> dict[str, FailedIo]:
@@ -60,6 +61,12 @@ def _check(found: Mapping[str, FailedIo]) -> str:
     return f"Check {', '.join(names[:_USERS_NAMED])}{and_more(more)}"
 
 
+def _last_luns(found: Mapping[str, FailedIo]) -> list[str]:
+    """Return the LUNs of the most recent failure."""
+    last = at_one_time({node: failed.last or failed for node, failed in found.items()})[-1]
+    return sorted({wwid for failed in last.values() for user in failed.users for wwid in user.luns})
+
+
 def _moment(time: int) -> str:
     return f"{datetime.fromtimestamp(min(time, 1 << 36), UTC):%H:%M:%S}"
 
@@ -72,7 +79,7 @@ def _moment(time: int) -> str:
     "Look for I/O errors in the logs of these users, then resume or restart them, and check their file systems. "
     f"pathfleet cannot see their state, so this problem ends by itself after {SHOWN_SECONDS // 60} minutes. "
     "A longer `no_path_retry`, or for NVMe `ctrl_loss_tmo` without `fast_io_fail_tmo`, lets I/O wait.",
-    title="I/O to {luns} in use failed on {nodes}",
+    title=_TITLE,
     action="check their users",
     delay=30,
     events=lambda examined: marks_of(failures(examined)),
@@ -84,12 +91,18 @@ def io_failed(examined: Examined) -> Iterator[Match]:
     start, end = min(each.start for each in found.values()), max(each.end for each in found.values())
     times = sum(max(failed.times for failed in group.values()) for group in at_one_time(found))
     how_often = f" {count(times, 'time')}" if times > 1 else ""
-    seen = (
-        f"I/O failed{how_often} between {_moment(start)} and {_moment(end)} UTC on "
-        f"{listed(map(examined.label, luns))}. {_check(unaccepted(examined))}"
-    )
-    accepted = (each for each in examined.mutes if each.code == IO_FAILED and each.accepted)
+    accepted = [each for each in examined.mutes if each.code == IO_FAILED and each.accepted]
     mute = next((each for each in accepted if {*marks_of(found)}.issubset(each.evidence)), None)
+    where, title = listed(map(examined.label, luns)), ""
+    # accepted LUNs stay listed, because a report does not show whether they failed again before the last failure
+    if accepted and not mute and 0 < len(last := _last_luns(found)) < len(luns):
+        where += f", most recently on {listed(map(examined.label, last))}"
+        title = _TITLE.format(luns=count(len(luns), "LUN"), nodes=listed(found))
+        title += f", most recently to {len(last)} of these LUNs"
+    seen = (
+        f"I/O failed{how_often} between {_moment(start)} and {_moment(end)} UTC on {where}. "
+        f"{_check(unaccepted(examined))}"
+    )
     hit = {node: {wwid for user in failed.users for wwid in user.luns} for node, failed in found.items()}
     cells = concerned((wwid, node, IO_FAILED) for node, wwids in hit.items() for wwid in wwids)
-    yield Match("cluster", "cluster", seen, tuple(found), mute=mute, luns=luns, cells=cells)
+    yield Match("cluster", "cluster", seen, tuple(found), mute=mute, luns=luns, cells=cells, title=title)
