@@ -240,7 +240,7 @@ def decode(document: bytes | Raw) -> NodeFacts:
     pieces = decoded(document, _Pieces)
     pool: dict[Any, Any] = {}
     fields = (astuple(decoded(each, Disk)) for each in pieces.disks or ())
-    disks = tuple(Disk(*(pool.setdefault(value, value) for value in each)) for each in fields)
+    disks = tuple(Disk(*map(pool.setdefault, each, each)) for each in fields)
     return replace(NodeFacts(*astuple(pieces)), disks=None if pieces.disks is None else disks)
 
 

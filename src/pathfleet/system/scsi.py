@@ -102,7 +102,7 @@ class _Disk(Struct, frozen=True):
 
 
 @contextmanager
-def _opened(node: Path | str) -> Iterator[_Disk]:
+def _opened(node: Path | str, *, with_handler: bool = True) -> Iterator[_Disk]:
     sysfs, name = Sysfs(), str(node).rpartition("/")[2]
     if sysfs.text(f"block/{name}/removable") == "1":  # sd_open would send TEST UNIT READY
         raise OSError(errno.ENOTSUP, "the disk is removable")
@@ -112,14 +112,14 @@ def _opened(node: Path | str) -> Iterator[_Disk]:
         # If an abort fails, the kernel resets the LUN. Vendors raise these timeouts to prevent that.
         timeouts = map(sysfs.text, (f"block/{name}/device/timeout", "module/scsi_mod/parameters/inq_timeout"))
         seconds = max([_LEAST_SECONDS, *(int(text) for text in timeouts if text and text.isdecimal())])
-        yield _Disk(descriptor, seconds, sysfs.text(f"block/{name}/device/dh_state"))
+        yield _Disk(descriptor, seconds, sysfs.text(f"block/{name}/device/dh_state") if with_handler else None)
     finally:
         os.close(descriptor)
 
 
 def identification(device: str) -> bytes:
     """Return the page of identification (VPD 0x83) of a disk such as `sda`, empty if it refuses. Raises OSError."""
-    with _opened(f"/dev/{device}") as disk:  # a Path would intern thousands of names
+    with _opened(f"/dev/{device}", with_handler=False) as disk:  # a Path would intern thousands of names
         page = disk.page(_FIRST_BYTES)
         length = 4 + int.from_bytes(page[2:4], "big")
         return page if length <= _FIRST_BYTES else disk.page(min(length, _PAGE_BYTES))

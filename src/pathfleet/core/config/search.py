@@ -25,11 +25,16 @@ class Searcher:
         self.work = len(self._steps)
         self._known: dict[tuple[frozenset[int], str, bool], frozenset[int]] = {}
         self._held = 0
+        #: The places before the first character of any text.
+        self._first: frozenset[int] = frozenset()
 
     def finds(self, text: str) -> bool:
         """Return whether the pattern matches the text. The result is valid only if `sure`."""
         self.work += len(text)
-        places = self._spread({_START}, at_start=True, at_end=not text)
+        if not text:
+            return self._end in self._spread({_START}, at_start=True, at_end=True)
+        self.work += len(self._first)
+        places = self._first = self._first or self._spread({_START}, at_start=True, at_end=False)
         for number, character in enumerate(text, start=1):
             if self._end in places:
                 return True
