@@ -135,3 +135,11 @@ async def test_the_maps_of_the_kernel_can_be_counted(tmp_path: Path, count: int)
     for number in range(count):
         device(tmp_path, f"dm-{number}", f"wwid{number}")
     assert await kernel(tmp_path).map_count() == count
+
+
+async def test_an_equal_reading_leaves_no_second_copy(tmp_path: Path) -> None:
+    device(tmp_path, "dm-0")
+    looked_at = kernel(tmp_path)
+    before, _ = await looked_at.look(TWO)
+    looked_at.expect_change()
+    assert (await looked_at.look(TWO))[0].ports is before.ports

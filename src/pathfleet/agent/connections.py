@@ -246,7 +246,7 @@ class Connections:
     def _add_numbers(self, wwids: KeysView[str], verdicts: Iterable[Verdict], facts: Facts) -> None:
         """Add the LUN numbers to the content, if it has room. A LUN without paths keeps its last one."""
         before, text, devices = self._numbers
-        # each reading of the ports makes a new object, and any other device in a map causes such a reading
+        # other ports make a new object, and so does any other device in a map
         if devices is None or devices is not facts.devices or wwids != before.keys():
             numbers = {wwid: before.get(wwid) for wwid in wwids}
             for map_ in (verdict.map for verdict in verdicts if verdict.map.uuid in numbers):

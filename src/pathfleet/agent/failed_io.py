@@ -109,8 +109,8 @@ class Failures:
     def see(self, snapshot: Snapshot, users: Users | None, now: int) -> None:
         """Add a reading. `users` is None if they are unknown now."""
         luns, before = snapshot.luns, self._luns
-        had = {each.map.uuid for each in before.verdicts} if before and luns is not before else set()
-        vanished = had.intersection(snapshot.nvme.gone if snapshot.nvme and not snapshot.nvme.failing else ())
+        gone = snapshot.nvme.gone if snapshot.nvme and not snapshot.nvme.failing else {}
+        vanished = {each.map.uuid for each in before.verdicts}.intersection(gone) if before and gone else set()
         pathless = {each.map.uuid: each for each in luns.verdicts if not each.active}
         failing = {wwid for wwid, each in pathless.items() if each.health is Health.FAILED and not _holds(each)}
         is_watched = now - self._seen_at <= _WATCHED_SECONDS
@@ -123,7 +123,7 @@ class Failures:
         self._name(self._failures)
         if self._failures:
             self._end(snapshot, now)
-        if luns is not before:
+        if before is None or luns.verdicts is not before.verdicts:
             self._luns, self._by_device = luns, {each.map.sysfs: each for each in luns.verdicts}
         self._deadlines = {wwid: now + left for wwid, each in pathless.items() if (left := seconds_left(each))}
         self._heard, self._heard_before, self._between, self._seen_at = defaultdict(dict), self._heard, set(), now

@@ -65,7 +65,10 @@ class Kernel:
         now = asyncio.get_running_loop().time()
         devices, pathless = (self._devices, self._pathless) if maps is self._maps else _devices(maps)
         if devices != self._devices or now > self._read_again:
-            self._from_sysfs, self._devices = await asyncio.to_thread(self._read_sysfs, maps, known, now), devices
+            found = await asyncio.to_thread(self._read_sysfs, maps, known, now)
+            # an equal copy would stay beside that of the last snapshot, and be compared with it in each cycle
+            if devices != self._devices or found != self._from_sysfs:
+                self._from_sysfs, self._devices = found, devices
             self._read_again = now + self._keep_seconds()
         self._maps, self._pathless = tuple(maps), pathless
         pathless = [*pathless, *self._forgotten]
@@ -106,9 +109,8 @@ class Kernel:
         multipath-tools 0.8.5 does not list the maps of blacklisted LUNs, and the list is incomplete while multipathd
         starts. A map that is being created is not listed either, so a new one counts only after a delay.
         """
-        listed = {map_.uuid for map_ in maps}
-        kernel = self._sysfs.multipath_maps() or {}
-        self._missed_since = {wwid: self._missed_since.get(wwid, now) for wwid in kernel if wwid not in listed}
+        kernel = self._sysfs.other_maps({map_.uuid for map_ in maps}) or {}
+        self._missed_since = {wwid: self._missed_since.get(wwid, now) for wwid in kernel}
         return tuple(
             Map(kernel[wwid].name or wwid, wwid, kernel[wwid].dm)
             for wwid, since in sorted(self._missed_since.items())

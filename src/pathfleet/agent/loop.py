@@ -114,6 +114,7 @@ class Agent:
         self._looking = asyncio.Lock()
         self._looked = asyncio.Event()
         self._seen: str | None = None
+        self._summarized: Snapshot | None = None
         self._is_service = False
 
     async def run(self) -> None:
@@ -289,7 +290,9 @@ class Agent:
 
     def _say(self, snapshot: Snapshot) -> None:
         """Log the summary if it changed, and show it in systemd's status."""
-        line = summary(snapshot)
+        if self._seen and snapshot is self._summarized:
+            return
+        line, self._summarized = summary(snapshot), snapshot
         if line != self._seen:
             self._seen = line
             level = logging.WARNING if snapshot.failing else logging.INFO

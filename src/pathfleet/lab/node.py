@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from contextlib import suppress
 from ipaddress import ip_network
 from pathlib import Path
@@ -133,11 +133,12 @@ class LabSysfs(Sysfs):
         map_ = self._map(dm)
         return f"mpath-{map_.wwid}" if map_ else None
 
-    def multipath_maps(self) -> dict[str, MapDevice] | None:
-        """Return every multipath map of the kernel by WWID."""
+    def other_maps(self, wwids: Container[str]) -> dict[str, MapDevice] | None:
+        """Return the kernel's multipath maps by WWID, except these."""
         return {
             map_.wwid: MapDevice(f"dm-{map_.minor}", map_.name, self.map_slaves(f"dm-{map_.minor}"))
             for map_ in list(self._kernel.maps.values())
+            if map_.wwid not in wwids
         }
 
     def other_mapped_names(self) -> tuple[str, ...]:

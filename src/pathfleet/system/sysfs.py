@@ -12,7 +12,7 @@ import socket
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -165,6 +165,10 @@ class Sysfs:
 
     def multipath_maps(self) -> dict[str, MapDevice] | None:
         """Return the kernel's multipath maps by WWID, None if the block devices cannot be listed."""
+        return self.other_maps(())
+
+    def other_maps(self, wwids: Container[str]) -> dict[str, MapDevice] | None:
+        """Return the same as `multipath_maps`, except the maps with these WWIDs."""
         devices = self.names("block")
         if devices is None:
             return None
@@ -172,8 +176,10 @@ class Sysfs:
         for dm in devices:
             uuid = self.map_uuid(dm) if dm.startswith("dm-") else None
             if uuid is not None and uuid.startswith("mpath-"):
-                uuid, name = uuid.removeprefix("mpath-"), self._block(dm, "dm/name")
-                maps[wwid_of(uuid)] = MapDevice(dm, name and name_of(name, uuid), self.map_slaves(dm))
+                uuid = uuid.removeprefix("mpath-")
+                if (wwid := wwid_of(uuid)) not in wwids:
+                    name = self._block(dm, "dm/name")
+                    maps[wwid] = MapDevice(dm, name and name_of(name, uuid), self.map_slaves(dm))
         return maps
 
     def other_mapped_names(self) -> tuple[str, ...]:
@@ -188,14 +194,14 @@ class Sysfs:
             return before
         port = self._port(device, link, ends)
         if before is not None and before.link_hash == hash(link):
-            port = completed(port, before.port)
+            port = before.port if port == before.port else completed(port, before.port)
         return _Known(hash(link), port, now + (_KEEP_SECONDS if is_complete(port) else _RETRY_SECONDS), moves)
 
     def _port(self, device: str, link: str, ends: _Ends) -> Port:
         if _NVME.fullmatch(device):
             return self.nvme_ports(f"block/{device}/device")
         parents = link.split("/")
-        hctl = next((part for part in reversed(parents) if _HCTL.fullmatch(part)), None)
+        hctl = next(filter(_HCTL.fullmatch, reversed(parents)), None)
         host = f"host{hctl.partition(':')[0]}" if hctl else ""
         transport, parent = by_parent(parents)
         initiator = target = None
