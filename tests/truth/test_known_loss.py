@@ -1,5 +1,6 @@
 """A known "no" of `impact` stays while the paths of its node are unknown."""
 
+import asyncio
 import json
 
 import pytest
@@ -90,3 +91,30 @@ def test_the_commands_name_the_dead_port_and_the_guest(age):
         assert (await typist.reads("impact fabric:B", code=2))["lost"] == before["lost"]
 
     admin.rehearse(admin.site(hosts=2).replace("9G", "500G"), work)
+
+
+@pytest.mark.parametrize(("array", "fault"), [(admin.FC, "hung"), (admin.ISCSI, "dead")])
+def test_the_loss_of_all_connections_stays_an_error_until_multipathd_works(array, fault):
+    async def loses(typist, *ports, seconds=40):
+        for port in ports:
+            await typist.breaks(port, wait=0)
+        await asyncio.sleep(seconds)
+        for port in ports:
+            await typist.repairs(port, wait=0)
+        await asyncio.sleep(60)
+        return await typist.problems("last-report-failed")
+
+    async def work(typist):
+        await typist.breaks("pve2", fault)
+        assert not await loses(typist, "pve2-hba0", "pve2-hba1", seconds=2)
+        assert await loses(typist, "pve2-hba0", "pve2-hba1")
+        assert await typist.verdict() == "CRITICAL"
+        assert sum("Failed paths do not return" in problem["remedy"] for problem in await typist.problems()) == 2
+        await typist.repairs("pve2", fault)
+        assert not await typist.problems("last-report-failed")
+        await typist.breaks("pve2", fault)
+        assert not await loses(typist, "pve2-hba0")
+        await typist.restarts("pve2")
+        assert not await loses(typist)
+
+    admin.rehearse(admin.site(array, hosts=2), work)

@@ -126,10 +126,11 @@ class NodeTrouble(Struct, frozen=True):
         return f"{self.kind}:{self.node}"
 
 
+NO_RETURN = "Failed paths do not return until multipathd works."
 #: The remedy of a NodeTrouble by its `daemon`.
 _NODE_REMEDIES = {
-    Daemon.NOT_RUNNING: "Run `systemctl enable --now multipathd` there.",
-    Daemon.NOT_RESPONDING: "Run `systemctl status multipathd` there.",
+    Daemon.NOT_RUNNING: f"Run `systemctl enable --now multipathd` there. {NO_RETURN}",
+    Daemon.NOT_RESPONDING: f"Run `systemctl status multipathd` there. {NO_RETURN}",
     Daemon.NOT_INSTALLED: "Install multipath-tools there.",
     None: "Check whether the node is up, and its agent.",
 }

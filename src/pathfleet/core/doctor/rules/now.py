@@ -39,7 +39,7 @@ from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.rules import disks, files, lvm
 from pathfleet.core.doctor.rules.disks import if_outside, if_turned_off
 from pathfleet.core.fabric import untried
-from pathfleet.core.fabric.document import STORE_TITLE
+from pathfleet.core.fabric.document import NO_RETURN, STORE_TITLE
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, RETURNING, UP, profiles_of
 from pathfleet.core.fabric.texts import REMOVE_DELETED
 from pathfleet.core.fabric.untried import changes, with_luns
@@ -59,6 +59,8 @@ from pathfleet.core.wire import STALE
 
 _CAUSES_SHOWN, _COMMANDS_SHOWN = 3, 6
 _SILENT = ("node-not-reporting", "report-stale", "node-unknown")
+#: With the default of `fast_io_fail_tmo`, I/O waits this long for a lost connection before its path fails.
+_HELD_SECONDS = 5
 _IO_CONTINUES = "I/O continues on the paths that work"
 _NOT_NEEDED = (
     "multipathd does not run. No LUN is known to need it, but a new one would get no map, so `status --one-line` "
@@ -429,7 +431,7 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
         if not column.doubt:
             continue
         luns = sorted(
-            (_unusable(column) | _disconnected(column)).intersection(column.unknown_luns)
+            (_unusable(column) | _disconnected(column) | _not_reinstated(column)).intersection(column.unknown_luns)
             | _never_had(column, examined)
         )
         explained = {disk.device for cause in examined.causes for disk in cause.disks if disk.node == node}
@@ -439,7 +441,9 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
         ]:
             found = on_node(node, f"LUNs: {listed(names)}")
             if column.broken_daemon and not examined.is_audit:  # its agent reports
-                remedy = step("On NODE, check `systemctl status multipathd`, and the connections of these LUNs.")
+                remedy = step(
+                    f"On NODE, check `systemctl status multipathd`, and the connections of these LUNs. {NO_RETURN}"
+                )
                 found = replace(found, steps=(remedy,), action="check multipathd and the connections")
             yield found
 
@@ -464,6 +468,26 @@ def _disconnected(column: Column) -> set[str]:
         if sessions and sessions <= {DOWN, GONE}:
             lost.update(split(marks))
     return {wwid for wwid in column.had if mark(wwid) in lost} if lost else lost
+
+
+def _not_reinstated(column: Column) -> set[str]:
+    """Return the maps that were without any connection for a while since multipathd last responded.
+
+    The kernel fails each path that I/O tries in that time, and only multipathd reinstates it.
+    """
+    report, had = column.published.fabric, column.dm.had
+    if report is None or not report.last or not had:
+        return set()
+    # after a restart, the agent knows only roughly when it last read the maps
+    since = max(report.watched or 0, *(map_.since or 0 for map_ in had.values()))
+    lost = set[str]()
+    for end in {outage.end for outage in report.outages if outage.end and outage.end > since and not outage.found}:
+        lasting = (outage for outage in report.outages if outage.start + _HELD_SECONDS <= end <= (outage.end or end))
+        down = {place for outage in lasting for place in outage.over}
+        for profile, marks in report.last:
+            if (paths := {place for place, letter in enumerate(profile) if letter != NO_PATH}) and paths <= down:
+                lost.update(split(marks))
+    return {wwid for wwid in had if mark(wwid) in lost} if lost else lost
 
 
 def _never_had(column: Column, examined: Examined) -> set[str]:
@@ -502,7 +526,7 @@ def _unusable(column: Column) -> set[str]:
     "error",
     "multipathd does not run, although the node has or needs maps. Failed paths are not detected.",
     "On NODE, run `systemctl enable --now multipathd`. `journalctl -u multipathd` shows why it stopped. On RHEL, "
-    "it starts only with /etc/multipath.conf, which `mpathconf --enable` creates.",
+    f"it starts only with /etc/multipath.conf, which `mpathconf --enable` creates. {NO_RETURN}",
     title="multipathd does not run on {nodes}",
     action="enable and start multipathd",
     ceiling="warning",
@@ -556,7 +580,7 @@ def _needed(examined: Examined, node: str) -> str | None:
     "error",
     "multipathd does not respond, or its reply is not valid. The state of its paths is unknown.",
     "On NODE, run `systemctl status multipathd` and `ps -C multipathd -o stat,wchan`. If it hangs, run `systemctl "
-    "restart multipathd`. I/O continues during the restart.",
+    f"restart multipathd`. I/O continues during the restart. {NO_RETURN}",
     title="multipathd does not respond on {nodes}",
     action="restart multipathd if it hangs",
     ceiling="warning",
