@@ -43,11 +43,11 @@ def test_changes_that_the_cause_does_not_explain_stay():
     assert [time for time, _, _ in folded(*outage(1000), *others)] == [1000, 1010, 1020, 1030, 1500]
 
 
-def test_luns_that_failed_stay_with_each_outage_and_their_return_is_its_end():
+def test_luns_that_failed_and_their_return_stay_with_each_outage():
     def failure(start):
         return *outage(start), change(start + 5, "degraded", "failed"), change(start + 105, "failed", "optimal")
 
-    assert [time for time, _, _ in folded(*failure(1000), *failure(2000))] == [1000, 1005, 2000, 2005]
+    assert [time for time, _, _ in folded(*failure(1000), *failure(2000))] == [1000, 1005, 1105, 2000, 2005, 2105]
 
 
 def test_a_return_of_only_some_paths_stays():

@@ -6,6 +6,7 @@ import math
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import filterfalse
 from typing import Final
 
 from msgspec.structs import replace
@@ -22,7 +23,7 @@ _RETURN_SECONDS: Final = 10
 _LATE_SECONDS: Final = 3
 #: More incidents of one cause are one entry.
 _APART: Final = 5
-#: The states that a cause explains. A LUN that fails or is missing always keeps its entry.
+#: The states that a cause explains. A LUN that fails or is missing always keeps its entry, as does its return.
 _OF_PATHS: Final = frozenset(("optimal", "degraded"))
 _OF_SILENCE: Final = _OF_PATHS | {"unknown"}
 _LOST: Final = ("failed", "missing")
@@ -41,12 +42,8 @@ def incidents(changes: Sequence[Entry], windows: Iterable[MaintenanceWindow] = (
         if each.kind != "cause"
         and not any(start <= each.time <= end and _explains(cause, each) for start, end, cause in spans)
     ]
-    # LUNs that failed stay with their incident
-    failed = [each for each in rest if each.kind == "lun" and each.after in _LOST]
-    rest = [
-        *_merged(failed, _APART),
-        *_merged((each for each in rest if each.kind != "lun" or each.after not in _LOST), 1),
-    ]
+    # LUNs that failed or returned stay with their incident
+    rest = [*_merged(filter(_is_loss_or_return, rest), _APART), *_merged(filterfalse(_is_loss_or_return, rest), 1)]
     unplanned = [each for each in reversed(causes) if not any(_includes(window, each) for window in planned)]
     return sorted((*rest, *_merged(unplanned, _APART), *map(of_window, planned)), key=lambda each: -each.time)
 
@@ -135,8 +132,6 @@ def _includes(window: MaintenanceWindow, cause: Entry) -> bool:
 
 def _explains(cause: Entry, change: Entry) -> bool:
     is_of_node = (cause.cause or "").startswith(_OF_NODE)
-    if change.kind == "lun" and not is_of_node and _is_return(cause, change):
-        return True
     if cause.after == "unsteady" or not {*change.nodes}.issubset(cause.nodes):
         return False
     if change.kind != "lun":
@@ -145,11 +140,8 @@ def _explains(cause: Entry, change: Entry) -> bool:
     return _concerns(cause, change) and {change.before, change.after} <= states and not change.has_flags
 
 
-def _is_return(cause: Entry, change: Entry) -> bool:
-    """Return whether LUNs got all paths back at the end of a cause, whose duration already tells that."""
-    is_better = change.before in _LOST and change.after == "optimal"
-    is_at_end = abs(change.time - _end(cause)) <= _NEAR_SECONDS
-    return is_better and is_at_end and _concerns(cause, change)
+def _is_loss_or_return(change: Entry) -> bool:
+    return change.kind == "lun" and (change.before in _LOST or change.after in _LOST)
 
 
 def _merged(entries: Iterable[Entry], apart: int) -> Iterator[Entry]:
