@@ -271,6 +271,7 @@ async def test_a_node_whose_agent_missed_the_end_of_an_outage_is_to_be_checked(s
     await reader.passes(160, 20)
     texts = [each.text for each in reader.messages("pager")[-2:]]
     assert any("VM 103 (web) on pve3" in each.partition("I/O failed between")[2] for each in texts)
+    assert any("I/O may have failed while the state was unknown" in each for each in texts)
     assert any("The last report of pve3" in each and "Check the guests and mounts on" in each for each in texts)
     assert reader.problems() == [("io-failed", "error")]
 

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import random
+import re
 import time
 
 import pytest
@@ -165,3 +166,28 @@ def test_a_retired_lun_is_found_by_its_given_name():
         assert "scratch on" in (await admin.types("history --lun scratch")).out
 
     rehearse(site(hosts=2), work)
+
+
+def test_the_second_controller_fails_during_a_window_while_a_multipathd_hangs():
+    async def work(admin):
+        await admin.types("alerts routes add pager json://127.0.0.1:1")
+        await asyncio.sleep(30)
+        part = re.search(r"controller:\S+", (await admin.types("impact")).out)[0]
+        await admin.types(f"maintenance start {part} --for 1h --reason update")
+        await admin.breaks("array1-ct0", wait=20)
+        await admin.breaks("pve2", "hung", wait=18)
+        await admin.breaks("array1-ct1", wait=57)
+        guests = {harm["kind"]: harm["guests"] for harm in (await admin.reads("status"))["harm"]}
+        assert guests["unknown"] == ["VM 102 (mail)"]
+        await admin.repairs("array1-ct0", wait=0)
+        await admin.repairs("array1-ct1", wait=20)
+        await admin.repairs("pve2", "hung", wait=150)
+        found = {outage["id"].split(":")[0]: outage for outage in (await admin.reads("history --outages"))["outages"]}
+        (harm,) = found["last-report-failed"]["harm"]
+        assert (harm["kind"], harm["guests"]) == ("unknown", [["VM 102 (mail)", "pve2"]])
+        assert (found["controller"]["harm"][0]["kind"], found["controller"]["told"]) == ("no-path", "sent")
+        assert found["controller"]["deliveries"] == found["array"]["deliveries"]
+        text = (await admin.types("history")).out
+        assert 0 < text.rindex("-> failed") < text.rindex("failed ->")
+
+    rehearse(site(), work)

@@ -164,7 +164,7 @@ async def test_a_change_of_the_configuration_can_be_reverted(flapping: Site, pag
     assert (await config.read(flapping.store)).configuration.defaults == {}
 
 
-async def test_the_row_of_an_outage_counts_the_guests_that_had_less_harm(page, tmp_path_factory):
+async def test_the_row_of_an_outage_counts_its_other_guests(page, tmp_path_factory):
     now, directory = int(time.time()), tmp_path_factory.mktemp("h")
     fewer = outages.episode("luns-failed", "LUNs lost paths", now - 900, now - 600)
     none = outages.episode("luns-failed", "LUNs lost paths", now - 600, now - 300, harm="no-path", nodes=["pve1"])
@@ -172,7 +172,7 @@ async def test_the_row_of_an_outage_counts_the_guests_that_had_less_harm(page, t
         file.write(lambda db: history_outages.add(db, [fewer.continued(none)], ()))
     async with site(name="pve1", directory=directory) as served:
         await signed_in(page, served, "#/history")
-        await expect(row(page, "LUNs lost paths")).to_contain_text("VM 101 (web) 5 guests with less harm")
+        await expect(row(page, "LUNs lost paths")).to_contain_text("VM 101 (web) 5 more guests affected")
 
 
 async def test_an_open_page_shows_a_new_error_without_waiting_for_its_next_turn(morning, page):

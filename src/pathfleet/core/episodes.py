@@ -197,6 +197,10 @@ def _of_failure(problem: Problem, failed: Mapping[str, FailedIo], now: int) -> E
 
 def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users], now: int) -> Episode:
     luns = harmed(problem, examined)
+    if problem.code == "last-report-failed":
+        columns = filter(None, map(examined.columns.get, problem.nodes))
+        if unread := {column.node: frozenset(column.unknown_luns) for column in columns if column.unknown_luns}:
+            luns["unknown"] = unread
     down = (cause for cause in examined.causes if cause.id == problem.cause and cause.state != "unsteady")
     if disks := [disk for cause in down for disk in cause.disks if disk.users]:
         lost = luns["no-disk"] = {}

@@ -23,6 +23,8 @@ from pathfleet.core.typed import in_order
 _APART_SECONDS: Final = 10
 #: An alert stays open for at most this time after its problem, in case that returns.
 _OPEN_SECONDS: Final = 3600
+#: A part that was down before can be blamed for a new failure for this time.
+_DIAGNOSIS_SECONDS: Final = 30
 
 _Told = Literal["sent", "partly", "unconfirmed", "waiting", "given-up", "none", "not-recorded"]
 _BEST_FIRST: Final[tuple[_Told, ...]] = ("sent", "partly", "unconfirmed", "waiting", "given-up")
@@ -222,7 +224,26 @@ def with_deliveries(found: Outages, record: Deliveries, now: int, *, only_theirs
         numbers = tuple(places.setdefault(sent, len(places)) for sent in own)
         outages.append(replace(outage, told=told, deliveries=numbers))
     gaps = within(record.gaps, found.since, found.until)
-    return replace(found, outages=tuple(outages), deliveries=tuple(places), delivery_gaps=gaps)
+    return replace(found, outages=tuple(_with_heirs(outages)), deliveries=tuple(places), delivery_gaps=gaps)
+
+
+def _with_heirs(outages: Sequence[Outage]) -> Iterator[Outage]:
+    """Yield outages. One without messages gets those of the cause under which its loss of all paths was announced."""
+    announced = [(loss, outage) for outage in outages if outage.told in _BEST_FIRST and (loss := _loss(outage))]
+    for outage in outages:
+        own = None if outage.deliveries or outage.muted else _loss(outage)
+        heir = next((other for loss, other in announced if _takes_over(loss, own)), None) if own else None
+        yield replace(outage, told=heir.told, deliveries=heir.deliveries) if heir else outage
+
+
+def _loss(outage: Outage) -> PastHarm | None:
+    return next((harm for harm in outage.harm or () if harm.kind == "no-path" and outage.kind == "cause"), None)
+
+
+def _takes_over(later: PastHarm, first: PastHarm) -> bool:
+    is_next = first.start <= later.start <= min(first.end or later.start, first.start + _DIAGNOSIS_SECONDS)
+    has_luns = first.lun_count <= later.lun_count and {*first.luns} <= {*later.luns}
+    return is_next and has_luns and {*first.nodes} <= {*later.nodes}
 
 
 def _due(delivery: Delivery) -> int:

@@ -99,7 +99,7 @@ export const texts = {
     sorts: { failed: "Error", degraded: "Warning", maintenance: "Planned", unknown: "Unknown" },
     harmless: "None seen",
     guests: (names: readonly string[], count: number) => names.join(", ") + (count > names.length ? ` and ${count - names.length} more` : ""),
-    milder: (count: number) => `${counted(count, "guest")} with less harm`,
+    others: (count: number) => `${counted(count, "more guest")} affected`,
     guestCount: (count: number) => counted(count, "guest"),
     guestsUnknown: (nodes: string) => `Not all guests on ${nodes} are recorded.`,
     noGuest: "No guest ran on these LUNs.",

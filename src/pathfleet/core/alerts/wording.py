@@ -162,7 +162,7 @@ def _end(alert: Alert, now: Now) -> str:
     if ending is Ending.REPAIRED and (part := older.with_claims(alert).down):
         text = f"{part} works again"
     if alert.kind == "last-report-failed":
-        text += ".\nI/O that failed while no agent ran is not noted. Check the guests and mounts on these LUNs"
+        text += ".\nI/O may have failed while the state was unknown. Check the guests and mounts on these LUNs"
     word = "Resolved" if ending is Ending.REPAIRED else "Closed"
     return f"{text}.\n{word} at {moment}, after {duration_text(entered(alert) - alert.since)}."
 

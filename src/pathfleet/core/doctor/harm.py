@@ -96,7 +96,7 @@ def harm(problems: Collection[Problem], examined: Examined, wwid: str | None = N
     named = set[tuple[str, str, str]]()
     found = [*_of_disks(problems, examined, wwid)]
     for (kind, excuse), luns in lines.items():
-        users = _users(luns, known) - named
+        users = _users(luns, _without_daemon(luns, examined) | known if kind == "unknown" else known) - named
         named |= users
         text = _sentence(kind, luns, examined) + ("" if kind == "unknown" else _clause(users, luns, known))
         text += _stopped(luns, examined, named) if kind in ("no-path", "no-map") else ""
@@ -270,6 +270,12 @@ def _users(luns: Mapping[str, _Luns], known: Mapping[str, Users]) -> set[tuple[s
         for user in known[node].users
         if not user.luns.isdisjoint(luns[node])
     }
+
+
+def _without_daemon(nodes: Iterable[str], examined: Examined) -> dict[str, Users]:
+    """Return the users on those nodes whose multipathd does not work. Their agents follow those of the last maps."""
+    columns = filter(None, map(examined.columns.get, nodes))
+    return {column.node: users for column in columns if column.broken_daemon and (users := column.published.users)}
 
 
 def _clause(users: Collection[tuple[str, str, str]], luns: Mapping[str, _Luns], known: Mapping[str, Users]) -> str:

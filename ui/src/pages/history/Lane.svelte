@@ -14,7 +14,7 @@
   const isChosen = $derived(chosen !== undefined && all.includes(chosen));
   const harm = $derived(worst.harm?.[0]);
   const guests = $derived(harm ? t.guests([...new Set(harm.guests.map(([name]) => name))].slice(0, 2), harm["guest-count"]) : "");
-  const milder = $derived((worst.harm ?? []).slice(1).reduce((sum, part) => sum + part["guest-count"], 0));
+  const others = $derived((worst.harm ?? []).slice(1).reduce((sum, part) => sum + part["guest-count"], 0));
   const messages = $derived(worst.deliveries.map((at) => found.deliveries[at]!).filter(({ event }) => event !== "end"));
   const sent = $derived(messages.filter(({ outcome }) => outcome === worst.told));
   const routesWith = (told: Outage["told"]) => [...new Set(messages.filter(({ outcome }) => outcome === told).map(({ route }) => route))].join(", ");
@@ -48,7 +48,7 @@
     {#if harm}
       <p class="harm"><b class={worst.severity === "error" ? harm.severity : ""}>{harm.text}</b> · {t.on((harm["lun-count"] === 1 && found.names[harm.luns[0]!]) || t.luns(harm["lun-count"]), harm.nodes)}</p>
       <p class="dim" title={guests}>{guests || (worst["guests-unknown"].length ? t.guestsUnknown(texts.some(worst["guests-unknown"])) : "")}</p>
-      {#if milder}<p class="dim">{t.milder(milder)}</p>{/if}
+      {#if others}<p class="dim">{t.others(others)}</p>{/if}
     {:else}
       <p class="dim">{worst.harm ? t.harmless : t.notRecorded}</p>
     {/if}
