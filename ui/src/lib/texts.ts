@@ -956,7 +956,7 @@ export const texts = {
     volumesUnread: "Cannot read the volumes:",
     noVolumes: "No volumes.",
     noLuns: "The node has no maps.",
-    health: "Health",
+    health: (node: string) => `Health on ${node}`,
     size: "Size",
     sizeUnknown: "unknown",
     consumers: "Storages",

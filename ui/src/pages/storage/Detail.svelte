@@ -77,7 +77,7 @@
   {:else if volumes && isLvm}
     <LogicalVolumes {storage} {volumes} {node} onchanged={() => closed(true)} />
   {:else if volumes}
-    <Luns {volumes} onchanged={() => closed(true)} />
+    <Luns {volumes} {node} onchanged={() => closed(true)} />
   {:else if !why}
     <p class="dim">{texts.loading}</p>
   {/if}

@@ -12,7 +12,7 @@
   import { ROLES } from "./lunJob";
   import LunWork from "./LunWork.svelte";
 
-  let { volumes, onchanged }: { volumes: Volume[]; onchanged: () => void } = $props();
+  let { volumes, node, onchanged }: { volumes: Volume[]; node: string; onchanged: () => void } = $props();
   const t = texts.storage;
   let act = $state.raw<{ kind: "grow" | "retire"; volume: Volume } | null>(null);
   const wwidOf = (volume: Volume) => volume.volid.replace(/^[^:]*:/, "");
@@ -26,7 +26,7 @@
   const sign = (health: string | null): State => (WORST_FIRST.includes(health as State) ? (health as State) : "unknown");
 </script>
 
-<Table label={t.volumes} columns={[t.volume, t.health, { title: t.size, end: true }, t.consumers, { title: t.volid, wide: true }, { title: t.acts, hidden: true }]} rows={volumes} key={(volume) => volumes.indexOf(volume)} empty={t.noLuns}>
+<Table label={t.volumes} columns={[t.volume, t.health(node), { title: t.size, end: true }, t.consumers, { title: t.volid, wide: true }, { title: t.acts, hidden: true }]} rows={volumes} key={(volume) => volumes.indexOf(volume)} empty={t.noLuns}>
   {#snippet row(volume)}
     <th scope="row"><a href={link(["cluster"], { lun: wwidOf(volume) })}>{nameOf(volume)}</a></th>
     <td><span class="signed"><Glyph state={sign(volume.health)} />{volume.health ?? t.cannotTell}</span></td>
