@@ -123,6 +123,8 @@ def test_a_missing_lun_is_found_on_the_nodes_without_it() -> None:
     (finding,) = findings_of(published(column("a"), other, expectations=expected))
     assert (finding.code, finding.subject, finding.nodes) == ("luns-missing", WWID, ("b",))
     assert "expected by storage vms" in finding.seen
+    assert "`nodes` in storage.cfg" in finding.remedy
+    assert "pathfleet accept" not in finding.remedy
 
 
 def test_a_lun_that_disappeared_from_a_node_is_missing_there() -> None:

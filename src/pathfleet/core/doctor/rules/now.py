@@ -67,6 +67,8 @@ _NOT_NEEDED = (
     "warns."
 )
 _RETURNING = "The connections work again, and the paths are coming back. That can take two minutes."
+_FIND_LUN = "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`."
+_FIND_OR_ACCEPT = f"{_FIND_LUN} If you removed the LUN on purpose, run `pathfleet accept luns-missing`."
 _CAPTURE_AGAIN = "Capture the node with `pathfleet audit --sudo ssh://HOST`."
 
 
@@ -361,6 +363,19 @@ luns_failed = _luns(
 )
 
 
+def _if_configured(examined: Examined, match: Match) -> Match:
+    """Return missing LUNs without the offer to accept them if a file expects one, because that cannot be forgotten."""
+    expecting = {
+        "storage.cfg" if expected.storages else "multipath.cfg"
+        for node, wwid in match.places(examined)
+        if (expected := examined.expectations.get(wwid)) and expected.on(node)
+    }
+    if not expecting or match.steps[:1] != (step(_FIND_OR_ACCEPT),):
+        return match
+    change = f"If a node does not need the LUN, leave it out of `nodes` in {' and '.join(sorted(expecting))}."
+    return replace(match, steps=(step(f"{_FIND_LUN} {change}"), *match.steps[1:]))
+
+
 def _if_prevented(examined: Examined, match: Match) -> Match:
     """Return missing LUNs with the step on their node, if something there keeps a map away."""
     cells = {*match.places(examined)}
@@ -385,15 +400,15 @@ luns_missing: Rule = _luns(
     "luns-missing",
     "error",
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
-    "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`. "
-    "If you removed the LUN on purpose, run `pathfleet accept luns-missing`.",
+    _FIND_OR_ACCEPT,
     may_retire=True,
     title="{luns} {are} missing on {nodes}",
     action="check the mapping on the array",
-    adjust=_if_prevented,
+    adjust=lambda examined, match: _if_prevented(examined, _if_configured(examined, match)),
     groups=(PATHS, TOGETHER, ON_DEMAND),
     for_nvme="Check that the array maps the namespace to the host NQN of NODE, and that `nvme list-subsys` there has "
-    "its subsystem. If you removed the namespace on purpose, run `pathfleet accept luns-missing`.",
+    "its subsystem. If you removed the namespace on purpose, and neither storage.cfg nor multipath.cfg expects it, "
+    "run `pathfleet accept luns-missing`.",
     without_agent="Check that the array maps the LUN to NODE. Then run `rescan-scsi-bus.sh`.",
     harm="no-map",
     accepted="baseline",
