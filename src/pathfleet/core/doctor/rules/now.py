@@ -68,7 +68,6 @@ _NOT_NEEDED = (
 )
 _RETURNING = "The connections work again, and the paths are coming back. That can take two minutes."
 _FIND_LUN = "Check that the array maps the LUN to NODE. Then run `pathfleet storage rescan`."
-_FIND_OR_ACCEPT = f"{_FIND_LUN} If you removed the LUN on purpose, run `pathfleet accept luns-missing`."
 _CAPTURE_AGAIN = "Capture the node with `pathfleet audit --sudo ssh://HOST`."
 
 
@@ -370,7 +369,7 @@ def _if_configured(examined: Examined, match: Match) -> Match:
         for node, wwid in match.places(examined)
         if (expected := examined.expectations.get(wwid)) and expected.on(node)
     }
-    if not expecting or match.steps[:1] != (step(_FIND_OR_ACCEPT),):
+    if not expecting or examined.is_audit or not match.steps:  # without steps, it has a more specific remedy
         return match
     change = f"If a node does not need the LUN, leave it out of `nodes` in {' and '.join(sorted(expecting))}."
     return replace(match, steps=(step(f"{_FIND_LUN} {change}"), *match.steps[1:]))
@@ -400,7 +399,7 @@ luns_missing: Rule = _luns(
     "luns-missing",
     "error",
     "A node has no map of a LUN that is expected there. Services on this node cannot use the disk.",
-    _FIND_OR_ACCEPT,
+    f"{_FIND_LUN} If you removed the LUN on purpose, run `pathfleet accept luns-missing`.",
     may_retire=True,
     title="{luns} {are} missing on {nodes}",
     action="check the mapping on the array",
