@@ -6,6 +6,7 @@ Other nodes send them too, so every field can be missing or wrong. `unexamined` 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import Any
 
 from msgspec import Raw, Struct
@@ -238,9 +239,9 @@ def decode(document: bytes | Raw) -> NodeFacts:
     Decodes one disk after the other and shares their texts, because a process keeps most memory that it once needed.
     """
     pieces = decoded(document, _Pieces)
-    pool: dict[Any, Any] = {}
+    share: Callable[[Any, Any], Any] = {}.setdefault
     fields = (astuple(decoded(each, Disk)) for each in pieces.disks or ())
-    disks = tuple(Disk(*map(pool.setdefault, each, each)) for each in fields)
+    disks = tuple(Disk(*map(share, each, each)) for each in fields)
     return replace(NodeFacts(*astuple(pieces)), disks=None if pieces.disks is None else disks)
 
 
