@@ -178,3 +178,19 @@ async def test_the_panel_of_a_failed_lun_has_its_array_its_guests_and_the_time_l
     await expect(panel.get_by_role("cell", name="optimized")).to_have_count(0)
     await picture(page, "job-failed")
     await accessible_in_both_themes(page)
+
+
+async def test_a_closed_panel_does_not_repeat_its_request(page: Page, demo: Running) -> None:
+    held = []
+    await page.route("**/impact?*", lambda route: held.append(route))  # noqa: PLW0108 - it takes no builtin
+    await visit(page, demo, "#/fabric")
+    await page.get_by_role("button", name=re.compile("^Array ")).click()
+    await submit(page, "Set name", Name="vault")
+    await expect(page.get_by_role("complementary")).to_contain_text("vault")
+    await page.evaluate("location.hash = '#/nodes'")
+    await expect(page.get_by_role("complementary")).to_have_count(0)
+    async with page.expect_request_finished(lambda request: "/impact?" in request.url):
+        await held[0].continue_()
+    await page.evaluate("location.hash = '#/fabric'")
+    await expect(page.get_by_role("button", name=re.compile("vault")).first).to_be_visible()
+    assert len(held) == 1

@@ -29,4 +29,9 @@ export class Question<T> {
       await this.ask();
     }
   };
+
+  /** Drop a renewal that waits. It would read the properties of a component that is gone. */
+  stop = (): void => {
+    this.#isDue = false;
+  };
 }

@@ -1,6 +1,6 @@
 <!-- The guests that the search finds. The matrix below shows their LUNs. -->
 <script lang="ts">
-  import { untrack } from "svelte";
+  import { onDestroy, untrack } from "svelte";
   import Glyph from "../../components/Glyph.svelte";
   import Notice from "../../components/Notice.svelte";
   import { get, type Schema } from "../../lib/api";
@@ -29,6 +29,7 @@
     return () => clearInterval(timer);
   });
   $effect(() => onfound(found?.guests ?? []));
+  onDestroy(question.stop);
 </script>
 
 {#if name && question.why}

@@ -1,6 +1,6 @@
 <!-- A LUN on one of all nodes: its state, its users, and the ports of each path. -->
 <script lang="ts">
-  import { untrack } from "svelte";
+  import { onDestroy, untrack } from "svelte";
   import StateWord from "../../components/StateWord.svelte";
   import Table from "../../components/Table.svelte";
   import { get, type Schema } from "../../lib/api";
@@ -32,6 +32,7 @@
     const isAlua = rows?.every((row) => row.state !== "usable" || row.priority in ACCESS);
     return own && isAlua ? ACCESS[own.priority] : undefined;
   }
+  onDestroy(map.stop);
 </script>
 
 {#snippet port(part: string, id: string, name: string | null)}

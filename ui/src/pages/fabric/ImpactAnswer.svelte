@@ -1,6 +1,6 @@
 <!-- Whether the selected parts can be taken out now, and which LUNs lose what. -->
 <script lang="ts">
-  import { untrack } from "svelte";
+  import { onDestroy, untrack } from "svelte";
   import Commands from "../../components/Commands.svelte";
   import Notice from "../../components/Notice.svelte";
   import PartSign from "../../components/PartSign.svelte";
@@ -46,6 +46,7 @@
   const name = (wwid: string) => status.nameOf(wwid);
   const partName = (id: string) => (model.parts.has(id) ? title(model.parts.get(id)!, model.parts) : id);
   const MOST = 60;
+  onDestroy(question.stop);
 </script>
 
 <Section title={t.question(chosen.length)} level={3}>

@@ -1,6 +1,6 @@
 <!-- A maintenance window at its step, by the judgment of `pathfleet maintenance wait`. -->
 <script lang="ts">
-  import { untrack } from "svelte";
+  import { onDestroy, untrack } from "svelte";
   import Button from "../../components/Button.svelte";
   import Commands from "../../components/Commands.svelte";
   import Notice from "../../components/Notice.svelte";
@@ -69,6 +69,8 @@
     await question.renew();
     line?.focus();
   }
+  onDestroy(question.stop);
+  onDestroy(impact.stop);
 </script>
 
 <Section title={t.of(work.subject)} about={t.by(work.reason, work.author, moment(latest.ended ?? latest.until), latest.state)}>
