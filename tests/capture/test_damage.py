@@ -5,7 +5,7 @@ import pytest
 from pathfleet.capture import topology
 from pathfleet.capture.model import Output
 from tests.capture.damage import check, outputs
-from tests.capture.hosts import DOWN, UP, listing
+from tests.capture.hosts import DOWN, UP, captured, listing
 
 pytestmark = pytest.mark.slow
 
@@ -15,9 +15,25 @@ def test_damage_gives_the_clean_result_or_names_the_doubt():
     assert 100 < sum(clean) < 250
 
 
-@pytest.mark.parametrize("seed", [6805, 10549, 11068, 21902, 24066, 40404, 61133])
+@pytest.mark.parametrize("seed", [6805, 10549, 11068, 21902, 24066, 40404, 61133, 19064365])
 def test_cases_that_longer_runs_found(seed):
     check(seed)
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [("<-- this", "<-- this"), ("<-- good", "<-- dead"), ("<<< here", "<<< too"), ("# why", "# why")],
+)
+@pytest.mark.parametrize("place", [4, 8])
+def test_notes_on_lines_of_their_own_are_no_hosts(first, second, place):
+    lines = outputs()[1]
+    text = "\n".join((*lines[:place], first, *lines[place:12], second, *lines[12:], ""))
+    assert [each.luns for each in captured(a=text)] == [each.luns for each in captured(a="\n".join((*lines, "")))]
+
+
+def test_an_arrow_above_each_further_listing_names_a_host():
+    text = f"{listing(UP, UP)}<<< web\n{listing(UP, DOWN)}<<< mail\n{listing(UP, UP)}"
+    assert [each.node for each in captured(a=text)] == ["a", "web", "mail"]
 
 
 def test_the_quick_way_reads_the_same():

@@ -113,9 +113,18 @@ def _is_used(style: _Style, heads: Sequence[re.Match[str]], titles: set[_Style])
         return bool(style.before or style.label) or any(map(_opens, heads))
     if style.label:
         return True
+    if _are_notes(style, heads):
+        return False
     are_names = style not in titles and all(_is_numbered(each) or each["host"].islower() for each in heads)
     is_first = not heads[0].string[: heads[0].start()].strip() or _is_indented(heads[0])
     return are_names and (bool(style.before) or (is_first and any(map(_opens, heads))))
+
+
+def _are_notes(style: _Style, heads: Sequence[re.Match[str]]) -> bool:
+    """Return whether lines comment on a listing above them: with an arrow, as in `<-- dead`, or all with one word."""
+    if style.after or all(map(_opens, heads)) or not shows_luns(heads[0].string[: heads[0].start()]):
+        return False
+    return style.before.startswith("<") or len({*map(_host, heads)}) == 1
 
 
 def _share_a_banner(heads: Sequence[re.Match[str]]) -> bool:
