@@ -31,8 +31,11 @@ def test_notes_on_lines_of_their_own_are_no_hosts(first, second, place):
     assert [each.luns for each in captured(a=text)] == [each.luns for each in captured(a="\n".join((*lines, "")))]
 
 
-def test_an_arrow_above_each_further_listing_names_a_host():
-    text = f"{listing(UP, UP)}<<< web\n{listing(UP, DOWN)}<<< mail\n{listing(UP, UP)}"
+@pytest.mark.parametrize(
+    "answer", [listing(UP, DOWN), f"Welcome to the machine\n{listing(UP, DOWN)}", "", "multipath: command not found\n"]
+)
+def test_an_arrow_between_listings_names_a_host_whatever_it_answers(answer):
+    text = f"{listing(UP, UP)}<<< web\n{answer}<<< mail\n{listing(UP, UP)}"
     assert [each.node for each in captured(a=text)] == ["a", "web", "mail"]
 
 

@@ -36,6 +36,8 @@ _FIRST_LINE: Final = lines_like(
     r"(?:\S++ \(\S{8,}\)|(?!\()\S{17,}+) ?(?:dm-[0-9]|\[nvme\])|nvme-subsys[0-9]++ - NQN=|\{|#pathfleet "
     r"|(?:\w{3} [0-9]++ [0-9:]{8}|[0-9.]++) \| "
 )
+#: A path follows before another map begins.
+_REST_OF_MAP: Final = re.compile(r"(?s:(?!size=|dm-[0-9]).){0,200}?[|`]-\s++[0-9]++(?::[0-9]++){3}")
 _REFUSAL: Final = re.compile(r"not found|need to be root|sudo: |denied")
 
 
@@ -121,10 +123,11 @@ def _is_used(style: _Style, heads: Sequence[re.Match[str]], titles: set[_Style])
 
 
 def _are_notes(style: _Style, heads: Sequence[re.Match[str]]) -> bool:
-    """Return whether lines comment on a listing above them: with an arrow, as in `<-- dead`, or all with one word."""
-    if style.after or all(map(_opens, heads)) or not shows_luns(heads[0].string[: heads[0].start()]):
+    """Return whether lines are notes, such as `<-- dead`: they have an arrow or one word, and one is inside a map."""
+    if style.after or not shows_luns(heads[0].string[: heads[0].start()]):
         return False
-    return style.before.startswith("<") or len({*map(_host, heads)}) == 1
+    is_inside = any(_REST_OF_MAP.match(each.string, each.end()) for each in heads)
+    return is_inside and (style.before.startswith("<") or len({*map(_host, heads)}) == 1)
 
 
 def _share_a_banner(heads: Sequence[re.Match[str]]) -> bool:
