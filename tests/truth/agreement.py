@@ -15,7 +15,6 @@ from pathfleet.core.doctor.problems import of_matches, run
 from pathfleet.core.doctor.rules import BY_CODE, RULES
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.lab.node import facts_of
 
 #: As in docs/reference/states.md: a stopped multipathd on a node without LUNs.
 _WARNING_IN_ONE_LINE = ("daemon-not-running", "info")
@@ -23,8 +22,8 @@ _WARNING_IN_ONE_LINE = ("daemon-not-running", "info")
 _HARMLESS = ("version-spread", "nvme-iopolicy-differs")
 
 
-def disagreements(live, status, fabric, line, san=None):
-    """Yield where an output differs from the lists in `status`. The doctor examines the hosts of the `san` itself."""
+def disagreements(live, status, fabric, line, cluster=None):
+    """Yield where an output differs from the lists in `status`. The doctor asks the agents of the `cluster`."""
     examined = live.view.examined(time.time())
     listed = Counter((each.code, each.severity) for each in status.problems)
     serious = {severity for _, severity in listed} - {"info"}
@@ -37,8 +36,8 @@ def disagreements(live, status, fabric, line, san=None):
     if unprinted := [each.id for each in (*status.problems, *status.advice) if each.short_id not in page]:
         yield f"status does not print {unprinted}"
 
-    agents = [node for node in san.nodes.values() if node.powered and node.agent_runs] if san else []
-    fresh = replace(examined, facts={node.name: facts_of(node, examined.now) for node in agents})
+    agents = [node for node in cluster.san.nodes.values() if node.powered and node.agent_runs] if cluster else []
+    fresh = replace(examined, facts={node.name: cluster.facts(node, examined.now) for node in agents})
     found, failed = run(fresh, RULES)
     told = {_comparable(each) for each in of_matches(found, fresh, in_doctor=True)}
     if failed or told != (shown := {_comparable(each) for each in (*status.problems, *status.advice)}):

@@ -96,7 +96,7 @@ class Watcher:
             self._recovery(present, fabric, line, is_quiet=is_quiet),
             (
                 ("outputs disagree", text)
-                for text in disagreements(live, status, fabric, line, self._is_examined and self._san)
+                for text in disagreements(live, status, fabric, line, self._is_examined and self._cluster)
             ),
         )
         for check in checks:

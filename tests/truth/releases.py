@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import time
 
+import msgspec
 from msgspec.structs import replace
 
 from pathfleet.agent import users
 from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.alerts.former import RELEASES, Former
+from pathfleet.core.facts import NodeFacts
 from tests.truth.messages import Reader
 from tests.truth.stepped import Stepped
 from tests.upgrade.released import Host
@@ -25,6 +27,9 @@ class Releases(Stepped):
         """Install this source on a host. Its agent restarts, if it runs."""
         del self.versions[name]
         self._agents.pop(name, None)
+
+    def facts(self, node, now):
+        return msgspec.json.decode(msgspec.json.encode(self.hosts[node.name].facts(now)), type=NodeFacts)
 
     def _start(self, node, directory):
         host = Host(self.versions.get(node.name), node, directory, self.store.memory, self.deliver)

@@ -47,6 +47,10 @@ class Stepped:
         """The running agents by host."""
         return {name: agent for name, (agent, *_) in self._agents.items()}
 
+    def facts(self, node, now):
+        """Return what the agent of a node replies to the doctor."""
+        return facts_of(node, now)
+
     async def accept(self, host, wwids):
         """Let an agent accept the state of LUNs, and publish that."""
         agent, _, store, _ = self._agents[host]

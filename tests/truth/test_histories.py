@@ -105,3 +105,8 @@ def test_outputs_stay_true_through_outages_and_upgrades(chapter, seed, events):
 def test_a_waiting_alert_keeps_its_start_when_an_older_release_drops_it():
     found = histories.outcome(527, chapters=["upgrades"])
     assert not found.violations, "\n".join(found.log)
+
+
+def test_doctor_and_status_agree_on_a_session_without_disks_that_an_older_release_cannot_find():
+    found = histories.outcome(1550, chapters=["upgrades"])
+    assert not found.violations, "\n".join(found.log)

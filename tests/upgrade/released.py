@@ -100,8 +100,12 @@ class Host:
             await self.live.read()
             await self.alerts.step()
 
+    def facts(self, now):
+        """Return what this release finds on the host."""
+        return self._module("lab.node").facts_of(self._node, now)
+
     async def _facts(self):
-        return self._module("lab.node").facts_of(self._node, int(time.time()))
+        return self.facts(int(time.time()))
 
     async def _delivered(self, route, message):
         try:
