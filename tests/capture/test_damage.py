@@ -39,6 +39,13 @@ def test_an_arrow_between_listings_names_a_host_whatever_it_answers(answer):
     assert [each.node for each in captured(a=text)] == ["a", "web", "mail"]
 
 
+@pytest.mark.parametrize("answer", ["", f"<<< mail\n{listing(UP, UP)}", "multipath: command not found\n"])
+def test_a_note_does_not_hide_a_silent_host_with_the_same_arrow(answer):
+    *lines, last = listing(UP, UP).splitlines()
+    text = "\n".join((*lines, "<<< here", last, "<<< web", answer))
+    assert "web" in [each.node for each in captured(a=text)]
+
+
 def test_the_quick_way_reads_the_same():
     padded = listing(UP, DOWN, "active ghost  running").replace("ACME,Box", "ACME    ,Big Box  ")
     for text in (*("\n".join((*each, "")) for each in outputs()[:2]), padded, listing("active undef running")):

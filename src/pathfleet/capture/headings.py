@@ -126,8 +126,11 @@ def _are_notes(style: _Style, heads: Sequence[re.Match[str]]) -> bool:
     """Return whether lines are notes, such as `<-- dead`: they have an arrow or one word, and one is inside a map."""
     if style.after or not shows_luns(heads[0].string[: heads[0].start()]):
         return False
-    is_inside = any(_REST_OF_MAP.match(each.string, each.end()) for each in heads)
-    return is_inside and (style.before.startswith("<") or len({*map(_host, heads)}) == 1)
+    inside = {_host(each) for each in heads if _REST_OF_MAP.match(each.string, each.end())}
+    below = (_next_line(each) for each in heads if _host(each) not in inside)
+    if not inside or not all(_FIRST_LINE.match(line) and " dm-" in line for line in below):
+        return False  # without a map below it, a line can name a silent host
+    return style.before.startswith("<") or len({*map(_host, heads)}) == 1
 
 
 def _share_a_banner(heads: Sequence[re.Match[str]]) -> bool:
