@@ -129,6 +129,7 @@ def test_nvme_agrees_with_the_agent(guest):
     guest.machine.put(image.CONFIGURATION.with_name("nvmet.py"), "/root/nvmet.py")
     guest.run("python3 /root/nvmet.py target restore 'ana 1 inaccessible'")
     guest.until_cells(OPTIMAL, OPTIMAL, OPTIMAL, HALF, OPTIMAL)
+    guest.until_causes(1)
     report, live = guest.sos("nvme.tar.xz"), guest.until("status")
     assert verdict(guest.audit("ssh://admin@guest")) == verdict(live)
     assert verdict(guest.audit(report))[0][f"uuid.{nvmet.UUIDS['1']}"] == ["degraded", 1, 2]
