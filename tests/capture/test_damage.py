@@ -15,7 +15,7 @@ def test_damage_gives_the_clean_result_or_names_the_doubt():
     assert 100 < sum(clean) < 250
 
 
-@pytest.mark.parametrize("seed", [6805, 10549, 11068, 21902, 24066, 40404, 61133, 19064365])
+@pytest.mark.parametrize("seed", [6805, 10549, 11068, 21902, 24066, 40404, 61133, 650662, 1296648, 19064365])
 def test_cases_that_longer_runs_found(seed):
     check(seed)
 

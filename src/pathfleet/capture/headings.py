@@ -13,6 +13,7 @@ from pathfleet.capture import ssh_messages
 from pathfleet.capture.commands import NAME, Command
 from pathfleet.capture.inputs import shows_luns
 from pathfleet.capture.model import CAPTURES_LIMIT, Output
+from pathfleet.capture.pasted import unwrapped
 from pathfleet.capture.pieces import Budget, lines_like, pieces
 
 _STYLES_LIMIT: Final = 4
@@ -37,7 +38,7 @@ _FIRST_LINE: Final = lines_like(
     r"|(?:\w{3} [0-9]++ [0-9:]{8}|[0-9.]++) \| "
 )
 #: A path follows before another map begins.
-_REST_OF_MAP: Final = re.compile(r"(?s:(?!size=|dm-[0-9]).){0,200}?[|`]-\s++[0-9]++(?::[0-9]++){3}")
+_REST_OF_MAP: Final = re.compile(r"(?:(?!size=|dm-[0-9]).){0,200}?[|`]-\s*+[0-9]++(?::[0-9]++){3}")
 _REFUSAL: Final = re.compile(r"not found|need to be root|sudo: |denied")
 
 
@@ -126,7 +127,7 @@ def _are_notes(style: _Style, heads: Sequence[re.Match[str]]) -> bool:
     """Return whether lines are notes, such as `<-- dead`: they have an arrow or one word, and one is inside a map."""
     if style.after or not shows_luns(heads[0].string[: heads[0].start()]):
         return False
-    inside = {_host(each) for each in heads if _REST_OF_MAP.match(each.string, each.end())}
+    inside = {_host(each) for each in heads if _REST_OF_MAP.match(unwrapped(_below(each)))}
     below = (_next_line(each) for each in heads if _host(each) not in inside)
     if not inside or not all(_FIRST_LINE.match(line) and " dm-" in line for line in below):
         return False  # without a map below it, a line can name a silent host
@@ -145,8 +146,12 @@ def _is_indented(head: re.Match[str]) -> bool:
     return head["after"] == ":" and head.string.startswith("\n    ", head.end())
 
 
+def _below(head: re.Match[str]) -> str:
+    return head.string[head.end() : head.end() + 400]
+
+
 def _next_line(head: re.Match[str]) -> str:
-    return "\n" + head.string[head.end() : head.end() + 400].lstrip().partition("\n")[0]
+    return "\n" + _below(head).lstrip().partition("\n")[0]
 
 
 def _opens(head: re.Match[str]) -> bool:
