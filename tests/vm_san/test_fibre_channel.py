@@ -116,6 +116,7 @@ def test_a_long_discard_is_no_problem(san, route):
 
 @pytest.mark.proof
 def test_a_port_that_loses_all_frames_is_a_stall_with_one_alert(san, route):
+    others = {(connection, lun) for connection, lun in san.readable() if connection != "ha>a1"}
     san.have([fault("drop a1")])
     began = time.monotonic()
     block_until(lambda: "io-stalled" in watched(san, 1), seconds=SECONDS)
@@ -131,6 +132,7 @@ def test_a_port_that_loses_all_frames_is_a_stall_with_one_alert(san, route):
 
     # the kernel resets the host port, and gives up the array's
     block_until(lambda: "io-stalled" not in watched(san, 1), seconds=SECONDS)
+    san.until_readable(others)  # after a reset, libfc sometimes abandons its login to the sound port too
     (cause,) = san.until_status("degraded 3/4", "array-port")["causes"]
     assert A1 in cause["id"]
     assert max(each["seconds"] for each in san.troubled_reads()) > sent
