@@ -24,7 +24,7 @@ TARGETS = {
     "test-histories": 1.0,
     "test-verdicts": 1.3,
     "test-deb": 1.8,
-    "test-transports": 1.0,
+    "test-transports": 2.0,  # its peak: a guest with less than a processor misses the deadline of a delivery
     "test-audit": 1.8,
     "test-proofs": 0.8,
     "test-rpm": 0.9,
