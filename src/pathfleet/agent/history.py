@@ -223,6 +223,7 @@ class Recorder:
             self._allow_time()
             seen = _all(self._live.document(), self._now()) if self._whole else _changed(self._changes)
             self._whole = not await self._write(partial(self._record, seen, self._whole))
+            del seen  # it can have every cell of the cluster
             self._changes = []
             await self._follow_clock()
 

@@ -13,6 +13,7 @@ from pathfleet.core import wire
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.report import report
+from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.report import MapReport
 from tests.core import hostile
 
@@ -174,6 +175,16 @@ class TestMapsThatANodeHad:
         assert after.had is not None
         assert before.had is not None
         assert (after.had.time, after.had.maps is before.had.maps) == (NOW, True)
+
+
+def test_equal_details_are_one_object_under_the_wwids_of_the_report() -> None:
+    wwids = ("3600a", "3600b")
+    maps = dict.fromkeys(wwids, report.MapReport(state="optimal", paths_active=2, paths_total=2))
+    flagged = wire.stamp({"maps": {wwid: {"flags": ["marginal"]} for wwid in wwids}}, NOW)
+    found = column.read({report.KEY: report.plain(maps, NOW), "multipath-detail": flagged})
+    assert found.details == dict.fromkeys(wwids, MapDetail(("marginal",)))
+    assert found.details["3600a"] is found.details["3600b"]
+    assert [*map(id, found.details)] == [*map(id, found.report.maps)]
 
 
 class TestAge:

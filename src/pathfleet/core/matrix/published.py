@@ -23,7 +23,7 @@ from pathfleet.core.report.detail import Detail, MapDetail
 from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.failed_io import FailedIo
 from pathfleet.core.report.node import PublishedNodeInfo
-from pathfleet.core.report.report import MapReport, Report
+from pathfleet.core.report.report import Report
 from pathfleet.core.report.users import Users
 from pathfleet.core.wire import STALE
 from pathfleet.errors import Malformed, Torn
@@ -221,7 +221,7 @@ def _detail(value: bytes, key: str, own: Report | None, before: Published) -> De
     found = detail.decode(value)
     if found.letters and own and found.report == report.fingerprint(own.maps):
         found = detail.completed(found, own.maps)
-    return replace(found, maps=before.details) if found.maps == before.details else found
+    return replace(found, maps=before.details if found.maps == before.details else _shared(found.maps))
 
 
 _END = re.compile(rb"([1-9][0-9]{0,11})\}")
@@ -237,7 +237,7 @@ def _refreshed_at(value: bytes | None, before: bytes | None) -> int | None:
     return int(found[1]) if found and _END.fullmatch(old_end) and body == old_body else None
 
 
-def _shared(maps: Mapping[str, MapReport]) -> dict[str, MapReport]:
+def _shared(maps: Mapping[str, T]) -> dict[str, T]:
     """Return the maps with a WWID. Equal maps and WWIDs become one object, because there may be 64,000 of them."""
-    seen: dict[MapReport, MapReport] = {}
+    seen: dict[T, T] = {}
     return {sys.intern(wwid): seen.setdefault(map_, map_) for wwid, map_ in maps.items() if wwid}
