@@ -42,7 +42,7 @@ help:
 	@echo "make causes          break every part of several simulated SANs and count the causes found"
 	@echo "make meaning         import generated files and compare what the multipath of Debian 12 and 13 reads"
 	@echo "make fault           kill agents at random while a simulated SAN fails and recovers"
-	@echo "make bench           measure the numbers in docs/development/benchmarks.md, in about 25 minutes"
+	@echo "make bench           measure the numbers in docs/development/benchmarks.md, in about 35 minutes"
 	@echo "make dist            build the wheel and the source distribution in dist/"
 	@echo "make deb             build a Debian package for each architecture in dist/"
 	@echo "make rpm             build an RPM for each architecture in dist/; needs rpmbuild"
