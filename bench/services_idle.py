@@ -1,4 +1,4 @@
-"""An idle agent and executor with 1,000 maps of four paths, against those of release 0.3 in the same run."""
+"""An idle agent and executor, against those of release 0.5 and against node_exporter in the same run."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
 from pathlib import Path
 from statistics import fmean
 
-from bench import process, release
+from bench import node_exporter, process, release
+from bench.node_exporter import NodeExporter
 from bench.row import Row
 from pathfleet.agent.examination import PERIOD_SECONDS
-from pathfleet.core.report import examination, report
+from pathfleet.core.report import examination
 from pathfleet.core.report import node as node_info
 from pathfleet.lab import san_file
 from pathfleet.lab.node import Node
@@ -32,7 +33,14 @@ arrays = [{ name = "array1", ports = 2 }]
 hosts = [{ name = "node1" }]
 luns = [{ name = "lun", count = 1000, size = "100G" }]
 """
-_COMPARED = ("CPU", "mean RSS", "peak RSS", "bytes to the store")
+_LUNS = (50, 1000)
+#: The highest ratios, by the number of LUNs, the measurement and the rival.
+_TARGETS = {
+    (1000, "CPU", "node_exporter"): 0.5,
+    (1000, "mean RSS", "node_exporter"): 1.6,
+    (1000, "CPU", "0.5"): 1.15,
+    (1000, "mean RSS", "0.5"): 1.15,
+}
 _START_SECONDS = 120
 _WARM_UP_SECONDS = 120  # past the examinations of the start
 _SAMPLE_SECONDS = 0.1
@@ -155,7 +163,7 @@ class Services:
         return {name: seconds - self._cpu.get(name, 0) for name, seconds in used.items()}
 
     def used(self) -> dict[str, float]:
-        """Return the measurements of `_TARGETS`."""
+        """Return their share of a core in percent, their memory in MiB, and the bytes that they wrote."""
         return {
             "CPU": sum(self.cpu_seconds().values()) / (time.monotonic() - self._began) * 100,
             "mean RSS": fmean(self.mib),
@@ -170,36 +178,59 @@ def rows() -> Iterator[Row]:
         return
     # not in /dev/shm, because /dev is replaced
     with tempfile.TemporaryDirectory(prefix="pathfleet-bench-", dir="/var/tmp") as directory:
-        released, now = asyncio.run(_measured(Path(directory)))
-    yield Row("CPU", now["CPU"], unit="% of a core")
-    yield Row("mean RSS", now["mean RSS"], unit="MiB")
-    for what in _COMPARED:
-        yield Row(f"{what} over 0.3", now[what] / released[what], unit="x")
+        program, version = node_exporter.download(Path(directory))
+        results = asyncio.run(_measured(Path(directory), program))
+    for luns, used in results.items():
+        now = used.pop("now")
+        for what, unit in (("CPU", "% of a core"), ("mean RSS", "MiB")):
+            yield Row(f"{luns:,} LUNs: {what}", now[what], unit=unit)
+            yield Row(f"{luns:,} LUNs: {what} of node_exporter {version}", used["node_exporter"][what], unit=unit)
+        for rival, figures in used.items():
+            for what, figure in figures.items():
+                target = _TARGETS.get((luns, what, rival))
+                yield Row(f"{luns:,} LUNs: {what} over {rival}", now[what] / figure, unit="x", at_most=target)
 
 
-async def _measured(directory: Path) -> list[dict[str, float]]:
-    sources = release.sources(directory)
-    san = San(san_file.load(TOPOLOGY), sockets=lambda _: f"{directory}/multipathd.sock", files=directory)
-    both = [Services(source, directory / name, san.node("node1")) for name, source in sources.items()]
+async def _measured(directory: Path, exporter: Path) -> dict[int, dict[str, dict[str, float]]]:
+    """Return the measurements by the number of LUNs and the contender."""
+    sources = release.sources(directory, "0.5")
     async with AsyncExitStack() as stack:
-        await stack.enter_async_context(san.running())
-        async with asyncio.timeout(_START_SECONDS):
-            for services, key in zip(both, (report.KEY, examination.KEY), strict=True):
-                await stack.enter_async_context(services.running())
-                await services.published(key)
-        await _sample(both, _WARM_UP_SECONDS)
-        for services in both:
-            services.begin()
+        hosts = {luns: await _start_host(stack, directory / str(luns), luns, sources, exporter) for luns in _LUNS}
+        contenders = [contender for host in hosts.values() for contender in host.values()]
+        await _sample(contenders, _WARM_UP_SECONDS)
+        for contender in contenders:
+            contender.begin()
         began = time.time()
-        await _sample(both, PERIOD_SECONDS)
-        if both[1].examined_at() < began:
-            raise RuntimeError("the agent published no examination during the interval")
-        return [services.used() for services in both]
+        await _sample(contenders, PERIOD_SECONDS)
+        if any(host[name].examined_at() < began for host in hosts.values() for name in sources):
+            raise RuntimeError("an agent published no examination during the interval")
+        return {luns: {name: contender.used() for name, contender in host.items()} for luns, host in hosts.items()}
 
 
-async def _sample(both: list[Services], seconds: float) -> None:
+async def _start_host(
+    stack: AsyncExitStack, directory: Path, luns: int, sources: dict[str, Path], exporter: Path
+) -> dict[str, Services | NodeExporter]:
+    directory.mkdir()
+    shape = san_file.load(TOPOLOGY.replace("1000", str(luns)))
+    san = San(shape, sockets=lambda _: f"{directory}/multipathd.sock", files=directory)
+    node = san.node("node1")
+    contenders = {}
+    for name, source in sources.items():  # in a thread, so that the multipathd of other hosts answers meanwhile
+        contenders[name] = await asyncio.to_thread(Services, source, directory / name, node)
+        await asyncio.to_thread(node_exporter.write_counters, node.kernel, directory / name)
+    await stack.enter_async_context(san.running())
+    for services in contenders.values():
+        async with asyncio.timeout(_START_SECONDS):
+            await stack.enter_async_context(services.running())
+            await services.published(examination.KEY)
+    contenders["node_exporter"] = NodeExporter(exporter, directory / "now")
+    await stack.enter_async_context(contenders["node_exporter"].running())
+    return contenders
+
+
+async def _sample(contenders: list[Services | NodeExporter], seconds: float) -> None:
     end = time.monotonic() + seconds
     while time.monotonic() < end:
         await asyncio.sleep(_SAMPLE_SECONDS)
-        for services in both:
-            services.sample()
+        for contender in contenders:
+            contender.sample()
