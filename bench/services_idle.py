@@ -210,7 +210,7 @@ async def _measured(directory: Path, exporter: Path) -> dict[int, dict[str, dict
 async def _start_host(
     stack: AsyncExitStack, directory: Path, luns: int, sources: dict[str, Path], exporter: Path
 ) -> dict[str, Services | NodeExporter]:
-    directory.mkdir()
+    await asyncio.to_thread(directory.mkdir)
     shape = san_file.load(TOPOLOGY.replace("1000", str(luns)))
     san = San(shape, sockets=lambda _: f"{directory}/multipathd.sock", files=directory)
     node = san.node("node1")

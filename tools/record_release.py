@@ -15,7 +15,16 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).parents[1]
 #: What the store and one node keep, below the directory of a demo.
-DATA = ("store/*.db", "pve1/*.db", "pve1/*.json", "pve1/apply/*", "etc/pve1/**/*", "backup.json", "bundle.gz")
+DATA = (
+    "store/*.db",
+    "pve1/*.db",
+    "pve1/*.json",
+    "pve1/*.bin",
+    "pve1/apply/*",
+    "etc/pve1/**/*",
+    "backup.json",
+    "bundle.gz",
+)
 
 
 def main(version: str, commit: str) -> None:

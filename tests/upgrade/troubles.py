@@ -1,14 +1,18 @@
-"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.5."""
+"""A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.6."""
 
 import asyncio
+import sqlite3
 import time
+from contextlib import closing
 
 import msgspec
 
+from pathfleet.agent import _history_gaps
 from pathfleet.cluster import ha
 from pathfleet.core import unfinished, wire
 from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
+from pathfleet.core.traffic._rings import Rings
 from pathfleet.store import open_store
 
 SAN = """
@@ -61,10 +65,21 @@ async def cause(admin):
     for _ in range(2):
         await admin.breaks("array1", wait=200)
         await admin.repairs("array1")
+    await admin.breaks("store", "store", wait=40)
+    await admin.breaks("array1", wait=60)
+    await admin.repairs("array1")
+    await admin.repairs("store", "store")
+    await admin.breaks("array1-ct0-p0", "lag", wait=0)
+    await admin.breaks("fibre-ct1-p0", "errors", wait=0)
+    await admin.breaks("vm3", "full", wait=0)
     await admin.breaks("ns2", "unmap", "pve1", wait=0)
     await admin.breaks("vm1", "unmap", "pve1", wait=200)
     await admin.breaks("fibre-ct0", "drop", wait=40)
     await _send_alerts(admin)
+    await _write_shown(admin)
+
+
+async def _write_shown(admin):
     await admin.types(f"bundle --save {admin.directory}/bundle.gz")
     printed = {line: await admin.reads(line, code=0) for line in STORED}
     audit = await admin.reads(f"audit {admin.directory}/bundle.gz")
@@ -77,8 +92,20 @@ async def cause(admin):
         of_etcd = etcd.Troubles({"pve2": "down"}, voters=3, is_own=True, percent=91, stays_down=True, needed_mib=900)
         await store.put(etcd.KEY, wire.stamp(etcd.content(of_etcd), int(time.time())))
         values = {node: published.read(of) for node, of in (await store.all_values()).items()}
-    shown = {"printed": printed, "audit": audit, "published": values}
+    samples = Rings((admin.directory / "pve1/io-history.bin").read_bytes())
+    shown = {"printed": printed, "audit": audit, "published": values, "time": time.time()}
+    shown["samples"] = {span: samples.history(span, shown["time"]) for span in ("hour", "day")}
+    shown["gaps"] = _copy_half_a_gap(admin.directory / "pve1/history.db")
     (admin.directory / "shown.json").write_bytes(msgspec.json.encode(shown, order="deterministic"))
+
+
+def _copy_half_a_gap(history):
+    """Mark a part of the store's failure as copied, and return the gaps. In the lab, no node keeps its store."""
+    with closing(sqlite3.connect(history)) as db, db:
+        gap = next(gap for gap in _history_gaps.find(db) if gap.kind == "without-store")
+        db.execute(_history_gaps._SCHEMA)
+        db.execute("INSERT INTO copied_1 VALUES (?, ?)", (gap.start, (gap.start + gap.end) // 2))
+        return _history_gaps.find(db)
 
 
 async def _send_alerts(admin):

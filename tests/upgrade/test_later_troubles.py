@@ -1,0 +1,69 @@
+"""The formats that came with 0.6 open whole."""
+
+import sqlite3
+from contextlib import closing
+
+import msgspec
+import pytest
+from tools.record_release import record_troubles
+
+from pathfleet.agent import _history_gaps, _impaired, _storage_ports
+from pathfleet.agent._own_outages import OwnEpisodes
+from pathfleet.cluster._own_state import OwnState
+from pathfleet.core import _own_outages
+from pathfleet.core.matrix import published
+from pathfleet.core.report import _outages
+from pathfleet.core.traffic._rings import Rings
+from pathfleet.executor import _leftovers
+from pathfleet.store import open_store
+from pathfleet.system.state_file import StateFile
+from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
+
+pytestmark = pytest.mark.xdist_group("later-troubles")
+RECORDED = {release.name: release for release in RELEASES if release.name not in ("0.1", "0.2", "0.3", "0.4", "0.5")}
+
+
+@pytest.fixture(scope="module", params=[*RECORDED] or ["unreleased"])
+def data(request, tmp_path_factory):
+    """The data of a release. Until one is recorded, the current code writes it."""
+    record = RECORDED.get(request.param)
+    if record is None:
+        record = tmp_path_factory.mktemp("record")
+        record_troubles(record, str(record))
+    return unpacked(record / "troubles.tar.xz", tmp_path_factory.mktemp("data"))
+
+
+@pytest.mark.parametrize(
+    ("name", "kind", "fields"),
+    [
+        ("impaired.json", _impaired._Content, ("slow", "lossy", "even")),
+        ("kernel-values.json", _leftovers._Record, ("traces",)),
+        ("own-alerts.json", OwnState, ("routes", "files")),
+        ("own-outages.json", OwnEpisodes, ("episodes",)),
+        ("ports.json", _storage_ports._Content, ("layouts", "initiators", "targets")),
+    ],
+)
+def test_files_of_the_node_stay(data, name, kind, fields):
+    stored = read(data / "pve1" / name)
+    assert all(stored[field] for field in fields)
+    assert_whole(StateFile(data / "pve1", name, kind).read(), stored)
+
+
+async def test_logged_events_and_outages_without_the_store_stay(data):
+    async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
+        values = await store.values("pve1")
+    assert_whole(published.read(values).log, read(data / "shown.json")["published"]["pve1"]["log"])
+    assert_whole(_own_outages.decode(values[_outages.KEY]), msgspec.json.decode(values[_outages.KEY])["episodes"])
+
+
+@pytest.mark.parametrize("span", ["hour", "day"])
+def test_the_samples_of_ports_stay(data, span):
+    shown = read(data / "shown.json")
+    history = Rings((data / "pve1/io-history.bin").read_bytes()).history(span, shown["time"])
+    assert history.ports
+    assert_whole(history, shown["samples"][span])
+
+
+def test_what_was_copied_is_no_gap_again(data):
+    with closing(sqlite3.connect(data / "pve1/history.db")) as db:
+        assert_whole(_history_gaps.find(db), read(data / "shown.json")["gaps"])
