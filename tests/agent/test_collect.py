@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -229,6 +230,18 @@ class TestTheBaseline:
         baseline.accept({WWID: 4}, forget_others=True)
         found = await collector(Told(TWO), tmp_path, baseline=baseline).collect()
         assert Flag.BELOW_EXPECTED in flags(found.verdicts[0], found.facts)
+
+    async def test_on_a_disk_that_hangs_stops_no_reading(self, tmp_path, monkeypatch) -> None:
+        baseline, disk_responds = Baseline(tmp_path), threading.Event()
+        baseline.accept({WWID: 4}, forget_others=True)
+        collecting = collector(Told(TWO), tmp_path, baseline=baseline)
+        await collecting.collect()
+        monkeypatch.setattr(baseline, "read", disk_responds.wait)
+        monkeypatch.setattr("pathfleet.agent.collect._BASELINE_SECONDS", 0)
+        try:
+            assert (await collecting.collect()).facts.baseline == {WWID: 4}
+        finally:
+            disk_responds.set()
 
     async def test_grows_only_if_the_agent_writes_it(self, tmp_path: Path) -> None:
         baseline = Baseline(tmp_path)

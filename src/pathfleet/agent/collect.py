@@ -7,6 +7,7 @@ import logging
 import math
 import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Protocol
 
@@ -42,11 +43,13 @@ from pathfleet.system.nvme import Namespaces
 from pathfleet.system.state_file import written
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.uevents import Uevent
+from pathfleet.system.waiting import waited
 
 __all__ = ["Collector", "Daemonlike", "Snapshot"]
 
 log = logging.getLogger(__name__)
 
+_BASELINE_SECONDS = 1.0
 # The version is read again after this time, and after multipathd stopped.
 _KEEP_SECONDS = 60.0
 
@@ -97,6 +100,7 @@ class Collector:
         self._troubles: dict[str, str] = {}
         self._unread_baseline: str | None = None
         self._stalls = Stalls()
+        self._last_accepted: Counts | None = None
         #: The last result, its part from multipathd, its LUNs, and the last known verdicts of any source
         #: with their `Facts.devices`.
         self._whole: Snapshot | None = None
@@ -131,7 +135,7 @@ class Collector:
         maps = await self._collect(on_demand)
         async with self._looking:
             await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
-        baseline = maps.facts.baseline if maps.daemon is Daemon.RUNNING else self._accepted()
+        baseline = maps.facts.baseline if maps.daemon is Daemon.RUNNING else await self._accepted_in_time()
         nvme = self._nvme.snapshot(baseline)
         if on_demand and nvme and not nvme.reason and (wwids := await self._on_demand(on_demand, nvme.gone)):
             devices = msgspec.structs.replace(maps, nvme=nvme).devices
@@ -236,7 +240,7 @@ class Collector:
         of_kernel, forgotten = await self._kernel.look(maps, self._known.present)
         facts = msgspec.structs.replace(
             of_kernel,
-            baseline=self._accepted(),
+            baseline=await self._accepted_in_time(),
             transports=self._transports,
             brief=self._stalls.brief(maps, asyncio.get_running_loop().time()),
         )
@@ -336,14 +340,24 @@ class Collector:
         self._troubles.pop(what, None)
         return True
 
+    async def _accepted_in_time(self) -> Counts:
+        """Return the baseline, or the last one while its disk hangs. That disk may be a LUN."""
+        if self._last_accepted is None or self._baseline is None:
+            self._last_accepted = self._accepted()
+            return self._last_accepted
+        with suppress(CannotTell):
+            self._last_accepted = await waited("the baseline", self._accepted, seconds=_BASELINE_SECONDS)
+        return self._last_accepted
+
     def _accepted(self) -> Counts:
-        self._unread_baseline = None
         try:
-            return self._baseline.read() if self._baseline else {}
+            accepted = self._baseline.read() if self._baseline else {}
         except SettingsError as error:
             self._unread_baseline = str(error)
             self._troubled("baseline", str(error))
             return {}
+        self._unread_baseline = None
+        return accepted
 
     def _troubled(self, what: str, error: str) -> None:
         """Log a new error."""
