@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from contextlib import nullcontext
 
 import pytest
 
@@ -219,3 +220,16 @@ async def test_a_zfs_pool_is_named(host, count, users):
     write(host.node.proc, "spl/kstat/zfs/tank/guid", "7")
     host.tools.ends["dmsetup"] = Ended(0, count, "")
     assert [str(user) for user in await host.maps.holders("dm-3")] == users
+
+
+@pytest.mark.parametrize(
+    ("answer", "had_page", "is_refused"), [(None, True, True), (None, False, False), ("not ready", True, False)]
+)
+@simulated
+async def test_a_path_that_accepts_writes_must_still_identify_its_lun(host, answer, had_page, is_refused):
+    page = bytes.fromhex(f"0083001401030010{WWID[1:]}")
+    write(host.node.sysfs, "block/sdb/removable", 0)
+    (host.node.sysfs / "block/sdb/device/vpd_pg83").write_bytes(page if had_page else b"")
+    host.array.answers = {"sdb": answer}
+    with pytest.raises(Refused, match="no longer identifies") if is_refused else nullcontext():
+        assert await host.maps.resize_disk(WWID) == Sizes(0, 0)

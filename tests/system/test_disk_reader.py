@@ -12,6 +12,7 @@ from pathfleet.core.facts import NodeFacts
 from pathfleet.errors import CannotTell
 from pathfleet.system._disk_reader import DiskReader
 from pathfleet.system.examine import with_lvm
+from pathfleet.system.lvm import LVM
 from pathfleet.system.program import NotDone
 from pathfleet.system.sysfs import Sysfs
 
@@ -55,3 +56,29 @@ async def test_none_starts_until_a_hanging_program_exits(tmp_path, monkeypatch):
         os.kill(survivor.pid, signal.SIGKILL)
         await survivor.communicate()
     assert (await DiskReader(tmp_path)("true", deadline_seconds=60)).code == 0
+
+
+async def test_one_report_without_the_stalled_lun_runs_beside_one_that_hangs(tmp_path, monkeypatch):
+    (tmp_path / "lvm").write_text("""#!/bin/sh\necho '{"report": [{"pv": []}]}'\n""")
+    (tmp_path / "lvm").chmod(0o755)
+    monkeypatch.setattr("pathfleet.system.lvm._ENVIRONMENT", {"PATH": str(tmp_path)})
+    monkeypatch.setattr("pathfleet.system.program._KILL_SECONDS", 0)
+    lvm, survivors = LVM(DiskReader(tmp_path)), []
+    monkeypatch.setattr(Process, "kill", lambda process: survivors.append(process))  # noqa: PLW0108 - a method
+
+    async def hang():
+        with pytest.raises(CannotTell, match="`pathfleet status`"):
+            await DiskReader(tmp_path, has_spare=True)("sleep", "600", deadline_seconds=0)
+
+    try:
+        await hang()
+        with pytest.raises(CannotTell, match="still waits"):
+            await lvm.avoiding([]).disks()
+        assert await lvm.avoiding(["3600a"]).disks() == ()
+        await hang()
+        with pytest.raises(CannotTell, match="still waits"):
+            await lvm.avoiding(["3600a"]).disks()
+    finally:
+        for survivor in survivors:
+            os.kill(survivor.pid, signal.SIGKILL)
+            await survivor.communicate()

@@ -111,13 +111,21 @@ class MapWork:
         return False
 
     async def refuse_strays(self, wwid: str) -> None:
-        """Raise Refused if a path of the LUN leads to another LUN, which a write to the map would destroy."""
+        """Raise Refused if a path of the LUN may lead to another LUN, which a write to the map would destroy."""
         verdict = await self.verdict(wwid)
         for path in (path for group in (verdict.map.path_groups if verdict else ()) for path in group.paths):
-            ask = partial(self._lun.leads_to, path.dev, wwid)
-            other = await waited(f"LUN {wwid}", ask, seconds=_ASK_SECONDS) if usable(path) else None
-            if other not in (None, wwid):
-                raise Refused(f"path {path.dev} of LUN {wwid} leads to LUN {other}; run `pathfleet doctor`")
+            if usable(path):
+                await waited(f"LUN {wwid}", partial(self._refuse_stray, path.dev, wwid), seconds=_ASK_SECONDS)
+
+    def _refuse_stray(self, device: str, wwid: str) -> None:
+        answer = self._lun.leads_to(device, wwid)
+        if answer not in (None, wwid):
+            raise Refused(f"path {device} of LUN {wwid} leads to LUN {answer}; run `pathfleet doctor`")
+        if answer is None and self._lun.was_identified(device, wwid) and self._lun.completes_io(device):
+            raise Refused(
+                f"path {device} of LUN {wwid} accepts I/O, but no longer identifies its LUN in reply to INQUIRY;"
+                " check the LUN's mapping on the array, then try again"
+            )
 
     async def _luns(self) -> list[Map]:
         """Return the maps and the NVMe namespaces. A node with only namespaces needs no multipathd."""
@@ -338,11 +346,12 @@ class MapWork:
         await self.found(wwid)
         await self.refuse_queueing(wwid)
         await self.refuse_strays(wwid)
-        before = await (await self.lvm()).disks(wwid)
+        lvm = await self.lvm()  # the report reads the same LUNs first, and hangs without a lock
+        before = await lvm.disks(wwid)
         if not before:
             return Sizes(0, 0)
-        await (await self.lvm()).resize_disk(wwid)
-        after = await (await self.lvm()).disks(wwid)
+        await lvm.resize_disk(wwid)
+        after = await lvm.disks(wwid)
         return Sizes(before[0].size, after[0].size if after else before[0].size, before[0].group)
 
     async def flush(self, wwid: str) -> Paths:

@@ -50,16 +50,20 @@ class DiskReader(Struct, frozen=True):
     """A `Runner` with its files in `directory`.
 
     With `shares_since`, it takes the result of an equal command that began after this time. So LVM runs once although
-    a doctor and the executor both examine the node.
+    a doctor and the executor both examine the node. With `has_spare`, one program can run beside one that hangs.
     """
 
     directory: Path = Path("/run/pathfleet-lvm")
     shares_since: float | None = None
+    has_spare: bool = False
 
     async def __call__(
         self, program: str, *arguments: str, deadline_seconds: float, environment: Mapping[str, str] | None = None
     ) -> Ended:
         """Run a program in its turn. Raises NotDone, and CannotTell if it or an earlier one hangs."""
+        if self.has_spare and self.hanging():
+            spare = DiskReader(self.directory / "spare")
+            return await spare(program, *arguments, deadline_seconds=deadline_seconds, environment=environment)
         deadline = time.monotonic() + deadline_seconds
         try:
             with self._lock_file() as lock:
@@ -77,7 +81,10 @@ class DiskReader(Struct, frozen=True):
         with suppress(OSError, msgspec.DecodeError), (self.directory / "lock").open("rb") as lock:
             run = _RUN.decode(lock.read())
             if time.monotonic() >= run.deadline and not _try_lock(lock.fileno()):
-                return f"{run.program} (process {run.pid}) still waits for a disk, and exits when the disk responds"
+                return (
+                    f"{run.program} (process {run.pid}) still waits for a disk, and exits when the disk responds;"
+                    " find the stalled or failed LUN with `pathfleet status`, and repair it"
+                )
         return None
 
     @contextmanager

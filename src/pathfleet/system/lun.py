@@ -182,6 +182,11 @@ class Lun:
         page = self._ask(name, lambda node: scsi.identification(str(node))) or b""
         return identity.answer(wwid, page, self._sysfs.content(f"block/{name}/device/vpd_pg83") or b"")
 
+    def was_identified(self, name: str, wwid: str) -> bool:
+        """Return whether a path gave a WWID of this type when the kernel scanned it. Some devices never do."""
+        page = self._sysfs.content(f"block/{name}/device/vpd_pg83") or b""
+        return self._is_scsi(name) and identity.answer(wwid, page, page) is not None
+
     def _is_scsi(self, name: str) -> bool:
         return name.startswith("sd") and self._text(name, "removable") == "0"
 

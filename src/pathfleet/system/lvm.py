@@ -18,6 +18,7 @@ from pathfleet.core.storage import volumes
 from pathfleet.core.storage.volumes import BY_ID, NVME_BY_ID, Disk, Group, LogicalVolume
 from pathfleet.errors import Busy, CannotTell, NotFound, PathfleetError, Refused
 from pathfleet.system import program, waiting
+from pathfleet.system._disk_reader import DiskReader
 from pathfleet.system.program import Ended, NotDone, Runner, StillRunning
 
 #: Where every distribution installs LVM and util-linux. The caller's PATH is not trusted.
@@ -100,7 +101,10 @@ class LVM:
 
     def avoiding(self, wwids: Iterable[str], native: Iterable[str] = ()) -> LVM:
         """Return an LVM that ignores these LUNs, on a node with the `native` namespaces."""
-        return LVM(self._run, self._run_change, avoided=frozenset(wwids), native=frozenset(native))
+        run, avoided = self._run, frozenset(wwids)
+        if avoided and isinstance(run, DiskReader):  # the read of a report that hangs makes its LUN one of these
+            run = replace(run, has_spare=True)
+        return LVM(run, self._run_change, avoided=avoided, native=frozenset(native))
 
     async def disks(self, wwid: str | None = None) -> tuple[Disk, ...]:
         """Return the physical volumes on all maps, or on the map of one LUN."""
@@ -277,7 +281,10 @@ async def run_tool(run: Runner, name: str, *arguments: str, seconds: float) -> E
         return await run(name, *arguments, deadline_seconds=left, environment=_ENVIRONMENT)
     except StillRunning as error:
         raise StillRunning(
-            f"`{what}` is still running because the LUN does not respond; it exits when the LUN does", error.end
+            f"`{what}` is still running because the LUN does not respond; it exits when the LUN does. Other LVM"
+            " commands on this node can wait for its lock. Do not kill it; find the LUN with `pathfleet status`, and"
+            " repair it",
+            error.end,
         ) from error
     except NotDone as error:
         if isinstance(cause := error.__cause__, OSError):
