@@ -67,13 +67,20 @@ class Host:
         self.multipathd.deadline_seconds = 0.1
         self.started_anew(timing=HASTY)
 
-    def started_anew(self, disk: Disk | None = None, timing: Timing = FAST) -> Applier:
+    def started_anew(self, disk: Disk | None = None, timing: Timing = FAST, queueing_maps=None) -> Applier:
         """Return a new applier, as after a restart."""
         files = Files(self.etc, self.state, disk=disk)
         wwids = Wwids(self.etc, self.state, disk=disk, late_seconds=0)
         watch = Watch(self.multipathd, timing)
-        self.applier = Applier(self.multipathd, self.unit, files, wwids, self.node.sysfs, watch=watch)
+        self.applier = Applier(
+            self.multipathd, self.unit, files, wwids, self.node.sysfs, watch=watch, queueing_maps=queueing_maps
+        )
         return self.applier
+
+    def fail_paths(self, lun: str) -> None:
+        """Fail all paths of a LUN, whose disks stay."""
+        for path in self.node.kernel.maps[wwid(self, lun)].paths:
+            self.node.daemon.pin(path, failed=True)
 
     async def names(self) -> set[str]:
         return {map_.name for map_ in await self.multipathd.maps()}

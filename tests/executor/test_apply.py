@@ -579,3 +579,69 @@ async def test_a_loss_that_outlasts_the_rollback_points_to_the_paths(host):
     applying = await begun(host, wanted("defaults {\n\tno_path_retry fail\n}\n"))
     host.lose_disks("vm1")
     assert re.search("; rolled back, but map .* so check the paths$", (await applying).error)
+
+
+@pytest.mark.parametrize(("file", "content"), [("/stat", b"1 0 8 0 0 0 0 0 1 0 0"), ("/device/state", b"blocked")])
+@simulated
+async def test_a_limit_waits_during_a_stall(host, monkeypatch, file, content):
+    await host.applier.apply(GOOD)
+    read = host.node.sysfs.content
+    monkeypatch.setattr(host.node.sysfs, "content", lambda path: content if path.endswith(file) else read(path))
+    monkeypatch.setattr("pathfleet.system._stalls._STEPS", 1)
+    assert (await host.applier.apply(QUEUE)).error is None
+    before = host.tree()
+    assert "queued or stalled" in (await host.applier.apply(GOOD)).error
+    assert host.tree() == before
+    await host.multipathd.ask("disablequeueing maps")
+    assert (await host.applier.apply(GOOD)).error is None
+
+
+@pytest.mark.parametrize("previous", [GOOD, Wanted()], ids=["a limit", "unset"])
+@simulated
+async def test_a_rollback_to_shorter_queueing_waits_for_queued_io(host, previous):
+    await host.applier.apply(previous)
+    host.started_anew(timing=replace(BRIEF, steady=0.2))
+    applying = await begun(host, QUEUE)
+    count = host.reconfigurations()
+    host.fail_paths("vm1")
+    error = (await applying).error
+    with pytest.raises(Refused, match="the previous settings can fail it"):
+        await host.started_anew(timing=BRIEF).recover()
+    await host.applier.retired.add("3600b", forget=False)
+    assert host.reconfigurations() == count
+    await host.multipathd.ask(*re.findall("`multipathd (.*)`", error))
+    assert "rolled back" in await host.applier.recover()
+
+
+@simulated
+async def test_a_rollback_that_may_repair_the_paths_does_not_wait(host):
+    host.started_anew(timing=replace(BRIEF, steady=0.2))
+    applying = await begun(host, wanted("defaults {\n\tno_path_retry queue\n\tpath_checker rdac\n}\n"))
+    host.fail_paths("vm1")
+    assert "rolled back" in (await applying).error
+
+
+@pytest.mark.parametrize(("queues", "plan", "waits"), [(True, GOOD, True), (True, QUEUE, False), (False, GOOD, False)])
+@simulated
+async def test_a_limit_waits_for_a_multipathd_that_left_queueing_on(host, queues, plan, waits):
+    await host.applier.apply(OTHER)
+    host.node.daemon.stop()
+
+    async def queueing_maps():
+        return [map_.name for map_ in host.node.kernel.maps.values() if queues]
+
+    host.started_anew(timing=BRIEF, queueing_maps=queueing_maps)
+    before = host.tree()
+    assert "`systemctl start multipathd`" in (await host.applier.apply(plan)).error
+    assert (host.tree() == before) is waits
+    host.node.start_daemon()
+    await until(Path(host.node.multipathd_socket).exists)
+    assert (await host.applier.apply(plan)).error is None
+
+
+@simulated
+async def test_without_multipathd_and_dmsetup_a_map_without_disks_keeps_its_queueing(host):
+    await host.applier.apply(QUEUE)
+    host.lose_disks("vm1")
+    host.node.daemon.stop()
+    assert (await host.applier.apply(GOOD)).digest == QUEUE.digest

@@ -243,3 +243,14 @@ async def test_a_trial_that_cannot_be_removed_yet_is_removed_later(node: Node) -
         await asyncio.sleep(0.2)
         assert node.trial.exists()
     await until(lambda: not node.trial.exists())
+
+
+async def test_the_end_of_a_trial_waits_for_io_that_it_queues(node):
+    work, host = node.work(), node.host
+    await work.do(TrySettings("defaults {\n\tno_path_retry queue\n}\n"))
+    host.fail_paths("vm1")
+    count = host.reconfigurations()
+    await work.remove_leftover()
+    assert (node.trial.exists(), host.reconfigurations()) == (False, count)
+    await host.multipathd.ask("disablequeueing maps")
+    await until(lambda: host.reconfigurations() == count + 1)

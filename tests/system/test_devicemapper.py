@@ -9,7 +9,7 @@ import pytest
 
 from pathfleet.core.paths.dmstatus import KernelPath
 from pathfleet.errors import CannotTell
-from pathfleet.system.devicemapper import kernel_paths
+from pathfleet.system.devicemapper import kernel_paths, queueing_maps
 from tests.patience import BUSY_SECONDS
 
 
@@ -105,3 +105,13 @@ async def test_a_dmsetup_that_cannot_run_is_an_error(dmsetup: Path) -> None:
     search = write(dmsetup, "", interpreter="/no/such/interpreter")
     with pytest.raises(CannotTell, match="cannot run"):
         await kernel_paths(search_path=search)
+
+
+async def test_the_table_shows_which_maps_have_queueing(dmsetup: Path) -> None:
+    search = write(
+        dmsetup,
+        'test "$1" = table || exit 9\n'
+        "echo 'db: 0 64 multipath 1 queue_if_no_path 0 0 0'\n"
+        "echo 'queue_if_no_path: 0 64 multipath 0 0 0 0'",
+    )
+    assert await queueing_maps(search_path=search, deadline_seconds=BUSY_SECONDS) == {"db"}

@@ -17,6 +17,7 @@ from pathfleet.executor.verify import Watch
 from pathfleet.lab import MARKER
 from pathfleet.settings import Settings
 from pathfleet.store import PROXMOX_REPORTER, open_store
+from pathfleet.system.devicemapper import queueing_maps
 from pathfleet.system.dropins import ROOT, Files
 from pathfleet.system.multipathd import Multipathd
 from pathfleet.system.multipathd_unit import MultipathdUnit
@@ -94,6 +95,7 @@ def follower_of(current: Settings, directory: Path) -> Follower:
         Wwids(directory, state),
         Sysfs(Path(current.sysfs)),
         watch=Watch(multipathd, planned=PlannedLosses(store)),
+        queueing_maps=queueing_maps,
     )
     notifier = Notifier.from_environment(os.environ)
     return Follower(store, applier, notifier=notifier, reporter=PROXMOX_REPORTER if directory == ROOT else None)

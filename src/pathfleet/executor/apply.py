@@ -77,7 +77,9 @@ class Applier:
         sysfs: Sysfs,
         *,
         watch: Watch | None = None,
+        queueing_maps: _queued.QueueingMaps | None = None,
     ) -> None:
+        self._queueing_maps = queueing_maps
         self._multipathd = multipathd
         self._unit = unit
         self._files = files
@@ -143,7 +145,7 @@ class Applier:
 
     async def why_wait(self, *, is_rollback: bool = False) -> str | None:
         """Return why multipathd must not reconfigure now, None if it can."""
-        return await stranded.why_wait(self._multipathd, self._sysfs, is_rollback=is_rollback)
+        return await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, is_rollback=is_rollback)
 
     @contextlib.asynccontextmanager
     async def _locked(self) -> AsyncIterator[None]:
@@ -172,8 +174,7 @@ class Applier:
             attempt = (await asyncio.to_thread(self._files.journal)).attempt
             if attempt is None or attempt.waits:
                 return None
-            if why := await self.why_wait(is_rollback=True):
-                await asyncio.to_thread(self._restore)  # for a restart of multipathd
+            if why := await self._postpone_rollback():
                 raise Refused(f"a rollback waits: {why}")
             failure = Failed("an apply was interrupted", gone=attempt.daemon_ran and not await self._watch.alive())
             return await self._undo(failure, ran=attempt.daemon_ran)
@@ -222,8 +223,9 @@ class Applier:
         why = await asyncio.to_thread(naming.why_not_reconfigure, self._files, wanted.drop_ins, before.version)
         maps, leaving = (verdict.map for verdict in before.verdicts.values()), before.owned - wanted.wwids
         why = why or map_changes.why_wait(await asyncio.to_thread(stranded.among, maps, self._sysfs, leaving))
-        why = why or before.queueing_risk
-        if why and before.pid is not None:  # the configuration is not the cause, so other nodes go on
+        if why is None or before.pid is None:
+            why = before.queueing_risk
+        if why:  # the configuration is not the cause, so other nodes go on
             return Outcome(await self.digest(), f"not applied, nothing was changed: {why}")
         wanted, before = named.wanted, replace(before, names=named.maps)
         attempt = Attempt(wanted.digest, daemon_ran=before.pid is not None)
@@ -238,15 +240,17 @@ class Applier:
 
     async def _before(self, wanted: Wanted) -> Before:
         owned = await asyncio.to_thread(self._wwids.owned)
+        new, leaving = wanted.drop_ins, owned - wanted.wwids
         try:
             async with self._watch.looking():
                 pid, maps = await self._watch.pid(), await self._multipathd.maps()
                 version = await self._multipathd.version()
-                risk = await _queued.why_wait(self._multipathd, self._files, self._sysfs, maps, wanted.drop_ins)
+            risk = await _queued.why_wait(self._multipathd, self._files, self._sysfs, maps, new, leaving=leaving)
         except NotRunning as error:
             if isinstance(error, NotInstalled) and not self._files.root.exists():
                 raise
-            return Before(None, owned=owned)
+            risk = await _queued.why_wait_for_start(self._queueing_maps, self._files, self._sysfs, new, leaving)
+            return Before(None, owned=owned, queueing_risk=risk)
         return Before(pid, map_changes.verdicts(maps), owned, version=version, queueing_risk=risk)
 
     def _write(self, wanted: Wanted, before: Before, attempt: Attempt) -> None:
@@ -308,8 +312,7 @@ class Applier:
     async def _undo(self, failure: Failed, *, ran: bool, before: Mapping[str, Verdict] | None = None) -> str:
         """Restore the previous files; return the failure and the result of the rollback in one sentence."""
         try:
-            if ran and not (failure.gone or failure.hung) and (why := await self.why_wait(is_rollback=True)):
-                await asyncio.to_thread(self._restore)  # the attempt stays, so `recover` does the rest
+            if ran and not (failure.gone or failure.hung) and (why := await self._postpone_rollback()):
                 return f"{failure}; restored the previous files, which multipathd reads later: {why}"
             gone = await asyncio.to_thread(self._restore)
         except DiskTrouble as error:
@@ -320,6 +323,20 @@ class Applier:
             done += await self._come_back(failure, before or {}, gone)
         await asyncio.to_thread(self._files.give_up)
         return done
+
+    async def _postpone_rollback(self) -> str | None:
+        """Restore the drop-ins, and return why multipathd must not read them yet. `recover` then does the rest."""
+        with contextlib.suppress(DiskTrouble):  # a full disk must not prevent the rollback
+            await asyncio.to_thread(self._note_undone)
+        await asyncio.to_thread(self._files.restore)
+        if why := await self.why_wait(is_rollback=True):
+            await asyncio.to_thread(self._restore)  # the allowlist too, for a restart of multipathd
+        return why
+
+    def _note_undone(self) -> None:
+        attempt, tried = self._files.journal().attempt, self._files.on_disk()
+        if attempt and attempt.undone is None:
+            self._files.note_attempt(replace(attempt, undone=f"{tried.baseline or ''}\n{tried.overrides or ''}"))
 
     async def _come_back(self, failure: Failed, before: Mapping[str, Verdict], gone: frozenset[str]) -> str:
         try:

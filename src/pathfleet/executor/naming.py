@@ -23,7 +23,7 @@ from pathfleet.core.facts import NodeFacts, without_keys
 from pathfleet.core.paths._timers import Timers
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NotRunning
-from pathfleet.executor import stranded
+from pathfleet.executor import _waiting_io, stranded
 from pathfleet.system import examine_disks, udev
 from pathfleet.system.disk import told
 from pathfleet.system.dropins import TRIAL, Files
@@ -189,7 +189,7 @@ async def read_setup(
         await asyncio.to_thread(stranded.among, maps, sysfs),
         {wwid: bare.candidates(wwid) for wwid in bare.luns},
         await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
-        queued(maps),
+        (*queued(maps), *await _waiting_io.about_to_queue(maps, sysfs)),
     )
 
 

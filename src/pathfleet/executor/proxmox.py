@@ -236,10 +236,10 @@ class ProxmoxWork:
                 if why := why or await stranded.why_wait(self._multipathd, self._sysfs):
                     raise Refused(f"nothing was changed: {why}")
                 pid, maps = await self._watch.pid(), await self._multipathd.maps()
-                why = await _queued.why_wait(self._multipathd, self._files, self._sysfs, maps, then, is_trial=is_trial)
-                if why:
-                    raise Refused(f"nothing was changed: {why}")
-                return pid, map_changes.verdicts(maps)
+            why = await _queued.why_wait(self._multipathd, self._files, self._sysfs, maps, then, is_trial=is_trial)
+            if why:
+                raise Refused(f"nothing was changed: {why}")
+            return pid, map_changes.verdicts(maps)
         except NotRunning as error:
             raise Refused(f"cannot check the maps of this node, nothing was changed: {error}") from error
 
@@ -262,7 +262,7 @@ class ProxmoxWork:
         except Failed as failure:
             log.warning("change-undone reason=%s", failure)
             await asyncio.to_thread(undo)
-            if not (failure.gone or failure.hung) and (why := await self._postpone()):
+            if not (failure.gone or failure.hung) and (why := await self._postpone(text)):
                 raise Refused(f"{failure}; restored the files, which multipathd reads later: {why}") from failure
             try:
                 left = await self._watch.come_back(self._unit, failure, before, ())
@@ -300,8 +300,9 @@ class ProxmoxWork:
     async def _remove(self) -> None:
         async with self._verifying:
             with self._files.locked():
+                text = await asyncio.to_thread(self._files.trial)
                 await asyncio.to_thread(self._files.write_trial, None)
-                if await self._postpone():
+                if await self._postpone(text or ""):
                     return
                 try:
                     await self._multipathd.reconfigure()
@@ -311,21 +312,21 @@ class ProxmoxWork:
                 except CannotTell as error:
                     log.info("trial-removed multipathd=%s", error)
 
-    async def _postpone(self) -> str | None:
-        """Return why multipathd must not reconfigure now, and then reconfigure it as soon as it can."""
-        why = await stranded.why_wait(self._multipathd, self._sysfs, is_rollback=True)
+    async def _postpone(self, undone: str) -> str | None:
+        """Return why multipathd must keep the `undone` settings, and then reconfigure it as soon as it can."""
+        why = await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone, is_rollback=True)
         if why and (self._postponed is None or self._postponed.done()):
             log.warning("not-reconfigured reason=%s next=trying-again", why)
-            self._postponed = asyncio.create_task(self._reconfigure_later())
+            self._postponed = asyncio.create_task(self._reconfigure_later(undone))
         return why
 
-    async def _reconfigure_later(self) -> None:
+    async def _reconfigure_later(self, undone: str) -> None:
         with contextlib.suppress(NotRunning):  # it reads the files when it starts
             while True:
                 await asyncio.sleep(self._applied_seconds)
                 with contextlib.suppress(CannotTell):
                     async with self._verifying:
-                        if not await asyncio.to_thread(stranded.among, await self._multipathd.maps(), self._sysfs):
+                        if not await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone):
                             await self._multipathd.reconfigure()
                             return
 

@@ -28,22 +28,32 @@ async def kernel_paths(
 
     Raises CannotTell if dmsetup is missing, fails, needs root or takes too long, or if its output is unreadable.
     """
+    status = await _dmsetup("status", deadline_seconds, search_path)
+    maps = dmstatus.parse(status)
+    if not maps and status.strip() not in ("", _NO_MAPS):
+        raise CannotTell(f"dmsetup status printed unknown text: {status[:_MESSAGE_LIMIT]!r}", passing=False)
+    return maps
+
+
+async def queueing_maps(*, deadline_seconds: float = 3.0, search_path: str = SEARCH_PATH) -> frozenset[str]:
+    """Return the names of the maps that have queueing turned on. Raises CannotTell."""
+    return dmstatus.queueing(await _dmsetup("table", deadline_seconds, search_path))
+
+
+async def _dmsetup(command: str, deadline_seconds: float, search_path: str) -> str:
     program = shutil.which("dmsetup", path=search_path)
     if program is None:
         hint = install_hint("device-mapper", debian="dmsetup")
         raise CannotTell(f"dmsetup is not installed in {search_path}; {hint}", passing=False)
     # a clean environment, because the output depends on the locale and on DM_DEFAULT_NAME_MANGLING_MODE
     environment = {"LC_ALL": "C", "PATH": search_path}
-    arguments = ("status", "--target", "multipath", "--noflush")
+    arguments = (command, "--target", "multipath", "--noflush")
     try:
         done = await ended(program, *arguments, deadline_seconds=deadline_seconds, environment=environment)
     except NotDone as error:
         raise CannotTell(str(error)) from error
     if "Permission denied" in done.complaint:
-        raise CannotTell(f"{program} status needs root ({done.said})", passing=False)
+        raise CannotTell(f"{program} {command} needs root ({done.said})", passing=False)
     if done.code != 0:
-        raise CannotTell(f"{program} status failed with exit code {done.code}: {done.said}")
-    maps = dmstatus.parse(done.out)
-    if not maps and done.out.strip() not in ("", _NO_MAPS):
-        raise CannotTell(f"{program} status printed unknown text: {done.out[:_MESSAGE_LIMIT]!r}", passing=False)
-    return maps
+        raise CannotTell(f"{program} {command} failed with exit code {done.code}: {done.said}")
+    return done.out

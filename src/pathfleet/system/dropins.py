@@ -55,11 +55,13 @@ class Attempt(Struct, frozen=True, rename="kebab"):
     """An unfinished change. `daemon_ran`: multipathd ran before it.
 
     `waits`: why multipathd has not read the files yet, although all are written.
+    `undone`: the settings that a rollback has removed from the files, and that multipathd may still use.
     """
 
     digest: str | None
     daemon_ran: bool = False
     waits: str | None = None
+    undone: str | None = None
 
 
 class Journal(Struct, frozen=True, rename="kebab"):

@@ -14,7 +14,7 @@ from pathfleet.core.config._times import MapSettings
 from pathfleet.core.config.choice import WWIDS, Candidate
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.hiding import Hiding, Paths
-from pathfleet.core.config.map_changes import UNTIL_RELOAD, queued_io_at_risk, some, why_wait
+from pathfleet.core.config.map_changes import UNTIL_RELOAD, some, waiting_io_at_risk, why_wait
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
 from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
 from pathfleet.core.config.properties import STRICT
@@ -47,7 +47,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     config local` without reservation keys, None if multipathd does not respond. `version` is that of multipath-tools.
     `paths` are those of the maps. `stranded` names the maps that queue I/O and have no disk left.
     `bare` has the disks of each LUN without a map. `timers` has those of each map's paths, null for one that is off.
-    `queued` has the WWIDs of all maps that queue I/O now.
+    `queued` has the WWIDs of all maps that queue I/O now, or will when their stalled paths fail.
     """
 
     names: Seen
@@ -156,15 +156,21 @@ def _by_devices(setup: Setup, seen: Seen, before: Configured, after: Configured,
 
 def why_keep_queueing(setup: Setup, before: Configured, after: Configured) -> str | None:
     """Return why a change must wait for I/O that is queued now, None if it cannot fail that I/O sooner."""
+    maps = losing_queued_io(setup, before, after)
+    return waiting_io_at_risk(maps, "this change") if maps else None
+
+
+def losing_queued_io(setup: Setup, before: Configured, after: Configured) -> list[str]:
+    """Return the names of the maps whose queued I/O a change can fail sooner."""
     if not setup.queued:
-        return None
+        return []
     resolved = [(settings, Resolver(settings)) for settings in _settings(setup, before, after)]
     maps = []
     for wwid in setup.queued:
         now, then = (MapSettings(settings, resolver, wwid, setup.model(wwid)) for settings, resolver in resolved)
         if _times.shortens_queueing(now, then):
             maps.append(setup.names.maps.get(wwid, wwid))
-    return queued_io_at_risk(sorted(maps), "this change") if maps else None
+    return sorted(maps)
 
 
 def _dangers(

@@ -54,15 +54,17 @@ def why_wait(stranded: Collection[str]) -> str | None:
     """Return why these maps, which queue I/O without a path, forbid a reconfigure. None without maps."""
     if not stranded:
         return None
-    return queued_io_at_risk(stranded, "a reconfigure of multipathd")
+    risk = f"I/O is queued without a path for {some(stranded)}, and a reconfigure of multipathd can fail it"
+    return f"{risk}; {_ways_out(stranded)}"
 
 
-def queued_io_at_risk(maps: Collection[str], cause: str) -> str:
-    """Return that `cause` can fail the queued I/O of some maps, and both ways out."""
-    return (
-        f"I/O is queued without a path for {some(maps)}, and {cause} can fail it; restore a"
-        f" path, or give up that I/O with `multipathd disablequeueing map {shlex.quote(min(maps))}`"
-    )
+def waiting_io_at_risk(maps: Collection[str], cause: str) -> str:
+    """Return that `cause` can fail the queued or stalled I/O of some maps, and both ways out."""
+    return f"I/O is queued or stalled for {some(maps)}, and {cause} can fail it; {_ways_out(maps)}"
+
+
+def _ways_out(maps: Collection[str]) -> str:
+    return f"restore a path, or give up that I/O with `multipathd disablequeueing map {shlex.quote(min(maps))}`"
 
 
 def queued(maps: Iterable[Map]) -> tuple[str, ...]:

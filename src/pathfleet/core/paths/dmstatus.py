@@ -55,6 +55,12 @@ def fail_counts(text: str) -> dict[str, int]:
     return counts
 
 
+def queueing(table: str) -> frozenset[str]:
+    """Return the unmangled names of the maps that have queueing turned on, from the output of `dmsetup table`."""
+    lines = filter(None, map(_LINE.fullmatch, table.split("\n")))
+    return frozenset(unmangled(line["name"]) for line in lines if "queue_if_no_path" in line["parameters"].split())
+
+
 def unmangled(name: str) -> str:
     r"""Return a device-mapper name without libdevmapper's `\xNN` (dmsetup(8), --manglename).
 

@@ -1,0 +1,35 @@
+"""Find the maps whose I/O depends on queueing now. Sends no command to a disk."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterable, Mapping
+
+from pathfleet.core.paths.health import usable, waiting
+from pathfleet.core.paths.maps import Map
+from pathfleet.system._stalls import stalled_luns
+from pathfleet.system.sysfs import MapDevice, Sysfs
+
+
+async def about_to_queue(maps: Iterable[Map], sysfs: Sysfs) -> tuple[str, ...]:
+    """Return the WWIDs of the maps with queueing whose I/O stands still, although multipathd shows usable paths."""
+    devices = {}
+    for map_ in filter(waiting, maps):
+        if paths := tuple(path.dev for group in map_.path_groups for path in group.paths if usable(path)):
+            devices[map_.uuid] = MapDevice(map_.sysfs, map_.name, paths)
+    return await standing_still(devices, sysfs)
+
+
+async def standing_still(maps: Mapping[str, MapDevice], sysfs: Sysfs) -> tuple[str, ...]:
+    """Return the WWIDs of the maps that are stalled, or have no running disk."""
+    # before Linux 6.10, a request that waits for a blocked disk does not count as open
+    blocked = await asyncio.to_thread(
+        lambda: {wwid for wwid, map_ in maps.items() if not has_running_disk(map_.slaves or (), sysfs)}
+    )
+    others = {wwid: (map_.dm, *(map_.slaves or ())) for wwid, map_ in maps.items() if wwid not in blocked}
+    return (*sorted(blocked), *await stalled_luns(sysfs, others))
+
+
+def has_running_disk(disks: Collection[str], sysfs: Sysfs) -> bool:
+    """Return whether the kernel sends requests to one of these disks. Some kinds of disks have no state."""
+    return any(sysfs.text(f"block/{disk}/device/state") in ("running", "live", None) for disk in disks)
