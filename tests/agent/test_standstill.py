@@ -8,6 +8,7 @@ import pytest
 
 from pathfleet.agent.path_samples import PathSamples
 from pathfleet.agent.standstill import Standstill
+from pathfleet.core.paths import nvme
 from pathfleet.core.paths.health import Facts, judge
 from pathfleet.core.paths.maps import Map, Path, PathGroup
 from pathfleet.core.paths.ports import Port
@@ -33,7 +34,7 @@ def followed(series, pause=5, maps=MAPS):
         disks = series[now]
         paths.arrange(disks.get("maps", maps), PORTS)
         paths.read(now)
-        still.follow(paths, {A1: pause}, now)
+        still.follow(paths, {A1: pause}, now, disks.get("unmapped", {}))
         yield now, still
 
 
@@ -187,3 +188,88 @@ def test_a_read_of_the_path_checker_that_hangs_counts_through_error_recovery(lat
     series = {now: {"sdc": disk() if now <= 30 else later} for now in range(0, 400, 10)}
     times = [now for now, still in followed(series, maps=[judge(failed, Facts())]) if still.unanswered == {"one"}]
     assert times == list(range(10, last + 1, 10))
+
+
+def first_and_last(series, **options):
+    """Return the times of the first and the last stall, which must have no gap, and its last connections."""
+    stalled, _ = judged(series, **options)
+    if not stalled:
+        return None
+    assert [*stalled] == [*range(min(stalled), max(stalled) + 1, 10)]
+    return min(stalled), max(stalled), {*stalled[max(stalled)]}
+
+
+def counters(*, is_open=False, ended=0, sectors=0, busy_ms=0, flushes=0):
+    """Return a device that only gets writes."""
+    stat = f"0 0 0 0 {ended} 0 {sectors} 0 {is_open:d} {busy_ms} 0 0 0 0 0"
+    return {"stat": stat if flushes is None else f"{stat} {flushes} 0", "inflight": f"0 {is_open:d}"}
+
+
+def namespace(first, second=None, state="live"):
+    paths = tuple(nvme.path(name, state, "optimized") for name in ("sdc", "sdg"))
+    map_ = nvme.Namespace(uuid="one", sysfs="nvme0n1", path_groups=(PathGroup(paths=paths),))
+    return {"maps": [judge(map_, Facts())], "sdc": first, "sdg": second or counters()}
+
+
+def timeouts_in_turn(now):
+    if now > 100:
+        return namespace(counters(ended=2), counters(ended=2, sectors=8))
+    first = counters(is_open=now % 60 < 30, ended=(now + 30) // 60)
+    return namespace(first, counters(is_open=now % 60 >= 30, ended=now // 60))
+
+
+def timeouts_together(now, until=200):
+    now = min(now, until)
+    is_live = now % 40 < 30
+    path = counters(is_open=is_live, ended=(now + 10) // 40)
+    return namespace(path, path, "live" if is_live else "connecting")
+
+
+@pytest.mark.parametrize(("files", "stall"), [
+    pytest.param(timeouts_in_turn, (30, 100, {A1, A2}), id="timeouts on one path after another"),
+    pytest.param(timeouts_together, (50, 120, {A1, A2}), id="all controllers reconnect at once"),
+    pytest.param(lambda now: timeouts_together(now, 70), (50, 90, {A1, A2}), id="then they stay down"),
+    pytest.param(lambda now: timeouts_together(now, 30), None, id="they are only down"),
+    pytest.param(lambda now: namespace(counters(ended=now)), (40, 120, {A1}), id="ANA errors on an optimized path"),
+    pytest.param(lambda now: namespace(counters(ended=now), counters(ended=now, sectors=now)), None, id="failovers"),
+    pytest.param(lambda now: namespace(counters(is_open=True, ended=now, sectors=now)), None, id="busy"),
+    pytest.param(lambda now: namespace(counters(ended=now, flushes=now)), None, id="only flushes"),
+    pytest.param(lambda now: namespace(counters(ended=now, flushes=None)), None, id="only flushes, in Linux 4.18"),
+    pytest.param(lambda now: namespace(counters(is_open=not now)), None, id="idle"),
+    pytest.param(lambda now: namespace(counters(is_open=True), counters(is_open=now > 20)), None, id="long discards"),
+])  # fmt: skip
+def test_a_namespace_stalls_while_its_paths_give_its_requests_back(files, stall):
+    assert first_and_last({now: files(now) for now in range(0, 130, 10)}) == stall
+
+
+@pytest.mark.parametrize(("map_", "port_answers", "stall"), [
+    pytest.param(lambda now: counters(busy_ms=min(now, 30), sectors=now // 100), False, (50, 90, {A1}), id="queued"),
+    pytest.param(lambda _: counters(), False, None, id="idle"),
+    pytest.param(lambda now: counters(is_open=now == 20), False, None, id="its last request ends during a reading"),
+    pytest.param(lambda now: counters(busy_ms=now, ended=now, flushes=None), False, None, id="only flushes"),
+    pytest.param(lambda now: counters(busy_ms=now), True, None, id="no recovery"),
+])  # fmt: skip
+def test_the_busy_time_shows_that_a_map_waits_for_a_recovery_in_linux_6_1(map_, port_answers, stall):
+    series = {
+        now: {"sda": idle(now * port_answers) | {"device/device_busy": 1}, "dm-1": map_(now)}
+        for now in range(0, 130, 10)
+    }
+    assert first_and_last(series) == stall
+
+
+@pytest.mark.parametrize(("inflight", "after"), [("1 0", 30), ("0 1", 130)])
+def test_the_map_shows_the_stall_of_paths_without_statistics(inflight, after):
+    files = {"sdc": idle() | {"queue/iostats": 0}, "dm-1": disk(inflight, None)}
+    assert first_and_last(dict.fromkeys(range(0, 150, 10), files)) == (after, 140, {A1, A2})
+
+
+@pytest.mark.parametrize(("files", "after"), [
+    pytest.param(lambda _: disk(), 30, id="a read"),
+    pytest.param(lambda _: disk("0 1"), 130, id="one long discard"),
+    pytest.param(lambda now: disk(flushes=now), None, id="busy"),
+    pytest.param(lambda _: idle(0), None, id="idle"),
+    pytest.param(lambda _: disk(state="blocked"), None, id="its connection is down"),
+])  # fmt: skip
+def test_the_time_until_a_disk_without_a_map_stalls(files, after):
+    series = {now: {"sdx": files(now), "unmapped": {"sdx": A2}} for now in range(0, 150, 10)}
+    assert first_and_last(series) == (after and (after, 140, {A2}))

@@ -18,11 +18,11 @@ PAGE = (Path(__file__).parents[2] / "docs/maintenance.md").read_text()
 FC, ISCSI, NVME = 'transport = "fc"', 'transport = "iscsi"', 'transport = "nvme-tcp"\nnative = true'
 
 
-def topology(array=FC, hosts=""):
+def topology(array=FC, hosts="", further_luns=""):
     return san_file.load(f"""
         name = "site"
         switches = [{{name = "switch-a", fabric = "a"}}, {{name = "switch-b", fabric = "b"}}]
-        luns = [{{name = "vm", count = 2, size = "9G"}}]
+        luns = [{{name = "vm", count = 2, size = "9G"}}, {further_luns}]
         [[arrays]]
         name = "array1"
         controllers = 2

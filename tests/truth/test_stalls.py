@@ -1,14 +1,17 @@
 """Parts that lose all frames, and paths that take long to return, from the agents to the messages."""
 
+import shutil
+
 import pytest
 
 from pathfleet.core.alerts.follow import follow
 from pathfleet.core.alerts.record import Record
+from pathfleet.core.doctor.rules._last_report import lost_by_last_report
 from pathfleet.core.fabric.measured import Measured
 from pathfleet.errors import Busy
 from pathfleet.lab.faults import inflict, relieve
 from tests.truth.sender import now, users_on
-from tests.truth.site import ISCSI, NVME, in_lab
+from tests.truth.site import FC, ISCSI, NVME, in_lab
 
 PORT = "array1-ct0-p0"
 
@@ -198,3 +201,82 @@ async def test_a_lun_whose_path_checks_hang_is_not_retired(site):
     assert hanging.id == refused.id
     assert hanging.title.endswith("get no answer")
     assert "retire" not in hanging.remedy
+
+
+async def restart_without_multipathd(site, fault, *, forgets=False):
+    inflict(site.cluster.san, fault, "pve1")
+    inflict(site.cluster.san, "agent", "pve1")
+    await site.cluster.after(1, examines=False)
+    if forgets:
+        shutil.rmtree(site.cluster._directory / "pve1")
+    relieve(site.cluster.san, "agent", "pve1")
+
+
+@in_lab()
+async def test_an_agent_that_starts_while_multipathd_hangs_finds_a_stall(site):
+    watch = Watch(site)
+    await restart_without_multipathd(site, "hung")
+    assert [problem.id for problem in await watch.after(20)] == ["daemon:pve1"]
+    inflict(watch.san, "drop", "pve1-hba0")
+    stall, _ = await watch.after(40)
+    assert (stall.code, stall.nodes, len(stall.luns)) == ("io-stalled", ("pve1",), 2)
+    relieve(watch.san, "drop", "pve1-hba0")
+    relieve(watch.san, "hung", "pve1")
+    assert await watch.after(20) == ()
+
+
+@in_lab()
+async def test_a_stall_of_maps_that_multipathd_never_listed_is_an_error(site):
+    watch = Watch(site)
+    await restart_without_multipathd(site, "dead", forgets=True)
+    inflict(watch.san, "drop", "pve1-hba0")
+    (stall,) = [problem for problem in await watch.after(50) if problem.code == "io-stalled"]
+    assert (stall.plugin, stall.nodes, stall.detail) == ("CRITICAL", ("pve1",), "It is unknown which LUNs wait.")
+
+
+@in_lab((FC, "", '{name = "data", size = "9G", mount = "/data"}'))
+async def test_a_stalled_disk_without_a_map_is_an_error(site):
+    watch = Watch(site)
+    (disk,) = watch.san.nodes["pve1"].kernel.mounts
+    for lun in watch.san.fabric.luns:
+        inflict(watch.san, "unused", lun)
+    await watch.after(10)
+    inflict(watch.san, "drop", disk.nexus.initiator.name)
+    (stall,) = [problem for problem in await watch.after(80) if problem.code == "io-stalled"]
+    assert stall.plugin == "CRITICAL"
+    assert "cannot fail over" in stall.remedy
+    assert "pve1 has stalled I/O to 1 disk without a map: /data" in [harm.text for harm in site.live.document().harm]
+    assert any("/data" in text and ": I/O is stalled." in text for text in watch.sent.values())
+
+
+@in_lab((ISCSI,))
+async def test_an_idle_lun_survives_the_loss_of_all_connections_while_multipathd_hangs(site):
+    watch = Watch(site)
+    idle, _ = watch.san.fabric.luns
+    inflict(watch.san, "unused", idle)
+    inflict(watch.san, "hung", "pve1")
+    await watch.after(10)
+    inflict(watch.san, "break", "array1")
+    await watch.after(30, samples=False)
+    relieve(watch.san, "break", "array1")
+    await watch.after(30, samples=False)
+    maps = watch.san.nodes["pve1"].kernel.maps
+    (failed,) = [wwid for wwid, map_ in maps.items() if not any(path.active for path in map_.paths)]
+    assert lost_by_last_report(site.live.view.matrix.columns["pve1"]) == {failed}
+
+
+@in_lab((NVME,))
+async def test_the_stall_of_a_namespace_is_notified_while_its_controllers_reconnect_in_turn(site):
+    watch = Watch(site)
+    await watch.after(10)
+    traffic = site.cluster.agents["pve1"]._collector.traffic
+    lun = traffic.luns("pve1", 5)[0]
+    traffic.measured = Measured(stalled={(path.initiator, path.target): frozenset([lun.wwid]) for path in lun.paths})
+    stalls = []
+    for port in (PORT, "array1-ct0-p1"):
+        for change in (inflict, relieve):
+            change(watch.san, "break", port)
+            problems = await watch.after(10, samples=False)
+            stalls += [problem.title for problem in problems if problem.code == "io-stalled"]
+    assert stalls == [stalls[0]] * 4
+    assert stalls[0] in watch.sent

@@ -31,6 +31,7 @@ from pathfleet.core.paths import arrays
 from pathfleet.core.paths.deadlines import deadlines
 from pathfleet.core.paths.health import Verdict, judge_all
 from pathfleet.core.paths.maps import Daemon, Map
+from pathfleet.core.paths.ports import Port
 from pathfleet.core.paths.stalls import Stalls
 from pathfleet.core.report import node_luns
 from pathfleet.core.report.node_luns import ExpectedLun
@@ -108,6 +109,9 @@ class Collector:
         self._judged: tuple[tuple[Verdict, ...] | None, frozenset[str] | None] = None, None
         #: The last reading in which multipathd responded.
         self._last: Snapshot | None = None
+        #: Until a sample has had the maps of multipathd, the samples need those of the kernel.
+        self._needs_kernel_maps = traffic is not None
+        self._kernel_maps: tuple[list[Map], dict[str, Port]] | None = None
         self._counted: tuple[Verdict, ...] = ()
         self._maps: tuple[Map, ...] = ()
         self._lasting: list[tuple[str, str, str, str | None]] = []
@@ -133,6 +137,7 @@ class Collector:
         """Return the current snapshot. It is the same object as before if nothing changed."""
         await self._expect_usual_paths(on_demand)
         maps = await self._collect(on_demand)
+        await self._read_kernel_maps(maps)
         async with self._looking:
             await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
         baseline = maps.facts.baseline if maps.daemon is Daemon.RUNNING else await self._accepted_in_time()
@@ -164,6 +169,7 @@ class Collector:
             luns = self._luns
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
             measured = self.traffic.measured if self.traffic else UNMEASURED
+            self._connections.set_intact(frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact())
             content = self._connections.content(
                 verdicts, luns.facts, luns.gone, complete=not found.failing, measured=measured
             )
@@ -173,6 +179,12 @@ class Collector:
         if self.traffic:
             self.traffic.reading = found
         return found
+
+    async def _read_kernel_maps(self, maps: Snapshot) -> None:
+        """Read the kernel's maps for the next sample, if multipathd has not worked since the agent started."""
+        has_unknown_maps = maps.daemon is Daemon.NOT_RESPONDING or maps.unchecked_maps
+        if has_unknown_maps and self._needs_kernel_maps and self._kernel_maps is None:
+            self._kernel_maps = await asyncio.to_thread(self._kernel.assumed_maps)
 
     async def _expect_usual_paths(self, on_demand: OnDemand | None) -> None:
         """Expect of new LUNs on demand the paths that earlier LUNs had. Those that they lack then count as lost."""
@@ -201,7 +213,13 @@ class Collector:
         if self.traffic is None or self._connections is None or self._whole is None:
             return False
         before, complete = self.traffic.measured, not self._whole.failing
-        await asyncio.to_thread(self.traffic.sample, self._luns, self._connections.initiators, complete=complete)
+        if self._whole.daemon is Daemon.RUNNING:
+            self._needs_kernel_maps, self._kernel_maps = False, None
+        elif self._kernel_maps:
+            self.traffic.assume(*self._kernel_maps)
+            self._kernel_maps = None
+        ports, disks = self._connections.initiators, self._connections.unmapped
+        await asyncio.to_thread(self.traffic.sample, self._luns, ports, complete=complete, disks=disks)
         measured, load = self.traffic.measured, self.traffic.load
         failed = {(initiator, portal_of(target)) for initiator, target in self._connections.failed}
         # other LUNs may still use the connection of a stalled one

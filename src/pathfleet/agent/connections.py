@@ -26,6 +26,7 @@ from pathfleet.core.paths.health import Facts, Verdict, usable
 from pathfleet.core.paths.maps import Map, device_names
 from pathfleet.core.paths.nvme import Namespace
 from pathfleet.core.paths.ports import Port
+from pathfleet.core.report.examination import marks
 from pathfleet.core.report.report import NO_MAP
 from pathfleet.core.reuse import Reused
 from pathfleet.core.wire import Content
@@ -124,6 +125,7 @@ class Connections:
         self._log = Log(int(clock()))
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
+        self._intact: frozenset[str] = frozenset()
         #: The LUN numbers, their text, and the `Facts.devices` for which they hold.
         self._numbers: tuple[Mapping[str, int | None], str, object] = {}, "", None
         self._known, self._written = Known(), Memory()
@@ -134,6 +136,11 @@ class Connections:
         self._letters: Mapping[str, Mapping[Pair, str]] = {
             wwid: usable_over[of] for wwid, of in self._known.luns.items()
         }
+
+    @property
+    def unmapped(self) -> tuple[Unmapped, ...]:
+        """The disks that are in use without a map."""
+        return self._devices.unmapped
 
     @property
     def has_looked(self) -> bool:
@@ -186,6 +193,11 @@ class Connections:
     def assume(self, known: Known) -> None:
         """Begin with these earlier connections, where there is no state file."""
         self._known = known
+
+    def set_intact(self, wwids: frozenset[str]) -> None:
+        """Publish that the kernel has failed no path of these maps since multipathd last responded."""
+        if wwids != self._intact:
+            self._intact, self._made_of = wwids, ()
 
     def targets_of(self, wwid: str) -> Iterator[str]:
         """Yield the target ports at which this node has or had a LUN."""
@@ -303,6 +315,7 @@ class Connections:
             self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)
             self._add_decommissioned()
+            self._add_intact()
             self._add_numbers(found.luns.keys(), verdicts or (), facts)
             self._made_of = made_of
         return self._content
@@ -310,6 +323,10 @@ class Connections:
     def _add_decommissioned(self) -> None:
         portals = self._storage_ports.decommissioned
         if portals and fits(more := {**self._content, "decommissioned": portals}, VALUE_LIMIT):
+            self._content = more
+
+    def _add_intact(self) -> None:
+        if self._intact and fits(more := {**self._content, "intact": marks(sorted(self._intact))}, VALUE_LIMIT):
             self._content = more
 
     def _add_numbers(self, wwids: KeysView[str], verdicts: Iterable[Verdict], facts: Facts) -> None:

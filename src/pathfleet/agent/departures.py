@@ -18,10 +18,13 @@ class Departures:
 
     def __init__(self) -> None:
         self._events: list[Uevent] = []
+        #: The listener begins with LOST. Without it, the lack of uevents proves nothing.
+        self._is_listening = False
         self._before = 0
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent of the kernel. udev's copies do not count, because they come later and in another order."""
+        self._is_listening |= event == LOST
         if event == LOST or (event.from_kernel and (event.action in ("add", "remove") or event.path)):
             if len(self._events) == _LIMIT:
                 self._events, self._before = [LOST], 0
@@ -40,6 +43,18 @@ class Departures:
         self._before = 0
         if any(event.action == "remove" for event in before):
             self._events[:0] = _removals(before, device_names(maps))
+
+    def intact(self, last_read: Iterable[Verdict]) -> frozenset[str]:
+        """Return the WWIDs of the maps that had only usable paths, of which the kernel has failed or removed none."""
+        if not self._is_listening or LOST in self._events:
+            return frozenset()
+        changed = {event.device for event in self._events}
+        intact = set()
+        for verdict in last_read:
+            devices = device_names([verdict.map])
+            if 0 < verdict.active == verdict.total and not verdict.unmanaged and changed.isdisjoint(devices):
+                intact.add(verdict.map.uuid)
+        return frozenset(intact)
 
     def had_path(self, gone: Iterable[Verdict]) -> dict[str, bool]:
         """Return by WWID whether a map still had a usable path when it was removed.

@@ -14,7 +14,8 @@ import msgspec
 
 from pathfleet.core.paths.dmstatus import KernelPath, unmangled
 from pathfleet.core.paths.health import Facts, KernelMap, of_one_number, on_one_port
-from pathfleet.core.paths.maps import Map, device_names
+from pathfleet.core.paths.maps import Map, Path, PathGroup, device_names
+from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
 from pathfleet.system import devicemapper
 from pathfleet.system.ports import is_complete
@@ -107,6 +108,15 @@ class Kernel:
         """Return the number of the kernel's multipath maps, 0 if it cannot be read."""
         maps = await asyncio.to_thread(self._sysfs.multipath_maps)
         return len(maps or {})
+
+    def assumed_maps(self) -> tuple[list[Map], dict[str, Port]]:
+        """Return the kernel's maps with their ports. sysfs has no states of paths, so all count as usable. Blocks."""
+        maps, disks = [], list[str]()
+        for wwid, device in (self._sysfs.multipath_maps() or {}).items():
+            paths = tuple(Path(disk, "active", "running", "ready") for disk in device.slaves or ())
+            maps.append(Map(device.name or wwid, wwid, device.dm, path_groups=(PathGroup(paths=paths),)))
+            disks += device.slaves or ()
+        return maps, self._sysfs.ports(disks)
 
     def _read_sysfs(self, maps: Sequence[Map], known: Collection[str], now: float) -> Facts:
         self._forgotten = self._forgotten_of(maps, known, now)

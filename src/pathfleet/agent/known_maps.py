@@ -127,6 +127,10 @@ class KnownMaps:
         lost = {wwid: replace(map_, state=Health.FAILED.value, paths_active=0) for wwid, map_ in self.lost.items()}
         return {**lost, **self.last_seen()}
 
+    def intact(self) -> frozenset[str]:
+        """Return the WWIDs of the maps whose paths were all usable at the last reading, and have not failed since."""
+        return self._departures.intact(self._verdicts)
+
     def has(self, wwids: Iterable[str]) -> set[str]:
         """Return those of these maps that are present, lost, or were removed too recently to be sure."""
         return {*wwids} & {*self.present, *self.lost, *self._removed}

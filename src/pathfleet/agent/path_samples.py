@@ -55,6 +55,13 @@ class PathSamples:
         self.luns: dict[str, SampledLun] = {}
         self.over: dict[Pair, list[SampledPath]] = {}
 
+    def assume(self, maps: Sequence[Map], ports: Mapping[str, Port]) -> None:
+        """Add maps as if an earlier reading had shown them. `arrange` keeps them until the LUNs are complete."""
+        self.luns = self.luns | {
+            wwid: replace(lun, is_unknown=True) for wwid, lun in self._sampled(maps, ports).items()
+        }
+        self._made_of = None
+
     def arrange(self, verdicts: Sequence[Verdict], ports: Mapping[str, Port], *, complete: bool = True) -> bool:
         """Take the current maps, and keep the readings of paths that stay. Return whether anything changed.
 
@@ -63,9 +70,21 @@ class PathSamples:
         if self._made_of == (verdicts, ports, complete):
             return False
         self._made_of = verdicts, ports, complete
-        luns, over = {}, defaultdict[Pair, list[SampledPath]](list)
+        luns = self._sampled([verdict.map for verdict in verdicts], ports)
+        for wwid, lun in () if complete else self.luns.items():
+            luns.setdefault(wwid, replace(lun, is_unknown=True))
+        over = defaultdict[Pair, list[SampledPath]](list)
+        for each in (each for lun in luns.values() for each in lun.paths):
+            if each.pair:
+                over[each.pair].append(each)
+        self.luns, self.over = luns, dict(over)
+        return True
+
+    def _sampled(self, maps: Sequence[Map], ports: Mapping[str, Port]) -> dict[str, SampledLun]:
+        """Return these maps by WWID, with the last readings of their paths."""
+        luns = {}
         sessions: dict[object, tuple[Pair | None, str]] = {}
-        for map_ in (verdict.map for verdict in verdicts):
+        for map_ in maps:
             before = self.luns.get(map_.uuid) or SampledLun(map_, [])
             known = {(each.path.dev, each.pair): each for each in before.paths}
             lun = luns[map_.uuid] = SampledLun(map_, [], before.at, before.is_busy)
@@ -76,13 +95,7 @@ class PathSamples:
                 if last := known.get((path.dev, pair)):
                     each.content, each.rates = last.content, last.rates
                 lun.paths.append(each)
-        for wwid, lun in () if complete else self.luns.items():
-            luns.setdefault(wwid, replace(lun, is_unknown=True))
-        for each in (each for lun in luns.values() for each in lun.paths):
-            if each.pair:
-                over[each.pair].append(each)
-        self.luns, self.over = luns, dict(over)
-        return True
+        return luns
 
     def read(self, now: float) -> tuple[list[Siblings], dict[Pair, list[Stat]]]:
         """Read the LUNs that are due. Return their I/O since the last reading, by siblings and by connection."""

@@ -6,8 +6,10 @@ import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
+from types import MappingProxyType
 from typing import Final
 
+from pathfleet.agent._namespace_stalls import NamespaceStalls
 from pathfleet.agent.path_samples import PathSamples, SampledLun, SampledPath
 from pathfleet.core.fabric.report import STALL_SECONDS, Pair
 from pathfleet.core.paths.health import usable
@@ -33,8 +35,9 @@ def _has_usable_path(lun: SampledLun) -> bool:
 
 
 class Standstill:
-    """`stalled`: the WWIDs whose I/O waits for each connection. `silent`: the connections that do not answer.
+    """`stalled`: the WWIDs whose I/O waits for each connection. A disk without a map has its name there.
 
+    `silent`: the connections that do not answer.
     `stuck`: by WWID, the connections over which a LUN stands still although they work.
     `unanswered`: the WWIDs with a read that hangs. The checker directio fails their paths as if they were unmapped.
     """
@@ -51,20 +54,37 @@ class Standstill:
         #: By WWID and connection, the start of each wait that has lasted too long.
         self._overdue: dict[tuple[str, Pair], float] = {}
         self._hangs: dict[str, Hang] = {}
+        self._namespaces = NamespaceStalls()
+        self._disk_waits: dict[tuple[str, Pair], Wait] = {}
+        #: The last `stat` of the maps that can be held by the error recovery of an initiator port.
+        self._map_stats: dict[str, bytes | None] = {}
         self._unanswered_at: dict[str, float] = {}
         self.unanswered: frozenset[str] = frozenset()
         self.stuck: Mapping[str, frozenset[Pair]] = {}
         self.stalled: Mapping[Pair, frozenset[str]] = {}
         self.silent: frozenset[Pair] = frozenset()
 
-    def follow(self, paths: PathSamples, pauses: Mapping[Pair, int | None], now: float) -> None:
-        """Judge the LUNs that were read `now`. One with open requests is read again next time."""
+    def follow(
+        self,
+        paths: PathSamples,
+        pauses: Mapping[Pair, int | None],
+        now: float,
+        disks: Mapping[str, Pair] = MappingProxyType({}),
+    ) -> None:
+        """Judge the LUNs that were read `now`, and the `disks` without a map.
+
+        A LUN with open requests is read again next time.
+        """
         self._listen(paths, now)
+        if not self.silent:
+            self._map_stats.clear()
         before, self._waits = self._waits, {}
-        overdue, hangs = {}, {}
+        overdue, hangs, namespaces = {}, {}, {}
         for wwid, lun in paths.luns.items():
             if lun.at != now:
                 continue
+            if isinstance(lun.map, Namespace):
+                namespaces[wwid] = lun
             connections = set()
             for pair, wait, is_sent in self._waits_of(lun, before, now):
                 goes_on = is_sent and self._overdue.get((wwid, pair)) == wait.since
@@ -76,11 +96,28 @@ class Standstill:
                     connections |= hang.answering  # error recovery has given up, so it was no long discard
                 hangs[wwid] = hang.after([*self._sent_over(lun, now)], frozenset(connections))
                 lun.is_busy = True
-        self._overdue, self._hangs = overdue, hangs
+        self._namespaces.follow(namespaces, self._waits, pauses, now)
+        self._overdue, self._hangs = overdue | self._overdue_disks(disks, now), hangs
         self.stuck = {wwid: hang.answering for wwid, hang in hangs.items() if hang.points_to_lun(hangs.values(), now)}
         self.stalled = self._stalled(paths)
         self._unanswered_at = dict(self._last_unanswered(paths, now))
         self.unanswered = frozenset(self._unanswered_at)
+
+    def _overdue_disks(self, disks: Mapping[str, Pair], now: float) -> dict[tuple[str, Pair], float]:
+        """Read the disks without a map, and return the start of each wait that has lasted too long."""
+        before, self._disk_waits = self._disk_waits, {}
+        overdue = {}
+        for disk, pair in disks.items():
+            file = partial(self._file, disk)
+            wait = standstill.wait(before.get((disk, pair)), file("stat"), file, now)
+            # in other states its connection is down, which is an error already
+            if wait is None or (file("device/state") or b"").strip() not in (b"running", b"live"):
+                continue
+            self._disk_waits[disk, pair] = wait
+            goes_on = self._overdue.get((disk, pair)) == wait.since
+            if goes_on or wait.is_stall(now, None, may_discard=pair not in self.silent):
+                overdue[disk, pair] = wait.since
+        return overdue
 
     def _last_unanswered(self, paths: PathSamples, now: float) -> Iterator[tuple[str, float]]:
         """Yield the WWID of each LUN that hangs, with the time of the last sign of that."""
@@ -110,6 +147,8 @@ class Standstill:
         for wwid, hang in self._hangs.items():
             if wwid in self.stuck or _has_usable_path(paths.luns[wwid]):
                 connections[wwid] = set(hang.stalled)
+        for wwid, tried in self._namespaces.stalled():
+            connections[wwid].update(tried)
         stalled = defaultdict[Pair, set[str]](set)
         for wwid, pairs in connections.items():
             for pair in pairs:
@@ -131,7 +170,7 @@ class Standstill:
             return
         for sampled in lun.paths:
             pair, wait = sampled.pair, self._waits.get(sampled.path.dev)
-            if pair and wait and (wait.reads or wait.writes):
+            if pair and wait and wait.is_sent:
                 answers = pair in self._answering
                 yield Holder(pair, now - wait.since, answers, moves_data=answers and pair in self._moving)
 
@@ -148,16 +187,41 @@ class Standstill:
         ]
         dm, held = lun.map.sysfs, None
         if not isinstance(lun.map, Namespace) and (waits or dm in before or not any(map(_moves, lun.paths))):
-            held = wait(dm, self._file(dm, "stat"))
+            stat = self._file(dm, "stat")
+            held = wait(dm, stat) or self._wait_for_recovery(lun, stat, before.get(dm), now)
         if not held or (self._file(dm, "dm/suspended") or b"").strip() == b"1":
             return [(pair, found, True) for pair, found in waits]
         if held.since < now and (changing := self._transitioning(lun)):
             return [(pair, held, False) for pair in changing]
-        if any(found.reads or found.writes for _, found in waits):
+        if any(found.is_sent for _, found in waits):
             # a path also counts the sectors of a request that fails, and the map then tries it on the next
             return [(pair, found._replace(since=min(found.since, held.since)), True) for pair, found in waits]
         holders, held = self._holders(lun, held, [pair for pair, _ in waits])
-        return [(pair, held, False) for pair in holders]
+        may_be_sent = held.is_sent and self._has_uncounted_path(lun)
+        return [(pair, held, may_be_sent) for pair in holders]
+
+    def _has_uncounted_path(self, lun: SampledLun) -> bool:
+        return any((self._file(sampled.path.dev, "queue/iostats") or b"").strip() == b"0" for sampled in lun.paths)
+
+    def _wait_for_recovery(self, lun: SampledLun, stat: bytes | None, wait: Wait | None, now: float) -> Wait | None:
+        """Return the wait of a map that shows no open request, but has some queued for a recovering initiator port."""
+        if not (self.silent and self._recovering(lun)):
+            return None
+        dm = lun.map.sysfs
+        last_stat, self._map_stats[dm] = self._map_stats.get(dm), stat
+        progress = standstill.progress_in(stat)
+        # a request that was open in only one sample may have ended while the kernel printed `stat`
+        if wait is None or not wait.is_sent or wait.progress != progress:
+            if progress is None or not standstill.has_only_queued(last_stat, stat):
+                return None
+            wait = Wait(now, progress, reads=True)
+        self._waits[dm], lun.is_busy = wait, True
+        return wait
+
+    def _recovering(self, lun: SampledLun) -> list[Pair]:
+        """Return the silent connections of the initiator ports through which a LUN has usable paths."""
+        initiators = {sampled.pair[0] for sampled in lun.paths if sampled.pair and usable(sampled.path)}
+        return [pair for pair in self.silent if pair[0] in initiators]
 
     def _transitioning(self, lun: SampledLun) -> list[Pair]:
         """Return the connections whose ALUA state the array is changing, none if the LUN has no usable path.
@@ -176,7 +240,7 @@ class Standstill:
         The map keeps them while an initiator recovers, and a path between retries while the array is transitioning.
         """
         paths = {each.pair: each.path.pri for each in lun.paths if each.pair and usable(each.path)}
-        if recovering := [pair for pair in self.silent if any(near == pair[0] for near, _ in paths)]:
+        if recovering := self._recovering(lun):
             return recovering, held._replace(reads=True)
         best = [pair for pair, priority in paths.items() if priority == max(paths.values()) and not lun.is_unknown]
         return waiting or best, held

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final, Protocol, runtime_checkable
 
 from msgspec.structs import replace
@@ -12,10 +12,13 @@ from msgspec.structs import replace
 from pathfleet.agent.path_samples import PathSamples, SampledLun, SampledPath
 from pathfleet.agent.standstill import Standstill
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
-from pathfleet.core.fabric.report import Initiator, Pair
+from pathfleet.core.fabric.observation import Unmapped
+from pathfleet.core.fabric.report import Initiator, Pair, portal_of
 from pathfleet.core.paths import _timers as timers
 from pathfleet.core.paths._timers import Timers
 from pathfleet.core.paths.health import usable
+from pathfleet.core.paths.maps import Map
+from pathfleet.core.paths.ports import Port
 from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.traffic import link_errors, siblings
 from pathfleet.core.traffic.document import INTERVAL, POINTS, ConnectionIo, LunIo, NodeIo, Pace, PathIo, Series
@@ -50,6 +53,14 @@ class Reader(Protocol):
 class _FileReader(Protocol):
     def file(self, device: str, name: str) -> bytes | None:
         """Return a file below the directory of a block device."""
+
+
+def _connections_by_disk(disks: Iterable[Unmapped]) -> dict[str, Pair]:
+    connections = {}
+    for disk in disks:
+        if disk.port.initiator and disk.port.target and not disk.omitted:
+            connections[disk.device] = disk.port.initiator, portal_of(disk.port.target)
+    return connections
 
 
 class Traffic:
@@ -102,8 +113,14 @@ class Traffic:
         }
         self._found = self.measured = earlier
 
-    def sample(self, luns: Snapshot, ports: Iterable[Initiator], *, complete: bool = True) -> None:
-        """Read the counters of these LUNs and ports. Blocks, so call it in a thread.
+    def assume(self, maps: Sequence[Map], ports: Mapping[str, Port]) -> None:
+        """Watch these maps for stalls while the LUNs are incomplete. Call it between two samples."""
+        self._paths.assume(maps, ports)
+
+    def sample(
+        self, luns: Snapshot, ports: Iterable[Initiator], *, complete: bool = True, disks: Iterable[Unmapped] = ()
+    ) -> None:
+        """Read the counters of these LUNs, ports and `disks` without a map. Blocks, so call it in a thread.
 
         Unless `complete`, the node may have further LUNs, so the lack of a path ends no verdict.
         """
@@ -119,7 +136,7 @@ class Traffic:
             self._read_errors(now, complete=complete)
         if is_new or is_due:
             self._read_timers()
-        self._still.follow(paths, self._pauses, now)
+        self._still.follow(paths, self._pauses, now, _connections_by_disk(disks))
         load = {pair: rates for pair, of in paths.over.items() if (rates := together([each.rates for each in of]))}
         self.load = load
         self._series = {pair: (*self._series.get(pair, ()), load.get(pair))[-POINTS:] for pair in paths.over}

@@ -347,7 +347,8 @@ def _of_problem(problem: Problem, examined: Examined, users: Mapping[str, Users]
             luns["unknown"] = unread
     down = (cause for cause in examined.causes if cause.id == problem.cause and cause.state != "unsteady")
     if disks := [disk for cause in down for disk in cause.disks if disk.users]:
-        lost = luns["no-disk"] = {}
+        is_stall = problem.code == "io-stalled"
+        lost = luns.setdefault("stalled" if is_stall else "no-disk", {})
         for disk in disks:
             lost[disk.node] = lost.get(disk.node, frozenset()) | {disk.wwid or disk.device}
     hits = {kind: Hit.of(now, None, by_node, _guests(by_node, users)) for kind, by_node in luns.items()}

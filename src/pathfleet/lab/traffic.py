@@ -79,6 +79,8 @@ class LabCounters:
         path = self._node.kernel.paths.get(device)
         if path is None or path.nexus.transport == "nvme-tcp" or not path.nexus.connected:
             return None
+        if name == "stat":
+            return self.stat(device)
         hangs = self._hangs(path.nexus)
         # a disk answers one command in each second
         done = int(path.nexus.dropping or 0 if hangs else self._node.kernel.clock.now)
@@ -90,6 +92,8 @@ class LabCounters:
         kernel = self._node.kernel
         if path := kernel.paths.get(device):
             map_ = kernel.maps.get(path.lun.wwid)
+            if map_ is None and path in kernel.mounts:
+                return path.nexus, path.lun, [path.nexus]
             groups = map_.groups[map_.current :][:1] if map_ and map_.open and not map_.suspended else []
             return path.nexus, path.lun, [each.nexus for group in groups for each in group if each.active]
         controllers = [*kernel.nvme.controllers.items()]

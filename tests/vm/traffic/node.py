@@ -101,4 +101,4 @@ def _queues(portal):
     for band, port in enumerate(WWID, 4):
         yield f"qdisc add {link} parent 1:{band} handle {port}: netem"
         for end in ("sport", "dport"):
-            yield f"filter add {link} parent 1: protocol ip prio 1 u32 match ip {end} {port} 0xffff flowid 1:{band}"
+            yield f"filter add {link} parent 1: protocol ip prio 2 u32 match ip {end} {port} 0xffff flowid 1:{band}"

@@ -19,6 +19,7 @@ from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, open_failures, period, users_in_short
 from pathfleet.core.fabric._causes.users import AffectedUser, incomplete, summary
 from pathfleet.core.fabric._model.graph import UsedDisk
+from pathfleet.core.fabric._model.ids import Mode, mode_of
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import Cell, State
@@ -411,13 +412,28 @@ def _further(label: str, guests: Iterable[AffectedUser], named: set[tuple[str, s
 
 
 def _of_disks(problems: Iterable[Problem], examined: Examined, only: str | None) -> Iterator[Harm]:
-    """Yield the harm to disks that are in use without a map, and whose connection is down."""
-    down = {cause.id: cause.disks for cause in examined.causes if cause.state != "unsteady"}
+    """Yield the harm to disks that are in use without a map, and whose connection is down or hangs."""
+    lost, stalled = {}, {}
+    for cause in examined.causes:
+        if mode_of(cause.id) is Mode.STALLED:
+            stalled[cause.id] = cause.disks
+        elif cause.state != "unsteady":
+            lost[cause.id] = cause.disks
+    problems = list(problems)
+    yield from _disk_harm(problems, lost, "lost", only)
+    yield from _disk_harm(problems, stalled, "stalled I/O to", only)
+
+
+def _disk_harm(
+    problems: Iterable[Problem], disks_by_cause: Mapping[str, Iterable[UsedDisk]], fate: str, only: str | None
+) -> Iterator[Harm]:
     found = defaultdict[str, set[UsedDisk]](set)
     for problem in problems:
-        used = (disk for disk in down.get(problem.cause or "", ()) if disk.users)
+        used = (disk for disk in disks_by_cause.get(problem.cause or "", ()) if disk.users)
         found[_excuse(problem)].update(disk for disk in used if only in (None, disk.wwid))
     for excuse, disks in ((excuse, found[excuse]) for excuse in _EXCUSES if found[excuse]):
         nodes, users = {disk.node for disk in disks}, sorted({user for disk in disks for user in disk.users})
-        text = f"{_nodes(nodes)} {'have' if len(nodes) > 1 else 'has'} lost {count(len(disks), 'disk')} without a map"
+        text = (
+            f"{_nodes(nodes)} {'have' if len(nodes) > 1 else 'has'} {fate} {count(len(disks), 'disk')} without a map"
+        )
         yield _excused("error", f"{text}: {listed(users)}", excuse)

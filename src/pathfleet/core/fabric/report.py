@@ -191,6 +191,7 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     disks answer no command. `numbers`: the LUN numbers, as `numbers_text` writes them.
     `decommissioned`: the iSCSI portals whose loss an administrator has accepted.
     `unanswered`: the marks of further LUNs with a request that hangs, which can be that of a path checker.
+    `intact`: the marks of the maps in `last` of which the kernel has failed no path.
     """
 
     time: Time
@@ -217,6 +218,7 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     decommissioned: tuple[_Name, ...] = ()
     stuck: tuple[StuckLun, ...] = ()
     unanswered: str = ""
+    intact: str = ""
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):

@@ -22,7 +22,7 @@ from pathfleet.core.fabric._causes.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric._causes.users import Blocking
 from pathfleet.core.fabric._maintenance.window_status import Planned
 from pathfleet.core.fabric._model.graph import Weakness
-from pathfleet.core.fabric._model.ids import LOGIN
+from pathfleet.core.fabric._model.ids import LOGIN, Mode, mode_of
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.report import profiles_of, targets_of
 from pathfleet.core.facts import NodeFacts
@@ -535,6 +535,8 @@ def lacking(facts: NodeFacts) -> frozenset[str]:
 def code_of(cause: CauseEntry) -> str:
     """Return the code of the finding about a cause."""
     if any(each.effect == "stalled" for each in cause.cells):
+        return "io-stalled"
+    if mode_of(cause.id) is Mode.STALLED and (cause.disks or not cause.luns):  # what waits has no cell
         return "io-stalled"
     if cause.kind in ("lun", "path"):
         return "lun-not-served"

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
 from pathfleet.core.fabric.report import STALL_SECONDS
+from pathfleet.core.traffic.rates import growth
 
 #: I/O may wait this much longer than the timers predict.
 _MARGIN: Final = 10
@@ -80,6 +81,11 @@ class Wait(NamedTuple):
     first: Commands | None = None
     last: Commands | None = None
 
+    @property
+    def is_sent(self) -> bool:
+        """Whether its driver has had any request."""
+        return self.reads or self.writes
+
     def is_stall(self, now: float, pause: int | None, *, may_discard: bool) -> bool:
         """Return whether a path has waited too long. `pause`: what its timers predict for a lost connection."""
         if (first := self.first) and (last := self.last):
@@ -88,7 +94,23 @@ class Wait(NamedTuple):
             if has_timed_out and last.state == b"running":  # the transport has noticed nothing, so no timer runs
                 pause = None
         patience = max(pause or 0, _LONG_WRITE if may_discard and not self.reads else 0)
-        return (self.reads or self.writes) and now - self.since >= max(STALL_SECONDS, patience + _MARGIN)
+        return self.is_sent and now - self.since >= stall_seconds(patience)
+
+
+def stall_seconds(expected_seconds: int) -> float:
+    """Return after how long a wait with this expected length counts as a stall."""
+    return max(STALL_SECONDS, expected_seconds + _MARGIN)
+
+
+def has_only_queued(before: bytes | None, after: bytes | None) -> bool:
+    """Return whether a device got requests and ended none between two readings of its `stat`.
+
+    Before Linux 6.10, a request is not open until the driver has it. But its arrival adds to the busy time.
+    """
+    grown = growth(before, after)
+    if grown is None or not grown.busy_ms or grown.reads or grown.writes:
+        return False
+    return progress_in(before) == progress_in(after)
 
 
 def progress_in(stat: bytes | None) -> int | None:

@@ -107,7 +107,7 @@ def _disconnected_disks(column: Column) -> set[str]:
 def _not_reinstated(column: Column) -> set[str]:
     """Return the maps that were without any connection for a while since multipathd last responded.
 
-    The kernel fails each path that I/O tries in that time, and only multipathd reinstates it.
+    The kernel fails each path that I/O tries in that time, and only multipathd reinstates it. Idle maps stay intact.
     """
     report = column.published.fabric
     maps = column.dm.had
@@ -120,7 +120,7 @@ def _not_reinstated(column: Column) -> set[str]:
     for end in outage_ends:
         if end > last_read:
             marks |= _marks_cut_off(report, _connections_failing_io(report, end))
-    return _wwids(marks, maps)
+    return _wwids(marks.difference(split(report.intact)), maps)
 
 
 def _connections_down(report: FabricReport) -> set[int]:

@@ -18,7 +18,7 @@ from pathfleet.core.fabric._causes.causes import Cause
 from pathfleet.core.fabric._causes.document import Cells, Effect
 from pathfleet.core.fabric._causes.users import Fate, Hit
 from pathfleet.core.fabric._model import path_states
-from pathfleet.core.fabric._model.graph import Gap, Graph, LunGroup, UsedDisk
+from pathfleet.core.fabric._model.graph import Gap, Graph, LunGroup, UsedDisk, members
 from pathfleet.core.fabric._model.ids import LOGIN
 from pathfleet.core.fabric._model.naming import UNPLACED
 from pathfleet.core.fabric._model.parts import ConnectionSet
@@ -59,6 +59,7 @@ class Affected(Struct, frozen=True):
     disks: tuple[UsedDisk, ...] = ()
     gaps: tuple[Gap, ...] = ()
     cut_off: bool = False
+    is_stalled: bool = False
 
     @property
     def lost_by_node(self) -> Mapping[str, frozenset[str]]:
@@ -112,6 +113,9 @@ def affected(
     disks, gaps = _disks_and_gaps(cause, graph, affects_luns=bool(luns))
     nodes = {hit.group.node for hit in hit_groups} | stalled.keys()
     nodes |= {disk.node for disk in disks} | {gap.node for gap in gaps}
+    # A node can report a stall without a known LUN: on a disk without a map, or if multipathd never responded.
+    standing_still = cause.through & graph.stalled if cause.hangs else 0
+    nodes |= {graph.connections[number].node for number in members(standing_still)}
     return Affected(
         nodes=tuple(in_order(nodes)),
         luns=_sorted(luns),
@@ -122,6 +126,7 @@ def affected(
         disks=disks,
         gaps=gaps,
         cut_off=cause.state != "unsteady" and _is_any_cut_off(disks, gaps, graph),
+        is_stalled=bool(standing_still),
     )
 
 
@@ -130,11 +135,19 @@ def _disks_and_gaps(cause: Cause, graph: Graph, *, affects_luns: bool) -> tuple[
     is_unsteady = cause.state == "unsteady"
     interrupted = cause.through if is_unsteady else cause.through & graph.down
     disks = tuple(disk for disk, connection in graph.disks if connection & interrupted)
+    if cause.hangs:  # the disks on connections that are down have another cause
+        disks = _stalled_disks(cause, graph)
     gaps = tuple(gap for gap in graph.gaps if _may_use(gap, interrupted, graph))
     if is_unsteady or affects_luns or disks or gaps:
         return disks, gaps
     # The failed part seems unused, but a LUN whose map is missing may need it.
     return (), _gaps_for_missing_maps(interrupted, graph)
+
+
+def _stalled_disks(cause: Cause, graph: Graph) -> tuple[UsedDisk, ...]:
+    """Return the disks without a map whose I/O waits because the part of this cause hangs."""
+    behind_part = (disk for disk, connection in graph.disks if connection & cause.through)
+    return tuple(disk for disk in behind_part if (disk.node, disk.device) in graph.waiting_disks)
 
 
 def _hit_groups(cause: Cause, graph: Graph) -> Iterator[_HitGroup]:

@@ -54,7 +54,7 @@ def entries(seen: Seen, graph: Graph, names: Names, now: float) -> tuple[CauseEn
 
 def _severity(affected: Affected) -> Severity:
     """Return `error` if I/O fails or stands still, `warning` if any node is affected, and else `info`."""
-    if affected.lost or affected.cut_off or "stalled" in affected.luns_by_paths_left:
+    if affected.lost or affected.cut_off or affected.is_stalled:
         return "error"
     return "warning" if affected.nodes else "info"
 

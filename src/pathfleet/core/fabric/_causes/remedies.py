@@ -258,7 +258,11 @@ def _hanging_remedy(cause: Cause, graph: Graph | None) -> str:
     if graph is None:
         return _HANGING
     unanswered = cause.through & graph.silent
-    return _HANGING if unanswered else _ARRAY_HOLDS_REQUESTS
+    if not unanswered:
+        return _ARRAY_HOLDS_REQUESTS
+    if any(connection & cause.through for _, connection in graph.disks):
+        return f"{_HANGING} A disk without a map cannot fail over, so its I/O then fails."
+    return _HANGING
 
 
 def _unsteady_remedy(cause: Cause, part: Part, graph: Graph | None, names: Names | None) -> str:

@@ -44,6 +44,8 @@ def effect(cause: Cause, affected: Affected, names: Names) -> str:
     sentences += _gap_sentences(affected, names)
     if sentences:
         return " ".join(sentences)
+    if affected.is_stalled:
+        return "It is unknown which LUNs wait."
     if affected.luns:
         return "Its LUNs have no path for another reason."
     return "No LUN is known to use it."
@@ -74,6 +76,8 @@ def _failure_sentences(cause: Cause, affected: Affected, names: Names) -> Iterat
     if affected.disks:
         uses = listed(map(disk_use, affected.disks), _DISKS_NAMED)
         result = "I/O fails each time" if flaps else "I/O fails"
+        if cause.hangs:
+            result = "I/O is stalled"
         yield f"Without a map, {uses}: {result}."
     if flaps and affected.luns:
         yield _sentence(affected.luns, affected.nodes, _DELAYED)

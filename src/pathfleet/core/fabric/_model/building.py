@@ -134,6 +134,7 @@ def _assemble(pieces: _Pieces) -> Graph:
         stalled=union(node.stalled for node in measured),
         silent=union(node.silent for node in measured),
         stuck=_concatenate(node.stuck for node in measured),
+        waiting_disks=frozenset(_concatenate(node.waiting_disks for node in measured)),
         pauses=dict(_concatenate(node.pauses for node in measured)),
         # the past
         outages=pieces.timeline.outages,

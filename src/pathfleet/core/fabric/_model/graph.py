@@ -199,6 +199,8 @@ class Graph(Struct, frozen=True, dict=True):
     stuck: tuple[tuple[str, ConnectionSet], ...] = ()
     #: Releases up to 0.5 can blame an array for the links that one node has lost.
     knows_own_links: bool = True
+    #: The disks without a map whose I/O stands still, each as its node and its name.
+    waiting_disks: frozenset[tuple[str, str]] = frozenset()
 
     def of_node(self, node: str) -> ConnectionSet:
         """Return the connections of a node."""

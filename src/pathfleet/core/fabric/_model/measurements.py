@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric._model.graph import LunGroup, Testimony, set_of, union
 from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.report import FabricReport, Impaired
+from pathfleet.core.report.examination import mark, split
 
 
 class Measurements(Struct, frozen=True):
@@ -28,6 +29,7 @@ class Measurements(Struct, frozen=True):
     silent: ConnectionSet = 0
     stuck: tuple[tuple[str, ConnectionSet], ...] = ()
     pauses: tuple[tuple[int, int | None], ...] = ()
+    waiting_disks: tuple[tuple[str, str], ...] = ()
 
 
 def measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) -> Measurements:
@@ -47,6 +49,7 @@ def measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) -
     with_known_paths = connections if reports_all_luns else union(group.paths for group in groups)
     valid_verdicts = [verdict for verdict in verdicts if verdict.counter or with_known_paths & (1 << verdict.over)]
     as_fast_as_siblings = set_of(report.even) << start
+    waiting = set(split(report.waiting))
     return Measurements(
         current=connections,
         impaired=tuple(valid_verdicts),
@@ -57,6 +60,7 @@ def measurements(testimony: Testimony, groups: Iterable[LunGroup], start: int) -
         silent=set_of(report.silent) << start,
         stuck=tuple((lun.wwid, set_of(lun.over) << start) for lun in report.stuck if lun.wwid in testimony.stalled),
         pauses=tuple(enumerate(report.pauses, start)),
+        waiting_disks=tuple((testimony.node, disk.device) for disk in report.bare if mark(disk.device) in waiting),
     )
 
 
