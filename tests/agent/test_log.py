@@ -194,3 +194,27 @@ async def test_only_a_lasting_lack_of_the_executor_is_published(sysfs, error, re
         await node.logs()
         await asyncio.sleep(5)
         assert node.log is None
+
+
+ENABLED = {"multi-user.target.wants": "/lib/systemd/system/pathfleet-executor.service"}
+
+
+@pytest.mark.parametrize(("links", "is_fault"), [({}, False), (ENABLED, True), (ENABLED | {".": "/dev/null"}, False)])
+@in_simulated_time
+async def test_the_lack_of_an_executor_is_a_fault_only_if_its_unit_is_enabled(tmp_path, links, is_fault):
+    for name, target in links.items():
+        directory = tmp_path / "etc/systemd/system" / name
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / "pathfleet-executor.service").symlink_to(target)
+    async with Node(Sysfs(tmp_path / "sys")).running() as node:
+        node.error = Unreachable("")
+        await asyncio.sleep(60)
+        assert (bool(node.log.fault_since), len(node.store.writes)) == (is_fault, 1)
+
+
+@in_simulated_time
+async def test_a_journal_that_the_executor_cannot_read_is_a_fault(sysfs):
+    async with Node(sysfs).running() as node:
+        node.replies.put_nowait(NewEvents("", unread="journalctl hangs"))
+        await asyncio.sleep(25)
+        assert node.log.fault_since

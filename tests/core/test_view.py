@@ -207,6 +207,28 @@ def test_a_stopped_executor_counts_without_a_configuration_because_it_reads_the_
     assert "no executor" in [gap.why for gap in view.status(NOW).unexamined]
 
 
+def unread(seconds, **fields):
+    log = _log.NodeLog(_log.VERSION, unread="it fails", fault_since=seconds and NOW - seconds, **fields)
+    return {_log.KEY: _log.encode(log)}
+
+
+@pytest.mark.parametrize(
+    ("published", "codes"),
+    [
+        (unread(1) | executor(None), ["journal-unread"]),
+        (unread(None, lacks_executor=True), []),
+        (unread(STALE, lacks_executor=True), []),
+        (unread(999, lacks_executor=True), ["journal-unread"]),
+        (unread(999, lacks_executor=True) | executor(None), ["journal-unread"]),
+        (unread(999, lacks_executor=True) | executor(None, NOW - 999), ["executor-not-running"]),
+        ({_log.KEY: _log.encode(_log.NodeLog(_log.VERSION + 1))}, []),
+    ],
+)
+def test_an_unread_journal_is_one_warning_unless_no_executor_is_meant_to_run(published, codes):
+    shown, word, alerts = told(view_of({"a": values(versions={"pathfleet": "0.6.0"}) | published}, NOW))
+    assert (shown, word, len(alerts)) == (codes, "WARNING" if codes else "OK", len(codes))
+
+
 @pytest.mark.parametrize(("is_reboot", "codes"), [(True, []), (False, ["executor-not-running"])])
 def test_an_executor_has_time_to_start_after_a_reboot(is_reboot, codes):
     kept = executor(None, NOW - 1000) | {boot.KEY: boot.encode(boot.Boot("id", NOW - 5, is_reboot))}

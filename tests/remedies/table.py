@@ -162,7 +162,7 @@ TABLE = {
         "dmesg", "dmsetup status --target multipath", "grep . /sys/block/sd*/device/state", "ip address",
         "iscsi-iname", "iscsiadm -m session -P 3", "nvme list-subsys", "ps -C multipathd -o stat,wchan",
         "journalctl -k -g 'Failing path'", "journalctl -k | grep -e CDB -e Sense", "journalctl -u etcd",
-        "journalctl -u iscsid", "journalctl -u multipathd", "journalctl -u pathfleet-agent",
+        "journalctl -b -k", "journalctl -u iscsid", "journalctl -u multipathd", "journalctl -u pathfleet-agent",
         "journalctl -u pathfleet-executor", "lsblk", "lsblk -S -o +STATE", "lsblk -f", "lsblk -o NAME,TRAN,MODEL",
         "multipath -d -v3", "multipath -ll", "multipath -t", "timeout 10 multipath -t", "multipathd show blacklist",
         "multipathd show config", "multipathd show maps json", "multipathd show paths",

@@ -28,7 +28,7 @@ from pathfleet.core.report.snapshot import Snapshot
 from pathfleet.core.storage._log_task import NewEvents, ReadLog
 from pathfleet.errors import Malformed, PathfleetError, StoreError
 from pathfleet.store import Store
-from pathfleet.system import waiting
+from pathfleet.system import executor, waiting
 
 log = logging.getLogger(__name__)
 
@@ -91,8 +91,7 @@ class LogWatch:
             try:
                 news = await self._ask(ReadLog(self._cursor))
             except PathfleetError as error:
-                is_old = isinstance(error, Malformed)
-                self._note_unread(_OLD_EXECUTOR if is_old else _NO_EXECUTOR, lacks_executor=not is_old)
+                await self._note_failed_task(error)
                 await self._hear(())
                 await asyncio.sleep(_RETRY_SECONDS)
                 continue
@@ -102,9 +101,17 @@ class LogWatch:
             await self._hear([event for event in news.events if event.kind not in selection.IN_REPORT])
             await asyncio.sleep(min(_SPACING_SECONDS + _REST * (time.monotonic() - began), _STORM_SPACING_SECONDS))
 
-    def _note_unread(self, reason: str | None, *, lacks_executor: bool = False) -> None:
+    async def _note_failed_task(self, error: PathfleetError) -> None:
+        if isinstance(error, Malformed):
+            self._note_unread(_OLD_EXECUTOR)
+            return
+        is_enabled = await waiting.begun(partial(executor.is_enabled, self._collector.sysfs.root.parent))
+        self._note_unread(_NO_EXECUTOR, lacks_executor=True, is_fault=is_enabled)
+
+    def _note_unread(self, reason: str | None, *, lacks_executor: bool = False, is_fault: bool = True) -> None:
         def announce() -> None:
-            self._change(replace(self._log, unread=reason, lacks_executor=lacks_executor))
+            since = (self._log.fault_since or int(time.time())) if reason and is_fault else None
+            self._change(replace(self._log, unread=reason, lacks_executor=lacks_executor, fault_since=since))
 
         loop = asyncio.get_running_loop()
         notice, self._unread_notice = self._unread_notice, None

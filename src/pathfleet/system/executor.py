@@ -31,6 +31,16 @@ class _Unread(msgspec.Struct):
     error: object = None
 
 
+def is_enabled(root: Path) -> bool:
+    """Return whether systemd starts the executor when the host below `root` boots. It blocks, so use a thread."""
+    units, unit = root / "etc/systemd/system", "pathfleet-executor.service"
+    try:
+        is_masked = (units / unit).is_char_device()
+        return (units / "multi-user.target.wants" / unit).is_symlink() and not is_masked
+    except OSError:
+        return False
+
+
 class Executor:
     """The executor that listens at `file`."""
 

@@ -17,7 +17,7 @@ from pathfleet.core.alerts.record import Alert, Record
 NEW_CODES: Final = (
     "change-incomplete",
     *("all-paths-size-zero", "guest-group-active", "iscsid-not-running", "luns-read-only-in-use"),
-    *("io-unclear", "paths-failed-often", "pool-nearly-full", "sessions-dropping"),
+    *("io-unclear", "journal-unread", "paths-failed-often", "pool-nearly-full", "sessions-dropping"),
 )
 #: If no upgraded node renews a hold, the alert ends after this time.
 _HOLD_SECONDS: Final = 3600

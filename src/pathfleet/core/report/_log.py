@@ -31,6 +31,8 @@ class NodeLog(Struct, frozen=True, rename="kebab", omit_defaults=True):
     as_of: Time | None = None
     #: It is `unread` because no executor answers.
     lacks_executor: bool = False
+    #: Since when it is `unread`. None on a node that is not meant to run an executor.
+    fault_since: Time | None = None
 
 
 def encode(log: NodeLog, limit: int = wire.VALUE_LIMIT) -> bytes:

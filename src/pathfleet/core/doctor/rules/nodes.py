@@ -310,6 +310,37 @@ def _lacks_its_journal(column: Column, examined: Examined) -> bool:
     return log is not None and log.lacks_executor and not has_older_member(examined.columns.values())
 
 
+@rule(
+    "journal-unread",
+    "warning",
+    "The node cannot read the kernel's messages. It does not notice requests that the array refuses, and can miss "
+    "a file system that stops.",
+    "On NODE, check `journalctl -u pathfleet-executor`, and that `journalctl -b -k` shows current messages. If "
+    "journald.conf drops them, correct it and restart systemd-journald. Until then, look for I/O errors in `dmesg`.",
+    title="I/O errors on {nodes} can go unnoticed: the journal is not read",
+    action="check journald and the executor",
+    delay=STALE,
+    groups=(REBOOT, TOGETHER),
+)
+def journal_unread(examined: Examined) -> Iterator[Match]:
+    for node, column in examined.columns.items():
+        log, info = column.published.log, column.published.info
+        if not (log and log.unread and log.fault_since and info and column.online):
+            continue
+        match = on_node(node, f"the kernel's messages are not read: {shortened(log.unread, 200)}")
+        if not log.lacks_executor:
+            yield match
+        elif abs(info.time - log.fault_since) > STALE and not _has_executor_problem(column, examined):
+            yield replace(match, steps=(step(executor_not_running.remedy),), action=executor_not_running.action)
+
+
+def _has_executor_problem(column: Column, examined: Examined) -> bool:
+    """Return whether another rule reports that no executor runs."""
+    if column.published.applied:
+        return executor_has_stopped(column)
+    return bool(examined.digest and _not_applied(column, examined.digest))
+
+
 def _behind(examined: Examined) -> dict[str, str]:
     """Return the nodes that have not applied the configuration, with the reason."""
     columns = examined.columns if examined.quorate and examined.digest != "" else {}
