@@ -16,7 +16,7 @@ from pathfleet.core.doctor.problems import problems
 from pathfleet.core.episodes import Episodes
 from pathfleet.core.outages import Wanted
 from pathfleet.core.report import failed_io
-from pathfleet.core.report.users import GUEST, MOUNT, FileSystem, User, Users
+from pathfleet.core.report.users import GUEST, MOUNT, POOL, FileSystem, User, Users
 from pathfleet.core.view import View
 from tests.agent.outages import empty
 from tests.agent.readings import reading
@@ -295,3 +295,25 @@ def test_a_count_of_messages_has_the_time_of_the_first_one():
     failure = node.logs(FULL)
     assert {(event.count, event.first) for event in failure.events} == {(2, before_agent)}
     assert failure.start == failure.end
+
+
+def test_a_suspended_pool_is_an_error_until_it_is_resumed():
+    node = Node(User(POOL, "tank", frozenset("a")))
+    assert node.logs(Event("pool-or-cluster-stopped")) is None
+    assert node.failures.logged.wants_users.is_set()
+    node.users = replace(node.users, file_systems=(FileSystem("tank", ("a",), ((POOL, "tank"),), is_stopped=True),))
+    assert node.after(1).serial == node.after(7200).serial
+    problem, _ = judged(node.after(1), node.now)
+    assert "Still suspended: ZFS pool tank on n1" in problem.seen
+    assert "`zpool clear tank` on n1" in problem.remedy
+    assert "unmount" not in problem.remedy + problem.action
+    node.users = replace(node.users, file_systems=())
+    assert node.after(10).stopped == ()
+
+
+def test_the_state_of_a_file_system_outranks_an_old_message():
+    node = Node(SRV)
+    for is_stopped in (False, True, False):
+        node.users = replace(node.users, file_systems=(replace(EXT4, instance="", is_stopped=is_stopped),))
+        failure = node.logs(STOP, ago=86_400)
+        assert bool(failure and failure.stopped) == is_stopped

@@ -116,14 +116,14 @@ def test_a_journal_is_whole_only_from_its_boot_to_its_end(kernel, code, is_parti
     assert (log and log.is_partial) is is_partial
 
 
-def of_script(*messages, created=1, sysfs=""):
+def of_script(*messages, created=1, sysfs="", mounts=""):
     """Return the capture of a host with a mounted volume on its map."""
     rows = "".join(f"kernel 86390000000 {NOW - 10} {NOW - 10} 1 {text}\n" for text in (BOOT, *messages))
     sections = {
         "script 1": "",
         "daemon": "running",
         "maps": listing(UP, UP, name="acmedb"),
-        "mounts": "254:7 /srv/acme",
+        "mounts": f"{mounts}254:7 /srv/acme",
         "sysfs": f"{sysfs}file block/dm-1/dm/uuid mpath-{wwid(1)}\nfile block/dm-1/holders/dm-7\n"
         "file block/dm-7/slaves/dm-1\nfile block/dm-7/dev 254:7\n"
         "file block/dm-7/dm/name acme-files\nfile block/dm-7/dm/uuid LVM-1",

@@ -239,7 +239,7 @@ TABLE = {
     NotRun(_NO_ETCD, "etcdctl 3.4, --help of each command"): [
         "etcdctl alarm disarm", "etcdctl compact --physical …", "etcdctl defrag", "etcdctl member remove …",
     ],
-    NotRun("only a pasted log gives this hint", "zpool-clear(8)"): ["zpool clear …"],
+    NotRun("the guest for remedies has no ZFS", "zpool-clear(8)"): ["zpool clear …"],
 }
 # fmt: on
 

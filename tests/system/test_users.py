@@ -159,3 +159,45 @@ def test_sbd_uses_its_lun_while_it_runs(tmp_path, disk):
     assert found(reader) == ALWAYS | {("service", "SBD", MAP)}
     (tmp_path / "run/sbd.pid").unlink()
     assert found(reader) == ALWAYS
+
+
+def mounted(kind, *modes):
+    lines = (
+        f"1 1 252:0 / /data{'/bind' * at} {own} - {kind} /dev/dm-0 {shared}\n"
+        for at, (own, shared) in enumerate(modes)
+    )
+    return {"proc/1/mountinfo": "".join(lines)}
+
+
+def gfs2(number, withdraw):
+    return mounted("gfs2", ("rw", "rw")) | {"sys/fs/gfs2/c:a/id": number, "sys/fs/gfs2/c:a/withdraw": withdraw}
+
+
+def zfs(guid, state):
+    return {
+        "run/udev/data/b252:0": "E:ID_FS_LABEL_ENC=tank\nE:ID_FS_UUID_ENC=42\nE:ID_FS_TYPE=zfs_member\n",
+        "proc/1/mountinfo": "5 1 0:51 / /data rw - zfs tank rw\n",
+        "proc/spl/kstat/zfs/tank/guid": guid,
+        "proc/spl/kstat/zfs/tank/state": state,
+    }
+
+
+@pytest.mark.parametrize(
+    ("files", "names"),
+    [
+        (gfs2("252:0\n", "1\n"), ["/data"]),
+        (gfs2("252:0\n", "0\n"), []),
+        (gfs2("147:0\n", "1\n"), []),
+        (mounted("ocfs2", ("rw", "ro,heartbeat=local")), ["/data"]),
+        (mounted("ocfs2", ("rw", "rw,errors=remount-ro")), []),
+        (mounted("ocfs2", ("ro", "ro"), ("rw", "ro")), []),
+        (mounted("squashfs", ("rw", "ro")), []),
+        (zfs("42\n", "SUSPENDED\n"), ["tank"]),
+        (zfs("42\n", "DEGRADED\n"), []),
+        (zfs("7\n", "SUSPENDED\n"), []),
+    ],
+)
+def test_gfs2_ocfs2_and_zfs_show_that_they_have_stopped_on_a_lun(tmp_path, files, names):
+    reading = host(tmp_path, (*LIBVIRT, "-drive", "file=/data/a.raw"), files).read(LUNS)
+    stopped = [(system.name, system.luns, system.users[1:]) for system in reading.file_systems if system.is_stopped]
+    assert stopped == [(name, (MAP,), (("guest", "VM a,b"),)) for name in names]

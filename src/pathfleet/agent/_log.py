@@ -18,7 +18,7 @@ from pathfleet.agent.collect import Collector
 from pathfleet.core._logs import selection
 from pathfleet.core._logs.binding import bound
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import kind_of
+from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE, kind_of
 from pathfleet.core._logs.lun_errors import shows_failure
 from pathfleet.core._logs.tally import Tally
 from pathfleet.core.fabric.observation import Portals
@@ -127,7 +127,7 @@ class LogWatch:
         if events and self._snapshot:
             events = await waiting.begun(partial(bound, events, cache(self._devices(self._snapshot).look_up)))
             self._collector.failures.hear_events(events, int(time.time()))
-            if any(event.luns and shows_failure(event) for event in events):
+            if any(event.kind == STOPPED_SOMEWHERE or (event.luns and shows_failure(event)) for event in events):
                 self._on_harm()
                 asyncio.get_running_loop().call_later(_JUDGED_SECONDS, self._on_harm)
         if events or self._log.events:

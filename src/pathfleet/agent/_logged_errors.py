@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, is_answer
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, STOPPED_SOMEWHERE, is_answer
 from pathfleet.core._logs.lun_errors import LunError, are_near, lun_errors, shows_failure
 from pathfleet.core._logs.tally import Tally
 from pathfleet.core.report.users import FileSystem, Users
@@ -79,6 +79,8 @@ class LoggedErrors:
         for event in events:
             if event.kind == MOUNT_CHANGED:
                 self._hear_mount(event)
+            if event.kind == STOPPED_SOMEWHERE:
+                self.wants_users.set()
             if event.luns and (shows_failure(event) or is_answer(event)):
                 self._tally.add(event)
             if event.luns and shows_failure(event):
@@ -143,13 +145,16 @@ class LoggedErrors:
             del self._unconfirmed[device]
         stops = {}
         for current in users.file_systems:
+            if current.is_stopped is False:
+                continue
             device = current.device
             known = self.stops.get(device)
             if known and known.file_system.instance == current.instance:
                 stops[device] = known
             elif device in heard:
                 stops[device] = Stop(current, heard[device])
-            elif time := current.stopped_at:
+            elif current.stopped_at or current.is_stopped:
+                time = current.stopped_at or int(read_at)
                 stops[device] = Stop(current, Event(STOPPED, device, first=time, last=time, luns=current.luns))
         self.stops = stops
         self.stops_read_at = read_at

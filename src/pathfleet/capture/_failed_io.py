@@ -28,9 +28,9 @@ _Hit = tuple[LunError, list[User]]
 
 def failed_io_of(capture: Capture, snapshot: Snapshot, now: int) -> FailedIo | None:
     """Return the recent errors, with the earlier ones as unchecked. `now` is the time of the audit's view."""
-    if capture.log is None:
+    if not (capture.log or capture.stops):
         return None
-    log = _Log(capture, capture.log.events, capture.log.as_of)
+    log = _Log(capture, capture.log.events, capture.log.as_of) if capture.log else _Log(capture, (), None)
     recent, earlier = log.hits(_pathless(snapshot.luns.verdicts))
     unchecked = Unchecked("audit", (log.failure(earlier),)) if earlier else None
     if recent:
@@ -93,11 +93,12 @@ class _Log:
         self._events = [event for event in events if event.luns and not event.is_former]
         self._unplaced = _unplaced_harm(capture, events)
         self._events += _placed_stops(self._unplaced, self._events)
+        self._events += [Event(STOPPED, stop.device, luns=stop.luns) for stop in capture.stops]
         self._errors = possible_errors(self._events)
         self._capture = capture = _with_mounted_volumes(capture)
         self._as_of = as_of or max((event.last or 0 for event in events if not event.is_former), default=0)
         self._users = users_in(capture)
-        self._places = {mount.device: mount.place for mount in capture.lun_mounts}
+        self._places = {file_system.device: file_system.name for file_system in self._users.file_systems}
         unmounted = {volume.device for volume in capture.volumes if volume.place == ""}
         stops = (event for event in self._events if event.kind == STOPPED and not event.is_over)
         self._stops = [stop for stop in stops if stop.device not in unmounted]

@@ -10,7 +10,7 @@ from msgspec import Struct
 from pathfleet.capture.model import Capture
 from pathfleet.core._logs.digest import MessageGroup, digest
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import kind_of
+from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE, kind_of
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.typed import in_order
 
@@ -48,4 +48,4 @@ def _is_shown(capture: Capture, cited: Collection[tuple[str, str]], event: Event
         return False
     if kind.role in ("harm", "answer"):
         return not any(node == capture.node for node, _ in cited)
-    return kind.role == "reason" or bool(kind.in_loop and event.is_loop)
+    return kind.role == "reason" or kind.name == STOPPED_SOMEWHERE or bool(kind.in_loop and event.is_loop)

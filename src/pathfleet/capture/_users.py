@@ -1,32 +1,59 @@
-"""The users of LUNs as far as a capture shows them, which is only their mounts."""
+"""The users of LUNs as far as a capture shows them, which is only their mounts and suspended pools."""
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
+from typing import Final
 
-from pathfleet.capture.model import Capture, LunMount
+from pathfleet.capture.model import Capture, LunMount, Stop
 from pathfleet.core.paths.maps import Map
-from pathfleet.core.report.users import MOUNT, FileSystem, User, Users
-from pathfleet.system.stack import READ_ONLY, Layer, Mounts, Stacks
+from pathfleet.core.report.users import MOUNT, POOL, FileSystem, User, Users
+from pathfleet.system.stack import READ_ONLY, Layer, Mounts, Stacks, stops_by_number
 from pathfleet.system.sysfs import Sysfs
+from pathfleet.system.zfs import Pools
+
+#: Under this key, the script lists the mounts for which `MountEntry.is_stopped` holds.
+_STOPPED: Final = "0:stopped"
+
+
+def _luns_by_layer(luns: Iterable[Map], sysfs: Sysfs) -> dict[Layer, set[str]]:
+    stacks = Stacks(sysfs, {}, sysfs.names("block") or ())
+    below = defaultdict[Layer, set[str]](set)
+    for lun in luns:
+        for part in stacks.parts(lun.sysfs) if lun.sysfs else ():
+            for layer in (part, *stacks.above(part)):
+                below[layer].add(lun.uuid)
+    return below
 
 
 def mounts_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[LunMount, ...]:
     """Return the first mount of each device on these LUNs."""
-    stacks = Stacks(sysfs, {}, sysfs.names("block") or ())
-    below = defaultdict[Layer, set[str]](set)
-    for lun in luns:
-        for part in stacks.parts(lun.sysfs) if lun.sysfs and mounts else ():
-            for layer in (part, *stacks.above(part)):
-                below[layer].add(lun.uuid)
     result = []
-    for layer, wwids in below.items():
+    for layer, wwids in _luns_by_layer(luns if mounts else (), sysfs).items():
         names = (sysfs.text(f"{layer.directory}/dev"), *layer.paths)
         if places := [place for name in names if name for place in mounts.get(name, ())]:
             is_read_only = places[0] in mounts.get(READ_ONLY, ())
             result.append(LunMount(layer.name, places[0], tuple(sorted(wwids)), is_read_only))
     return tuple(result)
+
+
+def stops_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[Stop, ...]:
+    """Return the GFS2 and OCFS2 file systems and the ZFS pools on these LUNs that have stopped."""
+    pools = Pools(sysfs)
+    suspended = {name: set[str]() for name in pools.suspended()}
+    stopped_places = set(mounts.get(_STOPPED, ()))
+    numbers = {number for number, places in mounts.items() if places and stopped_places.issuperset(places)}
+    numbers.update(number for number, is_stopped in stops_by_number(sysfs).items() if is_stopped)
+    if not (numbers or suspended):
+        return ()
+    stops = []
+    for layer, wwids in _luns_by_layer(luns, sysfs).items():
+        if sysfs.text(f"{layer.directory}/dev") in numbers:
+            stops.append(Stop(layer.name, tuple(sorted(wwids))))
+        elif (pool := pools.of_label(layer)) in suspended:
+            suspended[pool] |= wwids
+    return *stops, *(Stop(name, tuple(sorted(wwids)), is_pool=True) for name, wwids in suspended.items() if wwids)
 
 
 def users_in(capture: Capture) -> Users:
@@ -36,4 +63,7 @@ def users_in(capture: Capture) -> Users:
         luns = frozenset(mount.luns)
         users.append(User(MOUNT, mount.place, luns, only_reads=luns if mount.is_read_only else frozenset()))
         file_systems.append(FileSystem(mount.device, mount.luns, ((MOUNT, mount.place),)))
+    for pool in (stop for stop in capture.stops if stop.is_pool):
+        users.append(User(POOL, pool.device, frozenset(pool.luns)))
+        file_systems.append(FileSystem(pool.device, pool.luns, ((POOL, pool.device),)))
     return Users(users=tuple(users), file_systems=tuple(file_systems))

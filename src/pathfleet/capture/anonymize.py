@@ -55,7 +55,7 @@ _ROWS: Final[Mapping[_Rule, str]] = {
     "_plain": "initiator_names",
     "_address": "address",
     "_iface": "iface",
-    "_device": "Holder.device LvmDevice.device",
+    "_device": "Holder.device LvmDevice.device Stop.device",
     "_holder": "Holder.uuid",
     "_source": "Mount.source stable",
     "_place": "place",

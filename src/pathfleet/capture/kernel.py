@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from pathfleet.agent import connections
 from pathfleet.agent.kernel import KernelPaths
-from pathfleet.capture._users import mounts_on
+from pathfleet.capture._users import mounts_on, stops_on
 from pathfleet.capture.model import Capture, Doubt, paths
 from pathfleet.capture.tree import Unwatched
 from pathfleet.core.fabric.observation import Session
@@ -86,6 +86,7 @@ def with_kernel(
         access={device: state for device, state in access if state and state != "active/optimized"},
         unmapped=unmapped,
         lun_mounts=() if mounts[1] else mounts_on(luns, sysfs, mounts[0]),
+        stops=stops_on(luns, sysfs, mounts[0]),
         mounts=tuple(dict.fromkeys(place for of in on_disks for place in of)),
     )
     found = replace(found, idle=_idle(found, sysfs, unwatched.interfaces, reader), lost=tuple(_lost(sysfs, reader)))

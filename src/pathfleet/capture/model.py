@@ -97,6 +97,14 @@ class LunMount(Struct, frozen=True, rename="kebab", omit_defaults=True):
     is_read_only: bool = False
 
 
+class Stop(Struct, frozen=True, rename="kebab", omit_defaults=True):
+    """A file system on `luns` whose state shows that it has stopped. A ZFS pool has its name as `device`."""
+
+    device: str
+    luns: tuple[str, ...]
+    is_pool: bool = False
+
+
 class Volume(Struct, frozen=True, omit_defaults=True):
     """A block device in a report or paste. It is local if it has no `luns`.
 
@@ -156,6 +164,7 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     fail_counts: dict[str, int] = {}
     path_faults: dict[str, int] = {}
     volumes: tuple[Volume, ...] = ()
+    stops: tuple[Stop, ...] = ()
 
     @property
     def knows_all_devices(self) -> bool:

@@ -115,7 +115,7 @@ zfs() {
     pools=
     for pool in ../proc/spl/kstat/zfs/*/; do
         printf 'file %s\n' "${pool%/}"
-        [ -d "$pool" ] && pools=1 && printf 'file %s\n' "${pool}state" && values "${pool%/}" guid
+        [ -d "$pool" ] && pools=1 && printf 'file %s\n' "${pool}state" && values "${pool%/}" guid state
     done
 }
 
@@ -179,6 +179,7 @@ sysfs() {
     class iscsi_connection address port persistent_address persistent_port recv_tmo ping_tmo
     iscsi_daemon
     names fs/ext4/* fs/xfs/*
+    for table in fs/gfs2/*; do values "$table" id withdraw; done
     class sas_device sas_address
     class sas_phy sas_address
     class scsi_host sgid dgid
@@ -567,6 +568,8 @@ ask_multipathd() {
 kernel_messages='Linux version [0-9]+[.][0-9]
 (EXT4-fs [^ ]+ (Remounting filesystem|shut down requested)|Aborting journal on device|BTRFS info [(].*[)]: forced readonly)
 XFS [^ ]+ (.*Shutting down filesystem|Filesystem has been shut down|Block device removal)
+WARNING: (Pool .* uncorrectable|MMP writes to pool)|(GFS2|gfs2): fsid=[^ ]+ about to withdraw
+OCFS2: File system is now read-only|[(][^ ]+[)]:o2hb_write_timeout
 (EXT4-fs|XFS|BTRFS info) [(].*[)]: (mounted|[Uu]nmounting|Ending|first mount|last unmount)
 ([a-z_]+: )?[A-Za-z/ ]+ error, dev (dm-|nvme)
 ([a-z_]+: )?[A-Za-z/ ]+ error, dev sd
@@ -698,6 +701,7 @@ main() {
         source=${more#* - * }
         case "$device $source" in [1-9]*' /dev/nvme'*) printf '%s %s\n' "${source%% *}" "$place" ;; esac
         case "$device $more" in 0:*) ;; "$device ro"*' - '*' '*' ro'*) printf '0:read-only %s\n' "$place" ;; esac
+        case $more in rw*' - ocfs2 '*' ro'*) printf '0:stopped %s\n' "$place" ;; esac
         case $device in 0:*) ;; *) printf '%s %s\n' "$device" "$place" ;; esac
     done <"$root/proc/self/mountinfo" || echo unreadable
     files

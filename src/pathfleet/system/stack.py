@@ -35,6 +35,8 @@ class MountEntry(Struct, frozen=True):
     place: str
     source: str
     is_read_only: bool = False
+    #: For OCFS2: whether the file system has become read-only below a writable mount.
+    is_stopped: bool | None = None
 
 
 def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
@@ -46,7 +48,21 @@ def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
         if len(fields) >= 5 and not after.startswith(("fuse ", "fuse.")):
             # after an error only the file system is read-only, and in a sandbox only the mount
             modes = [options.partition(",")[0] for options in (*fields[5:6], *source[2:3])]
-            yield MountEntry(fields[2], unescaped(fields[4]), unescaped("".join(source[1:2])), modes == ["ro", "ro"])
+            is_stopped = modes == ["rw", "ro"] if source[0] == "ocfs2" else None
+            place, device = unescaped(fields[4]), unescaped("".join(source[1:2]))
+            yield MountEntry(fields[2], place, device, modes == ["ro", "ro"], is_stopped)
+
+
+def stops_by_number(sysfs: Sysfs, mounts: Iterable[MountEntry] = ()) -> dict[str, bool]:
+    """Return for the device number of each GFS2 and OCFS2 file system whether it has stopped."""
+    stops = dict[str, bool]()
+    for mount in mounts:
+        if mount.is_stopped is not None:  # `mount -o remount,ro` leaves the other mounts of a device writable
+            stops[mount.number] = mount.is_stopped and stops.get(mount.number, True)
+    for table in sysfs.names("fs/gfs2") or ():
+        if number := sysfs.text(f"fs/gfs2/{table}/id"):
+            stops[number] = sysfs.text(f"fs/gfs2/{table}/withdraw") == "1"
+    return stops
 
 
 def unescaped(text: str) -> str:

@@ -34,7 +34,7 @@ from pathfleet.system import _ext4
 from pathfleet.system.dead_disks import dead_disks
 from pathfleet.system.failover_files import used_by_sbd
 from pathfleet.system.guests import Guest, guests, used_devices
-from pathfleet.system.stack import Layer, MountEntry, Stacks, btrfs, by_device, mounts_of
+from pathfleet.system.stack import Layer, MountEntry, Stacks, btrfs, by_device, mounts_of, stops_by_number
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.zfs import Pools
 
@@ -73,6 +73,9 @@ class LunUsers:
         self._mounted: dict[str, str] = {}
         #: Each device on a LUN as it would be with a file system.
         self._candidates: list[FileSystem] = []
+        self._pools: dict[str, FileSystem] = {}
+        #: The kernel's name of each device on a LUN, by its number.
+        self._numbered: dict[str, str] = {}
         self._lock = threading.Lock()
 
     def read(self, luns: Mapping[str, str]) -> Users:
@@ -108,15 +111,17 @@ class LunUsers:
             found = (*users_on(devices.values()), *self._services(devices.values()))
             self._candidates = _candidates(devices, users_on)
             self._found = self._with_last(found, lost) if lost else found
+            self._pools = _pools(self._found, devices, self._candidates)
             self._is_unsure = "" in lost.values() and bool(dead or self._running or self._zfs.guids)
             by_number = {name: kernel_name for kernel_name, device in devices.items() for name in device.names}
             self._mounted = {mount.place: by_number[mount.number] for mount in mounts if mount.number in by_number}
+            self._numbered = {device.names[0]: name for name, device in devices.items()}
             self._made_of = made_of
         unseen = HIDEPID if mounts and not of_host else LOST_EARLIER if self._is_unsure else None
         return Users(
             users=self._with_instances(self._found),
             unseen=unseen or (UNTRUSTED if skipped else None),
-            file_systems=tuple(self._file_systems()),
+            file_systems=(*self._file_systems(mounts), *self._suspended_pools()),
         )
 
     def _services(self, devices: Iterable[_Device]) -> Iterator[User]:
@@ -127,16 +132,22 @@ class LunUsers:
         if luns:
             yield User(SERVICE, "SBD", frozenset(luns))
 
-    def _file_systems(self) -> Iterator[FileSystem]:
+    def _suspended_pools(self) -> list[FileSystem]:
+        return [replace(self._pools[name], is_stopped=True) for name in self._zfs.suspended() if name in self._pools]
+
+    def _file_systems(self, mounts: Iterable[MountEntry]) -> Iterator[FileSystem]:
         """Yield the file systems on LUNs. sysfs also has those that only a container has mounted."""
         in_sysfs = {*(self._sysfs.names("fs/ext4") or ()), *(self._sysfs.names("fs/xfs") or ())}
         read_only = {user.name for user in self._found if user.kind == MOUNT and user.only_reads}
         proc = Sysfs(self._proc)
+        stops = {self._numbered.get(number): stop for number, stop in stops_by_number(self._sysfs, mounts).items()}
         for candidate in self._candidates:
             device = candidate.device
             if device in in_sysfs:
                 stopped_at = None if candidate.name in read_only else _ext4.stopped_at(self._sysfs, proc, device)
                 yield replace(candidate, instance=self._superblock(device), stopped_at=stopped_at)
+            elif device in stops:
+                yield replace(candidate, is_stopped=stops[device])
             elif any(kind == MOUNT for kind, _ in candidate.users):
                 yield candidate
 
@@ -221,6 +232,21 @@ def _candidates(
             for name in user.luns:
                 users[name].append((user.kind, user.name))
     return [FileSystem(name, tuple(sorted(device.luns)), tuple(users[name])) for name, device in devices.items()]
+
+
+def _pools(
+    users: Iterable[User], devices: Mapping[str, _Device], candidates: Iterable[FileSystem]
+) -> dict[str, FileSystem]:
+    """Return each ZFS pool among the users as one file system, with the guests on all its devices."""
+    on_pool = defaultdict[str, set[tuple[str, str]]](set)
+    for candidate in candidates:
+        if pool := devices[candidate.device].pool:
+            on_pool[pool].update(candidate.users)
+    return {
+        user.name: FileSystem(user.name, tuple(sorted(user.luns)), ((POOL, user.name), *sorted(on_pool[user.name])))
+        for user in users
+        if user.kind == POOL
+    }
 
 
 def _users(

@@ -60,6 +60,10 @@ class Pools:
         """Return the pools that may lack a device."""
         return [_holder(name) for name in self.guids if self._sysfs.text(f"{POOLS}/{name}/state") != "ONLINE"]
 
+    def suspended(self) -> list[str]:
+        """Return the pools that have stopped their I/O after errors."""
+        return [name for name in self.guids if self._sysfs.text(f"{POOLS}/{name}/state") == "SUSPENDED"]
+
     def unsure(self, disks: Iterable[Disk], maps: Iterable[MapFacts]) -> list[str]:
         """Return the `unclaimed` disks that a pool may use: read-only, or with a label that udev has not read."""
         stacks, names = Stacks(self._sysfs, {}), unclaimed(disks, maps) if self.guids else ()

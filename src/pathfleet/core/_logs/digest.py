@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from pathfleet.core._logs.binding import device_number
 from pathfleet.core._logs.clock import period_text
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import kind_of, rank
+from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE, kind_of, rank
 from pathfleet.core._logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
 from pathfleet.core._logs.reasons import LOGIN_REASONS, loops
 from pathfleet.core.typed import in_order
@@ -30,9 +30,12 @@ _OF_LOCAL_DISKS_TOO: Final = (
 _DISK: Final = re.compile(r"sd[a-z]+|nvme.*|\d+:\d+:\d+:\d+|")
 _LOSSES: Final = ("ping-timeout", "session-failed", "command-timeout", "path-failed", "path-down")
 #: These cause no other message.
-_WITHOUT_EFFECT: Final = ("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed")
+_WITHOUT_EFFECT: Final = (
+    *("pool-nearly-full", "port-not-serving", "path-not-added", "size-mismatch", "login-failed"),
+    STOPPED_SOMEWHERE,
+)
 #: These need their step even after the reason is repaired.
-_LASTING: Final = ("controller-removed", "queueing-ended", "pool-or-cluster-stopped", "task-hung")
+_LASTING: Final = ("controller-removed", "queueing-ended", STOPPED_SOMEWHERE, "task-hung")
 #: Sound hosts write these too.
 _ONLY_BESIDE_FAILURE: Final = ("unit-not-ready", "luns-changed", "task-hung")
 _NEEDS_INTERVENTION: Final = ("Logical unit not ready, manual intervention required", "ASC=0x4 ASCQ=0x3")
@@ -130,7 +133,11 @@ class _Group:
             return 3
         if self.has_ended and (not self._has_effects or all(event.is_former for event in self.events)):
             return 2
-        is_vague = self.may_be_local or self.kind.name in ("port-not-serving", "path-request-failed")
+        is_vague = self.may_be_local or self.kind.name in (
+            "port-not-serving",
+            "path-request-failed",
+            STOPPED_SOMEWHERE,
+        )
         is_vague |= bool(self.kind.pasted) and self.kind.role == "symptom"
         return 1 if is_vague or self.kind.role == "harm" else 0
 

@@ -20,6 +20,8 @@ Role = Literal["harm", "answer", "reason", "symptom", "mark"]
 STOPPED: Final = "filesystem-stopped"
 #: A fault between the LUN and its user causes these too.
 ABOVE_LUN: Final = STOPPED, "write-lost"
+#: Its messages name no device, so only the state of a file system or pool ties them to a LUN.
+STOPPED_SOMEWHERE: Final = "pool-or-cluster-stopped"
 MOUNT_CHANGED: Final = "mount-changed"
 RESERVED: Final = "reservation-conflict"
 UNMAPPED: Final = "lun-unmapped"
@@ -770,12 +772,13 @@ KINDS: Final = (
         pasted=(rf"{_PATH}failed to get \w+ uid",),
     ),
     Kind(
-        "pool-or-cluster-stopped",
+        STOPPED_SOMEWHERE,
         "symptom",
         "ZFS, GFS2 or OCFS2 has stopped using its storage",
         "Look for failed I/O just before it, and restore the storage first. Then ZFS needs `zpool clear POOL`. GFS2 "
         "and OCFS2 need a new mount or a reboot, and a check only while no node has them mounted.",
-        pasted=(
+        kernel=(
+            r"WARNING: MMP writes to pool '[^']+' have not succeeded",
             r"WARNING: Pool '[^']+' has encountered an uncorrectable I/O failure",
             r"(?:GFS2|gfs2): fsid=\S+ about to withdraw|OCFS2: File system is now read-only",
             r"\(\S+\):o2hb_write_timeout:\d+ ERROR: Heartbeat write timeout",

@@ -133,7 +133,7 @@ def _about_later_errors(problem: Problem, examined: Examined, until: int | None)
     if problem.code != IO_FAILED or problem.severity != "error" or not problem.events:
         return
     if stopped := listed(f"{name} on {node}" for node, io in failures(examined).items() for name in io.stopped):
-        caution = "" if until else " Unless it is unmounted or mounted anew by now, the error returns."
+        caution = "" if until else " Unless it is unmounted, mounted anew or resumed by now, the error returns."
         yield f"Stopped at the last reading: {stopped}.{caution}"
     if until:
         yield "It holds while the same errors go on. A further user, LUN or reason ends it."

@@ -75,6 +75,11 @@ class FailedIo(Struct, frozen=True):
         return frozenset[str]().union(*(user.luns for user in self.users))
 
     @property
+    def suspended_pools(self) -> tuple[str, ...]:
+        """The ZFS pools among the `stopped`. All others are paths."""
+        return tuple(name for name in self.stopped if not name.startswith("/"))
+
+    @property
     def latest(self) -> int:
         """The time of the last known error."""
         return max([self.end, *(event.last or 0 for event in self.events if event.is_dated)])

@@ -61,6 +61,7 @@ class FileSystem(Struct, frozen=True):
     """A mounted file system on LUNs, with the kernel's name of its `device` and the kinds and names of its `users`.
 
     `instance` is as for a user. `stopped_at`: when it has stopped, if it tells that itself.
+    `is_stopped`: its state, if the kernel shows that without a time. A ZFS pool has its name as `device`.
     """
 
     device: str
@@ -68,11 +69,12 @@ class FileSystem(Struct, frozen=True):
     users: tuple[tuple[str, str], ...] = ()
     instance: str = ""
     stopped_at: int | None = None
+    is_stopped: bool | None = None
 
     @property
     def name(self) -> str:
-        """Its mount point, or its device if only a container has mounted it."""
-        return next((name for kind, name in self.users if kind == MOUNT), f"/dev/{self.device}")
+        """Its mount point or pool, or its device if only a container has mounted it."""
+        return next((name for kind, name in self.users if kind in (MOUNT, POOL)), f"/dev/{self.device}")
 
 
 class Users(Struct, frozen=True):

@@ -63,20 +63,23 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     reasons = sorted(_reasons(failed), key=lambda reason: (reason.newer, rank(reason.event)))
     if not reasons:
         return match
-    stopped = listed(f"{name} on {node}" for node, io in failed for name in io.stopped)
+    pools = [(node, name) for node, io in failed for name in io.suspended_pools]
+    suspended = listed(f"ZFS pool {name} on {node}" for node, name in pools)
+    stopped = listed(f"{name} on {node}" for node, io in failed for name in io.stopped if (node, name) not in pools)
     lost_paths = any(io.lost_paths for _, io in failed)
     names_luns = len({lun for _, io in failed for lun in io.luns}) > 1
     short = _phrases(reasons, examined, names_luns=names_luns, with_codes=False)
     exact = "; ".join(_phrases(reasons, examined, names_luns=names_luns, with_codes=True))
-    sentences = [exact[0].upper() + exact[1:], stopped and f"Still stopped: {stopped}", match.seen]
-    steps = dict.fromkeys([*_repairs(reasons, examined, lost_paths=lost_paths), *_checks(stopped, examined)])
+    states = stopped and f"Still stopped: {stopped}", suspended and f"Still suspended: {suspended}"
+    sentences = [exact[0].upper() + exact[1:], *states, match.seen]
+    steps = dict.fromkeys([*_repairs(reasons, examined, lost_paths=lost_paths), *_checks(stopped, pools, examined)])
     has_requests = lost_paths or any(reason.event.kind not in ABOVE_LUN for reason in reasons)
     return replace(
         match,
         title=f"{match.title}: {first_few(short, _REASONS_IN_TITLE)}",
         seen=". ".join(filter(None, sentences)),
         meaning=_OF_REQUESTS if has_requests else _OF_FILE_SYSTEM,
-        action=match.action or _action(reasons[0].event, is_stopped=bool(stopped)),
+        action=match.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools)),
         steps=tuple(map(verbatim, steps)),
         events=_evidence(failed, examined),
     )
@@ -107,8 +110,10 @@ def _phrases(reasons: Sequence[_Reason], examined: Examined, *, names_luns: bool
     return [f"{text} [{listed(sorted(luns))}]" if names_luns else text for text, luns in labels.items()]
 
 
-def _action(event: Event, *, is_stopped: bool) -> str:
+def _action(event: Event, *, is_stopped: bool, is_suspended: bool) -> str:
     check = "unmount, check and mount the file system" if is_stopped else "check the guests and mounts"
+    if is_suspended:
+        check = "resume the ZFS pool"
     if not is_answer(event):
         return check
     return f"{kind_of(event).action or 'check the array'}, then {check}"
@@ -138,11 +143,17 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
         )
 
 
-def _checks(stopped: str, examined: Examined) -> Iterator[str]:
+def _checks(stopped: str, pools: Sequence[tuple[str, str]], examined: Examined) -> Iterator[str]:
+    for node, pool in pools[:1]:
+        resume = step("Then run `zpool clear POOL` on NODE, unless another host has imported the pool.")
+        yield worded([resume], {"NODE": node, "POOL": pool})
+    if pools[1:]:
+        yield "Do the same for the other pools."
     if stopped:
         # backticks would make a command of a name
         names = stopped.replace("`", "?")
         yield f"Then unmount {names}, check the file system, and mount it again."
+        yield "Check GFS2 or OCFS2 only while no node has it mounted."
     yield (
         "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, "
         "and check the file systems."
