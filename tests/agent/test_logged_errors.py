@@ -317,3 +317,10 @@ def test_the_state_of_a_file_system_outranks_an_old_message():
         node.users = replace(node.users, file_systems=(replace(EXT4, instance="", is_stopped=is_stopped),))
         failure = node.logs(STOP, ago=86_400)
         assert bool(failure and failure.stopped) == is_stopped
+
+
+@pytest.mark.parametrize(("event", "may_be_more"), [(FULL, True), (STOP, False)])
+def test_the_luns_of_failed_requests_are_not_given_as_complete(event, may_be_more):
+    node = Node(SRV)
+    problem, _ = judged(node.logs(event), node.now)
+    assert ("Other LUNs may have errors too" in problem.remedy) == may_be_more

@@ -573,7 +573,7 @@ OCFS2: File system is now read-only|[(][^ ]+[)]:o2hb_write_timeout
 (EXT4-fs|XFS|BTRFS info) [(].*[)]: (mounted|[Uu]nmounting|Ending|first mount|last unmount)
 ([a-z_]+: )?[A-Za-z/ ]+ error, dev (dm-|nvme)
 ([a-z_]+: )?[A-Za-z/ ]+ error, dev sd
-Buffer I/O error on dev .* page write
+Buffer I/O error on dev .* page write|EXT4-fs warning [(]device [^ ]+ ext4_end_bio:|[a-z0-9-]+: writeback error on inode
 ((sd|scsi) [0-9:]+ .*)?Add[.] Sense: |(sd|scsi) [0-9:]+ .*ASC=0x|nvme[0-9cn]+: .* @ LBA
 (sd|scsi) [0-9:]+ .*(reservation conflict|soft threshold|timing out command|Device offlined)
 (sd|scsi) [0-9:]+ .*Attached SCSI disk
@@ -616,7 +616,7 @@ condense() {
         # leave out what differs between repeats
         sub(/tag#[0-9]+ /, "", text); sub(/ sector [0-9]+/, " sector 0", text); sub(/ block [0-9]+/, " block 0", text)
         sub(/LBA [0-9]+, [0-9]+/, "LBA 0, 0", text); sub(/ phys_seg .*|, last rx .*| after recovery .*/, "", text)
-        if (match(text, /^Linux version [0-9.]+|Failed reconnect attempt|: addmap .|command issued|mounted filesystem/))
+        if (match(text, /^Linux version [0-9.]+|Failed reconnect attempt|: addmap .|command issued|mounted filesystem| (to|on) inode/))
             text = substr(text, 1, RSTART + RLENGTH - 1)
 
         # iscsiadm names the portal and the reason in two lines, which must stay together

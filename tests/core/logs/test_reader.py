@@ -71,6 +71,8 @@ OF_KERNEL = [
     ("OCFS2: File system is now read-only.", "pool-or-cluster-stopped", ""),
     ("WARNING: Pool 'tank' has encountered an uncorrectable I/O failure and", "pool-or-cluster-stopped", ""),
     ("WARNING: MMP writes to pool 'tank' have not succeeded in over 10175 ms", "pool-or-cluster-stopped", ""),
+    ("EXT4-fs warning (device dm-3): ext4_end_bio:343: I/O error 3 writing to inode 12", "write-lost", "dm-3"),
+    ("dm-3: writeback error on inode 131, offset 0, sector 192", "write-lost", "dm-3"),
     ("Linux version 6.12.1", "boot", ""),
     (block("recoverable transport", "nvme1c3n1", flags="0x2000100"), "path-request-failed", "nvme1c3n1"),
     (block("I/O", "nvme1n1", flags="0x4a00"), "path-request-failed", "nvme1n1"),

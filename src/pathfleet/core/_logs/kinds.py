@@ -584,7 +584,12 @@ KINDS: Final = (
         "harm",
         "a buffered write was lost",
         "Repair the cause. Then check the data on this device.",
-        kernel=(rf"Buffer I/O error on dev {_DEVICE}, logical block \d+, lost a?sync page write",),
+        # each has its own rate limit, so it can show a LUN whose failed requests were suppressed
+        kernel=(
+            rf"Buffer I/O error on dev {_DEVICE}, logical block \d+, lost a?sync page write",
+            rf"EXT4-fs warning \(device {_DEVICE}\): ext4_end_bio:\d+: I/O error (?:-?\d+ )?writing to inode",
+            rf"{_DEVICE}: writeback error on inode",
+        ),
     ),
     Kind(
         "ping-timeout",

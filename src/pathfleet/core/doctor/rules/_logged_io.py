@@ -44,6 +44,8 @@ _OF_FILE_SYSTEM: Final = (
     "A file system or volume on a LUN has stopped or lost writes. No request to the LUN is known to have failed, so "
     "the fault may be on the host."
 )
+#: The kernel reports "callbacks suppressed" only with a later error, so the lack of that line proves nothing.
+_MAY_BE_MORE: Final = "Other LUNs may have errors too, because the kernel logs only some."
 
 #: Failures with their nodes.
 _Failures = Sequence[tuple[str, FailedIo]]
@@ -72,13 +74,16 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     exact = "; ".join(_phrases(reasons, examined, names_luns=names_luns, with_codes=True))
     states = stopped and f"Still stopped: {stopped}", suspended and f"Still suspended: {suspended}"
     sentences = [exact[0].upper() + exact[1:], *states, match.seen]
-    steps = dict.fromkeys([*_repairs(reasons, examined, lost_paths=lost_paths), *_checks(stopped, pools, examined)])
-    has_requests = lost_paths or any(reason.event.kind not in ABOVE_LUN for reason in reasons)
+    has_requests = any(reason.event.kind not in ABOVE_LUN for reason in reasons)
+    caveats = [_MAY_BE_MORE] if has_requests else []
+    steps = dict.fromkeys(
+        [*_repairs(reasons, examined, lost_paths=lost_paths), *caveats, *_checks(stopped, pools, examined)]
+    )
     return replace(
         match,
         title=f"{match.title}: {first_few(short, _REASONS_IN_TITLE)}",
         seen=". ".join(filter(None, sentences)),
-        meaning=_OF_REQUESTS if has_requests else _OF_FILE_SYSTEM,
+        meaning=_OF_REQUESTS if has_requests or lost_paths else _OF_FILE_SYSTEM,
         action=match.action or _action(reasons[0].event, is_stopped=bool(stopped), is_suspended=bool(pools)),
         steps=tuple(map(verbatim, steps)),
         events=_evidence(failed, examined),
