@@ -15,7 +15,8 @@ import msgspec
 from pathfleet.api.operation import Operation
 from pathfleet.api.server import OPERATIONS
 from pathfleet.cli import COMMANDS, pathfleet
-from pathfleet.core._logs.kinds import KINDS, Kind
+from pathfleet.core._logs.hints import KINDS_AND_HINTS
+from pathfleet.core._logs.kinds import Kind
 from pathfleet.core.config.properties import PROPERTIES
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.problems._preconditions import with_conditions
@@ -119,7 +120,7 @@ def messages() -> Iterator[str]:
     """Yield a table of the known messages for each role."""
     for role, title in _ROLES.items():
         yield f"## {title}"
-        rows = (_message(kind) for kind in KINDS if kind.role == role)
+        rows = (_message(kind) for kind in KINDS_AND_HINTS if kind.role == role)
         yield "\n".join(["| kind | meaning | first step |", "|---|---|---|", *rows])
 
 

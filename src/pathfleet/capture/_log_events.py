@@ -15,7 +15,8 @@ from pathfleet.capture.subsystems import WHOLE, with_disk
 from pathfleet.capture.tree import Tree
 from pathfleet.core._logs.binding import Device, bound, device_number, devices_of
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, kind_of, rank
+from pathfleet.core._logs.hints import rank_with_hints
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, kind_of
 from pathfleet.core.paths.health import Facts, judge_all
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report._log import VERSION, NodeLog
@@ -71,7 +72,7 @@ def _counts(event: Event) -> bool:
 
 
 def _importance(event: Event) -> tuple[bool, bool, int, int]:
-    return event.is_former, kind_of(event).role != "harm", rank(event), -(event.last or 0)
+    return event.is_former, kind_of(event).role != "harm", rank_with_hints(event), -(event.last or 0)
 
 
 class _Devices:

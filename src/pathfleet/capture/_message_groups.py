@@ -10,7 +10,8 @@ from msgspec import Struct
 from pathfleet.capture.model import Capture
 from pathfleet.core._logs.digest import MessageGroup, digest
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE, kind_of
+from pathfleet.core._logs.hints import kind_or_hint
+from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE
 from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.typed import in_order
 
@@ -41,7 +42,7 @@ def _is_shown(capture: Capture, cited: Collection[tuple[str, str]], event: Event
         return True
     if event.is_former or event.is_over or capture.knows_all_devices:
         return False
-    kind = kind_of(event)
+    kind = kind_or_hint(event)
     if kind.role in ("harm", "answer") and not event.luns:
         return capture.cannot_place(event.device)
     if (capture.node, event.kind) in cited or capture.kind != "text":

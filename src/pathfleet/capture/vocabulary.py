@@ -6,7 +6,7 @@ import re
 from typing import Final
 
 from pathfleet.capture.model import LACKS
-from pathfleet.core._logs.kinds import KINDS
+from pathfleet.core._logs.hints import KINDS_AND_HINTS
 from pathfleet.core.boot import facts as boot
 from pathfleet.core.boot import units
 from pathfleet.core.config import proxmox, retired
@@ -54,7 +54,8 @@ _VALUES: Final = frozenset((
     *UNKNOWN_WORDS, *Daemon, *Flag, *LACKS, *REQUIREMENTS, *ARP_SETTINGS, SBD, SANLOCK, *SECTIONS_AND_KEYWORDS,
     *nvme.CONTROLLER_STATES, *nvme.SERVING, *nvme.REFUSING, boot.WIRED, *boot.PARTS, *COMMAND_LINES, *units.JUDGED,
     boot.SCANS, boot.REMOTE, boot.UNCLEAR, boot.GROUP_OFF, boot.VOLUME_OFF, boot.SKIPPED, *boot.VOLUME_LISTS,
-    *(owner.name for owner in units.OWNERS.values()), *(kind.name for kind in KINDS), "READ", "WRITE", "FLUSH",
+    *(owner.name for owner in units.OWNERS.values()), *(kind.name for kind in KINDS_AND_HINTS),
+    "READ", "WRITE", "FLUSH",
     report.UP, report.DOWN, report.GONE, report.NAMESPACES, report.UNNAMED, report.NO_ROOM, report.UNREADABLE,
 ))  # fmt: skip
 
@@ -95,7 +96,7 @@ _OF_CODES: Final = """
     asymmetric auto becoming cause cdb field hardware illegal initializing intervention list manual network operation
     process protected range reallocate reportable required route software standby transition unavailable unreachable
 """
-_PATTERNS: Final = " ".join(pattern for kind in KINDS for pattern in (*kind.kernel, *kind.daemon))
+_PATTERNS: Final = " ".join(pattern for kind in KINDS_AND_HINTS for pattern in (*kind.kernel, *kind.daemon))
 _CODE_WORDS: Final = frozenset(re.findall("[a-z]+", f"{_OF_CODES} {_PATTERNS}".lower()))
 
 

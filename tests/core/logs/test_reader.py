@@ -7,8 +7,8 @@ import pytest
 
 from pathfleet.core._logs.digest import digest
 from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.hints import KINDS_AND_HINTS, kind_or_hint
 from pathfleet.core._logs.journal import entry_of
-from pathfleet.core._logs.kinds import KINDS, kind_of
 from pathfleet.core._logs.reader import Message, event_of
 
 SD = "sd 2:0:0:1: [sdb] tag#7 "
@@ -150,19 +150,19 @@ def test_a_message_counts_only_from_its_source(source, other, rows):
 
 
 def test_each_kind_has_an_example():
-    assert {kind.name for kind in KINDS} == {kind for _, kind, _ in OF_KERNEL + OF_DAEMONS} | {*HINTS}
+    assert {kind.name for kind in KINDS_AND_HINTS} == {kind for _, kind, _ in OF_KERNEL + OF_DAEMONS} | {*HINTS}
 
 
 def test_a_hint_is_read_only_on_request_and_has_no_role_that_rules_use():
     for kind, text in HINTS.items():
         event = event_of(Message(text), with_hints=True)
         assert event.kind == kind
-        assert kind_of(event).role in ("reason", "symptom")
+        assert kind_or_hint(event).role in ("reason", "symptom")
         assert event_of(Message(text)) is None
 
 
 def test_all_groups_have_names():
-    for kind in KINDS:
+    for kind in KINDS_AND_HINTS:
         for pattern in map(re.compile, kind.kernel + kind.daemon + kind.pasted):
             assert pattern.groups == len(pattern.groupindex), kind.name
 
@@ -191,7 +191,7 @@ def test_a_message_of_sound_hosts_appears_only_beside_a_failure(kind):
 )
 def test_these_messages_show_no_harm(text):
     event = event_of(Message(text, "kernel"))
-    assert event is None or kind_of(event).role != "harm"
+    assert event is None or kind_or_hint(event).role != "harm"
 
 
 def test_values_are_plain_text():

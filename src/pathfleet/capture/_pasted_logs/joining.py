@@ -14,7 +14,7 @@ from pathfleet.capture._pasted_logs.excerpt import Excerpt, in_order
 from pathfleet.capture.model import ONLY_LOG, Capture
 from pathfleet.core._logs.clock import Clock, Scale, scale_of
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import is_hint
+from pathfleet.core._logs.hints import is_hint
 from pathfleet.core.report._log import VERSION, NodeLog
 
 _TROUBLE: Final = "it has only a log, which does not show the state of the paths"

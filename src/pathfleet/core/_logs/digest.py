@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from pathfleet.core._logs.binding import device_number
 from pathfleet.core._logs.clock import period_text
 from pathfleet.core._logs.events import Event
-from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE, kind_of, rank
+from pathfleet.core._logs.hints import kind_or_hint, rank_with_hints
+from pathfleet.core._logs.kinds import STOPPED_SOMEWHERE
 from pathfleet.core._logs.lun_errors import KIND_OF_STATUS, is_unsupported, looks_like_medium_error
 from pathfleet.core._logs.reasons import LOGIN_REASONS, loops
 from pathfleet.core.typed import in_order
@@ -91,7 +92,7 @@ class _Group:
 
     def __init__(self, events: list[Event], *, may_be_local: bool) -> None:
         self.events = self.unexplained = events
-        self.kind, self.may_be_local = kind_of(events[0]), may_be_local
+        self.kind, self.may_be_local = kind_or_hint(events[0]), may_be_local
         self.has_ended = all(event.is_over for event in events)
         self._has_effects = False
         self._times = _Times(events)
@@ -179,7 +180,7 @@ def _without_noise(events: Sequence[Event]) -> list[Event]:
             return not needed_requests.is_near(event)
         if event.code == "critical target" and not event.operation:
             return refusals.is_near(event)
-        return kind_of(event).role == "mark"
+        return kind_or_hint(event).role == "mark"
 
     return [event for event in events if not is_noise(event)]
 
@@ -204,7 +205,7 @@ def _grouped(events: Sequence[Event]) -> list[_Group]:
         is_disk = event.kind in _OF_LOCAL_DISKS_TOO and bool(_DISK.fullmatch(event.device))
         number = device_number(event.device) if event.device.startswith("sd") else None
         is_lun = bool(event.luns or event.target) or event.device in paths or number in paths
-        by_kind[rank(event), is_disk and not is_lun].append(event)
+        by_kind[rank_with_hints(event), is_disk and not is_lun].append(event)
     return [_Group(by_kind[key], may_be_local=key[1]) for key in sorted(by_kind)]
 
 

@@ -1,4 +1,4 @@
-"""The table of all known messages. A new kind is one row.
+"""The table of the messages that agents and rules use. A new kind is one row.
 
 A pattern matches from the start of a message, and its named groups fill the fields of an event. Some messages of the
 kernel begin with the name of a program, which any user can choose, and end with that of a file. So no pattern that can
@@ -51,32 +51,29 @@ class Kind(Struct, frozen=True):
     loop_meaning: str = ""
     #: Its first step in a few words, as the reason of a problem.
     action: str = ""
-    #: The patterns of a hint, for any source. Only an audit of a text reads them, and no rule uses their events.
+    #: The patterns of a row in `hints`, for any source.
     pasted: tuple[str, ...] = ()
 
 
 _ADDRESS: Final = r"\d+:\d+:\d+:\d+"
-_SCSI: Final = rf"(?:sd|scsi) (?P<address>{_ADDRESS}): +(?:\[(?:(?P<device>sd[a-z]+)|\w+)\] +)?(?:tag#\d+ )?"
+SCSI: Final = rf"(?:sd|scsi) (?P<address>{_ADDRESS}): +(?:\[(?:(?P<device>sd[a-z]+)|\w+)\] +)?(?:tag#\d+ )?"
 _CONNECTION: Final = r"connection(?P<session>\d+):\d+:? "
 _TARGET: Final = r"target: (?P<iqn>[\w.:-]+), portal: \[?(?P<portal>[\w.:%-]+?)\]?,(?P<port>\d+)\]"
 _SESSION_TO: Final = rf"Connection(?:(?P<session>\d+)|-1):\d+ to \[{_TARGET} through \[iface: [^]]+\] "
 _PORTAL: Final = r"\[?(?P<portal>[\w.:%-]+)\]?:(?P<port>\d+)"
 _CONNECT: Final = r"(?:(?:connection|session ?)(?:(?P<session>\d+)|-1)(?::\d+)?:? )?"
 _LOGIN: Final = rf"{_CONNECT}(?:conn \d+ )?login rejected: "
-_NVME: Final = r"nvme (?P<device>nvme\d+): (?:NVME-FC\{\d+\}: )?"
+NVME: Final = r"nvme (?P<device>nvme\d+): (?:NVME-FC\{\d+\}: )?"
 _PCI: Final = r"[0-9a-f]+:[0-9a-f]{2}:[0-9a-f]{2}\.\d"
-_QLOGIC: Final = rf"qla2xxx (?:\[{_PCI}\]-\w+:(?P<host>\d+)|{_PCI}): "
-_EMULEX: Final = rf"lpfc {_PCI}: (?:\d+: ?)(?:\(\d+\):)?"
+QLOGIC: Final = rf"qla2xxx (?:\[{_PCI}\]-\w+:(?P<host>\d+)|{_PCI}): "
+EMULEX: Final = rf"lpfc {_PCI}: (?:\d+: ?)(?:\(\d+\):)?"
 _INTERFACE: Final = rf"\w+ {_PCI}:? (?P<device>[\w.-]+): (?:\w+: [\w.-]+ )?(?:NIC )?Link (?:is )?"
 _BONDED: Final = r"[\w.-]+: \(slave (?P<device>[\w.-]+)\): link status definitely "
 _BLOCK: Final = r"(?:(?:blk_update_request|print_req_error|end_request): )?"
-_DEVICE: Final = r"(?P<device>[a-z][a-z0-9-]*)"
+DEVICE: Final = r"(?P<device>[a-z][a-z0-9-]*)"
 _NAMESPACE: Final = r"nvme\d+(?:c\d+)?n\d+"
-_TABLE: Final = r"device-mapper: table: \d+:\d+: multipath: "
-_FABRICS: Final = r"(?:nvme.fabrics: )?"
-_ISCSI_ERROR: Final = r"initiator reported error \("
-_MAP: Final = r"(?P<map>\S+): "
-_PATH: Final = r"(?:\S+: )?(?P<device>sd[a-z]+|nvme\d+n\d+)(?: -|:) "
+MAP: Final = r"(?P<map>\S+): "
+PATH: Final = r"(?:\S+: )?(?P<device>sd[a-z]+|nvme\d+n\d+)(?: -|:) "
 
 #: With these statuses, device-mapper tries no other path (the kernel's `blk_path_error`).
 _FINAL: Final = "critical (?:space allocation|target|nexus|medium)|reservation conflict|protection"
@@ -95,7 +92,7 @@ _NEEDED: Final = rf", sector \d+\b(?:{_OPERATION}|(?! op)){_NO_READ_AHEAD}"
 
 def _sense(texts: str, numbers: str) -> tuple[str, ...]:
     """Return the patterns for additional sense codes. A kernel without their texts prints ASC and ASCQ."""
-    return rf"(?:{_SCSI})?Add\. Sense: (?P<code>{texts})$", rf"{_SCSI}(?P<code>ASC=0x(?:{numbers}))$"
+    return rf"(?:{SCSI})?Add\. Sense: (?P<code>{texts})$", rf"{SCSI}(?P<code>ASC=0x(?:{numbers}))$"
 
 
 def _nvme_status(status: str) -> str:
@@ -186,7 +183,7 @@ KINDS: Final = (
         "answer",
         "another host has reserved the LUN, or this one has lost its key",
         "Read the LUN's keys and reservation. Find out whether the host was fenced before you clear anything.",
-        kernel=(rf"{_SCSI}reservation conflict", _nvme_status("sct 0x0 / sc 0x83")),
+        kernel=(rf"{SCSI}reservation conflict", _nvme_status("sct 0x0 / sc 0x83")),
         action="read the keys and the reservation",
     ),
     Kind(
@@ -195,7 +192,7 @@ KINDS: Final = (
         "the array does not map the LUN to this host",
         "Map the LUN again. If it was removed on purpose, remove its map and disks from the host.",
         kernel=(*_sense("Logical unit not supported", "25 ASCQ=0x0"), _nvme_status("sct 0x0 / sc 0xb")),
-        daemon=(rf"{_PATH}\w+ checker no access to this device",),
+        daemon=(rf"{PATH}\w+ checker no access to this device",),
         action="map the LUN again",
     ),
     Kind(
@@ -204,7 +201,7 @@ KINDS: Final = (
         "the LUN's thin pool has reached its warning threshold",
         "Add space to the pool on the array, before writes fail.",
         kernel=(
-            rf"{_SCSI}Warning! Received an indication that the LUN reached a thin provisioning soft threshold",
+            rf"{SCSI}Warning! Received an indication that the LUN reached a thin provisioning soft threshold",
             *_sense("Thin Provisioning soft threshold reached", "38 ASCQ=0x7"),
         ),
     ),
@@ -229,8 +226,8 @@ KINDS: Final = (
         "the array answers with an error",
         "Look up this code in the manual of the array, and check its log.",
         kernel=(
-            rf"(?:{_SCSI})?Add\. Sense: (?P<code>.+)",
-            rf"{_SCSI}(?:<<vendor>> ?)?(?P<code>ASC=0x\w\w? (?:<<vendor>> ?)?ASCQ=0x[0-9a-f]+)",
+            rf"(?:{SCSI})?Add\. Sense: (?P<code>.+)",
+            rf"{SCSI}(?:<<vendor>> ?)?(?P<code>ASC=0x\w\w? (?:<<vendor>> ?)?ASCQ=0x[0-9a-f]+)",
             _nvme_status(r"sct 0x[^3] / sc 0x\w+"),
         ),
     ),
@@ -284,7 +281,7 @@ KINDS: Final = (
         "reason",
         "the subsystem does not allow this host",
         "Add the name in /etc/nvme/hostnqn to the allowed hosts of the subsystem.",
-        kernel=(rf"{_NVME}Connect for subsystem (?P<code>\S+) is not allowed",),
+        kernel=(rf"{NVME}Connect for subsystem (?P<code>\S+) is not allowed",),
         action="allow the host NQN on the array",
     ),
     Kind(
@@ -292,7 +289,7 @@ KINDS: Final = (
         "reason",
         "the port has no subsystem of this name",
         "Check the subsystem's NQN, and that the array offers it at this port.",
-        kernel=(rf'{_NVME}Connect Invalid Data Parameter, subsysnqn "(?P<code>[^"]+)',),
+        kernel=(rf'{NVME}Connect Invalid Data Parameter, subsysnqn "(?P<code>[^"]+)',),
         action="check the subsystem's NQN",
     ),
     Kind(
@@ -300,7 +297,7 @@ KINDS: Final = (
         "reason",
         "the authentication with the subsystem fails",
         "Compare the DH-HMAC-CHAP keys of the host and the array.",
-        kernel=(rf"{_NVME}(?:qid \d+: authentication (?:setup )?failed|Connect command failed: authentication)",),
+        kernel=(rf"{NVME}(?:qid \d+: authentication (?:setup )?failed|Connect command failed: authentication)",),
         action="compare the DH-HMAC-CHAP keys",
     ),
     Kind(
@@ -316,8 +313,8 @@ KINDS: Final = (
         "the kernel refuses a path or namespace because of its IDs",
         "On the array, give a namespace the same unique IDs at all ports, and each controller an ID of its own.",
         kernel=(
-            rf"{_NVME}(?P<code>IDs don't match|identifiers changed|Duplicate cntlid)",
-            rf"{_NVME}(?:ignoring nsid \d+ because of |globally )?(?P<code>duplicate IDs)",
+            rf"{NVME}(?P<code>IDs don't match|identifiers changed|Duplicate cntlid)",
+            rf"{NVME}(?:ignoring nsid \d+ because of |globally )?(?P<code>duplicate IDs)",
         ),
     ),
     Kind(
@@ -326,8 +323,8 @@ KINDS: Final = (
         "a port of the host has lost its link",
         "If this port carries storage traffic, check its cable, SFP and switch port.",
         kernel=(
-            rf"{_QLOGIC}LOOP DOWN detected",
-            rf"{_EMULEX}1305 Link Down Event",
+            rf"{QLOGIC}LOOP DOWN detected",
+            rf"{EMULEX}1305 Link Down Event",
             rf"{_INTERFACE}[Dd]own",
             rf"{_BONDED}down",
         ),
@@ -339,7 +336,7 @@ KINDS: Final = (
         "nothing listens at the portal, or a firewall rejects the connection",
         "Check that the target runs and listens at this address and port. If the portal was retired, remove its "
         "stale session and record.",
-        kernel=(rf"{_NVME}failed to connect socket: -111\b",),
+        kernel=(rf"{NVME}failed to connect socket: -111\b",),
         daemon=(rf"{_CONNECT}connect to {_PORTAL} failed \(Connection refused",),
         action="check the target service",
     ),
@@ -349,7 +346,7 @@ KINDS: Final = (
         "the portal does not answer",
         "Check the host's own link, then the address, VLAN and route, and the target port. If the portal was "
         "retired, remove its stale session and record.",
-        kernel=(rf"{_NVME}failed to connect socket: (?P<code>-(?:101|110|113))\b",),
+        kernel=(rf"{NVME}failed to connect socket: (?P<code>-(?:101|110|113))\b",),
         daemon=(
             rf"{_CONNECT}connect to {_PORTAL} failed \((?P<code>[\w ]+)",
             rf"{_CONNECT}cannot make a connection to {_PORTAL}",
@@ -372,7 +369,7 @@ KINDS: Final = (
         "frames are lost or damaged while the link is up",
         "Check the CRC error counters of the switch, then SFPs and cables.",
         kernel=(
-            rf"{_QLOGIC}.*Dropped frame\(s\) detected",
+            rf"{QLOGIC}.*Dropped frame\(s\) detected",
             rf"{_CONNECTION}detected conn error \((?P<code>101[45])\)",
         ),
         action="check error counters and cables",
@@ -390,14 +387,14 @@ KINDS: Final = (
         "a disk leads to another LUN than before",
         "The array has reused a LUN number. Stop the guests and mounts that use the old LUN, delete its disks, "
         "and rescan.",
-        daemon=(rf"{_PATH}path wwid (?:changed|change detected|appears to have changed)",),
+        daemon=(rf"{PATH}path wwid (?:changed|change detected|appears to have changed)",),
     ),
     Kind(
         "size-mismatch",
         "reason",
         "a new path has another size than its map",
         "Rescan all paths of the LUN, then resize the map.",
-        daemon=(rf"{_MAP}failed to add new path (?P<device>\w+), device size mismatch",),
+        daemon=(rf"{MAP}failed to add new path (?P<device>\w+), device size mismatch",),
     ),
     Kind(
         "path-not-added",
@@ -405,141 +402,7 @@ KINDS: Final = (
         "a disk cannot be added to a map",
         "Check with `lsblk` whether LVM or a mount holds the disk, and that it is online. Blacklist a local disk.",
         kernel=(r"device-mapper: table: \d+:\d+: multipath: error getting device(?: \((?P<code>-\w+)\))?",),
-        daemon=(rf"{_MAP}failed in domap for addition of new path (?P<device>\w+)",),
-    ),
-    Kind(
-        "module-missing",
-        "reason",
-        "a kernel module is not loaded",
-        "Load it with `modprobe`, such as dm_multipath, iscsi_tcp or nvme_tcp, and list it in /etc/modules-load.d. "
-        "If that fails, install the modules of the running kernel. A container needs them on its host.",
-        pasted=(
-            r"DM (?P<code>multipath) kernel driver not loaded|Cannot communicate with kernel DM",
-            rf"{_TABLE}(?P<code>unknown (?:target|path selector) type)",
-            r"(?:Could not insert module|iSCSI driver(?= \w+ is not loaded)) (?P<code>\w+)",
-            rf"{_ISCSI_ERROR}12 - |can not create NETLINK_ISCSI socket",
-            rf"{_FABRICS}no handler found for transport (?P<code>\w+)",
-            r"Failed to open /dev/(?P<code>nvme-fabrics): No such file",
-        ),
-    ),
-    Kind(
-        "initiator-name-missing",
-        "reason",
-        "iscsid has no initiator name",
-        "Write `InitiatorName=` and a unique name from `iscsi-iname` to /etc/iscsi/initiatorname.iscsi, then restart "
-        "iscsid. If the array already knows this host, use that name.",
-        pasted=(
-            r"(?:Warning: )?InitiatorName (?:file \S+ does not exist|is required|not set)",
-            r"(?:can't|[Cc]an ?not) open InitiatorName configuration file|[Aa]n InitiatorName=? is required",
-        ),
-    ),
-    Kind(
-        "iscsid-unreachable",
-        "reason",
-        "iscsid does not run, or cannot be reached",
-        "Check `systemctl status iscsid`, and that only one iscsid runs. A container needs the host's network and an "
-        "iscsiadm of the same version.",
-        pasted=(
-            r"can not connect to iSCSI daemon|Can not bind IPC socket|can not bind NETLINK_ISCSI socket",
-            rf"(?:got )?read error \([-\d/]+\), daemon died|{_ISCSI_ERROR}(?:18|20|33) -",
-        ),
-    ),
-    Kind(
-        "iscsi-record-unusable",
-        "reason",
-        "an iSCSI node record cannot be read or written",
-        "As root, look for empty or damaged files and a full disk in /etc/iscsi and /var/lib/iscsi. Move a damaged "
-        "record away, and discover its target again.",
-        pasted=(rf"(?:{_ISCSI_ERROR}6 - |Could not [^:]+: )encountered iSCSI database failure",),
-    ),
-    Kind(
-        "discovery-unanswered",
-        "reason",
-        "an iSCSI discovery cannot connect to its portal",
-        "Check that the address is still right and the target listens there, then the route and the firewall.",
-        pasted=(
-            r"cannot make connection to \S+ \(?(?P<code>[\w ]+)",
-            r"connect to [\w.:]+ timed out|[Cc]annot resolve host |connection login retries \(reopen_max\)",
-        ),
-    ),
-    Kind(
-        "discovery-refused",
-        "reason",
-        "an iSCSI discovery is rejected, or finds no target",
-        "Check that the array offers a target to this initiator name and address at this portal. Discovery has its "
-        "own CHAP settings, in `discovery.sendtargets.auth`.",
-        pasted=(
-            r"discovery login to \S+ (?:rejected|failed)|No portals found|Connection to Discovery Address \S+ closed",
-        ),
-    ),
-    Kind(
-        "target-rejects-chap",
-        "reason",
-        "this Linux target rejects the authentication of an initiator",
-        "Compare the CHAP settings of the target, its ACL and its discovery with those of the initiator.",
-        pasted=(
-            r"Initiator (?:is requesting CSG|sent AuthMethod=None).* enforcing iSCSI Authentication",
-            r"CHAP_N values do not match|CHAP user or password not set|Security negotiation failed",
-        ),
-    ),
-    Kind(
-        "target-rejects-host",
-        "reason",
-        "this Linux target does not allow a host",
-        "If the host should have access, add its exact name to the ACLs or allowed hosts. If not, log it out.",
-        pasted=(
-            r"iSCSI Initiator Node: (?P<code>\S+) is not authorized",
-            r"nvmet: connect by host (?P<code>\S+) for subsystem \S+ not allowed",
-        ),
-    ),
-    Kind(
-        "target-not-offered",
-        "reason",
-        "a host asks this Linux target for a name that it does not offer at this portal",
-        "If the target should exist, check that it is configured and enabled at this portal. If not, remove the "
-        "stale sessions and records on the hosts.",
-        pasted=(
-            r"Unable to locate Target (?:IQN:|Portal Group on) (?P<code>\S+)",
-            r"nvmet: connect request for invalid subsystem (?P<code>[^\s!]+)",
-        ),
-    ),
-    Kind(
-        "nvme-option-invalid",
-        "reason",
-        "an option of an NVMe connect is missing, empty or not accepted",
-        "Check the options and addresses of the connect, and that /etc/nvme/hostnqn and hostid have valid values. "
-        "The kernel may lack an option that nvme-cli sends.",
-        pasted=(
-            r"nvme.fabrics: (?:unknown parameter or missing value|(?:missing|invalid) parameter) '(?P<code>\w*)",
-            r"nvme.(?:fabrics|tcp|rdma): (?P<code>Invalid \w+|malformed (?:src )?address)",
-            rf"{_NVME}(?:failed to bind queue|Connect Invalid (?:SQE|Data) Parameter)",
-        ),
-    ),
-    Kind(
-        "lun-number-too-large",
-        "reason",
-        "the array reports a LUN number above the limit of the host's driver",
-        "Check the LUN number and the host type on the array, which sets the addressing. Then check the driver's "
-        "limit, such as `lpfc_max_luns` or `ql2xmaxlun`.",
-        pasted=(rf"(?:{_SCSI}|scsi: host \d+ channel \d+ id \d+ )lun ?\w+ has a LUN larger than",),
-    ),
-    Kind(
-        "adapter-fails",
-        "reason",
-        "a Fibre Channel adapter fails, or is reset",
-        "Check the versions of its driver and firmware, and the options of its module. A reset can also follow "
-        "commands that the array has not answered.",
-        pasted=(
-            rf"{_QLOGIC}(?:ISP System Error|ADAPTER RESET|Failed to initialize adapter|register_localport failed)",
-            rf"{_EMULEX}\d+ (?:(?:Deferred )?Adapter (?:Hardware Error|heartbeat)|SCSI layer issued Host Reset)",
-        ),
-    ),
-    Kind(
-        "nvme-digest-error",
-        "reason",
-        "NVMe data arrives with a wrong checksum",
-        "Check the error counters and offloads of the network cards, then for updates of the kernel and the array.",
-        pasted=(rf"{_NVME}(?:header|data) digest error",),
+        daemon=(rf"{MAP}failed in domap for addition of new path (?P<device>\w+)",),
     ),
     Kind(
         STOPPED,
@@ -547,11 +410,11 @@ KINDS: Final = (
         "a file system has stopped after an error",
         "Repair the cause. Then unmount the file system, check it, and mount it again.",
         kernel=(
-            rf"EXT4-fs \({_DEVICE}\): (?:Remounting filesystem read-only|shut down requested)",
-            rf"Aborting journal on device {_DEVICE}-\d+\.?$",
-            rf"XFS \({_DEVICE}\): (?:(?:Log |Metadata )?I/O Error|Corruption of ).*Shutting down filesystem",
-            rf"XFS \({_DEVICE}\): (?:Filesystem has been shut down due to log error|Block device removal)",
-            rf"BTRFS info \(device {_DEVICE}(?::? state \w+)?\): forced readonly",
+            rf"EXT4-fs \({DEVICE}\): (?:Remounting filesystem read-only|shut down requested)",
+            rf"Aborting journal on device {DEVICE}-\d+\.?$",
+            rf"XFS \({DEVICE}\): (?:(?:Log |Metadata )?I/O Error|Corruption of ).*Shutting down filesystem",
+            rf"XFS \({DEVICE}\): (?:Filesystem has been shut down due to log error|Block device removal)",
+            rf"BTRFS info \(device {DEVICE}(?::? state \w+)?\): forced readonly",
         ),
     ),
     Kind(
@@ -586,9 +449,9 @@ KINDS: Final = (
         "Repair the cause. Then check the data on this device.",
         # each has its own rate limit, so it can show a LUN whose failed requests were suppressed
         kernel=(
-            rf"Buffer I/O error on dev {_DEVICE}, logical block \d+, lost a?sync page write",
-            rf"EXT4-fs warning \(device {_DEVICE}\): ext4_end_bio:\d+: I/O error (?:-?\d+ )?writing to inode",
-            rf"{_DEVICE}: writeback error on inode",
+            rf"Buffer I/O error on dev {DEVICE}, logical block \d+, lost a?sync page write",
+            rf"EXT4-fs warning \(device {DEVICE}\): ext4_end_bio:\d+: I/O error (?:-?\d+ )?writing to inode",
+            rf"{DEVICE}: writeback error on inode",
         ),
     ),
     Kind(
@@ -618,7 +481,7 @@ KINDS: Final = (
         "If the host's own link stayed up, check the target port and the zone.",
         kernel=(
             r"(?P<device>rport-\d+:\d+-\d+): blocked FC remote port time out: removing (?:target|rport and starget)",
-            rf"{_EMULEX}0203 Devloss timeout on WWPN (?P<code>[0-9a-f:]+)",
+            rf"{EMULEX}0203 Devloss timeout on WWPN (?P<code>[0-9a-f:]+)",
         ),
     ),
     Kind(
@@ -627,19 +490,19 @@ KINDS: Final = (
         "commands get no answer in time",
         "Check the load and the log of the array, then the error counters of the switch.",
         kernel=(
-            rf"{_SCSI}(?:timing out command|Device offlined - not ready after error recovery)",
-            rf"{_QLOGIC}Abort command issued",
+            rf"{SCSI}(?:timing out command|Device offlined - not ready after error recovery)",
+            rf"{QLOGIC}Abort command issued",
             rf"{_CONNECTION}detected conn error \(1021\)",
-            rf"{_NVME}(?:queue \d+: timeout|I/O .*QID \d+ timeout)",
+            rf"{NVME}(?:queue \d+: timeout|I/O .*QID \d+ timeout)",
         ),
-        daemon=(rf"{_PATH}\w+ checker timed out",),
+        daemon=(rf"{PATH}\w+ checker timed out",),
     ),
     Kind(
         "controller-removed",
         "symptom",
         "the kernel has given up an NVMe controller",
         "Repair the connection, then connect again. With `--ctrl-loss-tmo=-1`, the kernel keeps trying.",
-        kernel=(rf"{_NVME}(?:Removing controller|Max reconnect attempts|dev_loss_tmo \(\d+\) expired)",),
+        kernel=(rf"{NVME}(?:Removing controller|Max reconnect attempts|dev_loss_tmo \(\d+\) expired)",),
     ),
     Kind(
         "login-failed",
@@ -656,38 +519,7 @@ KINDS: Final = (
         kernel=(
             r"session(?P<session>\d+): session recovery timed out",
             rf"{_CONNECTION}detected conn error \((?!1022)(?P<code>\d+)\)",
-            rf"{_NVME}(?:Failed reconnect attempt|starting error recovery|controller connectivity lost)",
-        ),
-    ),
-    Kind(
-        "nvme-connect-failed",
-        "reason",
-        "an NVMe connect has failed",
-        "Try again, and if it was interrupted (-4), update nvme-cli. Otherwise compare the address, port, transport "
-        "and TLS settings with the array, and read `dmesg` and the array's log.",
-        pasted=(
-            r"nvme_tcp: queue \d+: failed to (?:receive icresp|send icreq), error (?P<code>-?\d+)",
-            rf"{_NVME}(?:rdma connection establishment failed|Connect (?:rejected|command failed))",
-            rf"{_NVME}failed to connect (?:socket: |queue: \d+ ret=)(?P<code>-?\d+)",
-            r"Failed to write to /dev/nvme-fabrics: (?!Operation already)(?P<code>[\w /]+)",
-        ),
-    ),
-    Kind(
-        "unit-not-ready",
-        "reason",
-        "a disk is not ready, as on the passive path of an active/passive array",
-        "If other paths of the LUN work, check the array's host mode and the hardware handler, and keep LVM off "
-        "single paths with a filter. If none works, check that the LUN is online on the array.",
-        pasted=(rf"{_SCSI}(?:Device not ready|Unit Not Ready)",),
-    ),
-    Kind(
-        "discard-refused",
-        "reason",
-        "a disk refuses a discard or WRITE SAME",
-        "That alone is harmless. If paths fail each time, turn off discards and update the kernel.",
-        pasted=(
-            rf"{_SCSI}Discard failure",
-            rf"{_DEVICE}: WRITE SAME failed",
+            rf"{NVME}(?:Failed reconnect attempt|starting error recovery|controller connectivity lost)",
         ),
     ),
     Kind(
@@ -696,7 +528,7 @@ KINDS: Final = (
         "a LUN without a path no longer holds its I/O",
         "Restore a path. Then check the guests and file systems on this LUN.",
         kernel=(r"block (?P<device>nvme\d+n\d+): no (?:available )?path - failing I/O",),
-        daemon=(rf"{_MAP}Disable queueing",),
+        daemon=(rf"{MAP}Disable queueing",),
     ),
     Kind(
         "no-path-left",
@@ -704,7 +536,7 @@ KINDS: Final = (
         "a LUN has lost its last path",
         "Check what all its paths share: the array, the mapping of the LUN, and the network.",
         kernel=(r"block (?P<device>nvme\d+n\d+): no (?:usable path|path available) - requeuing I/O",),
-        daemon=(rf"{_MAP}(?:Entering recovery mode|remaining active paths: 0)",),
+        daemon=(rf"{MAP}(?:Entering recovery mode|remaining active paths: 0)",),
     ),
     Kind(
         "path-request-failed",
@@ -727,54 +559,9 @@ KINDS: Final = (
         "multipathd has found a path down",
         "Check with `multipath -ll` whether the failed paths share a port or a LUN.",
         daemon=(
-            rf"{_PATH}(?:path offline|mark as failed|\w+ checker reports path is down)",
+            rf"{PATH}(?:path offline|mark as failed|\w+ checker reports path is down)",
             r"checker failed path (?P<device>\d+:\d+) in map",
         ),
-    ),
-    Kind(
-        "luns-changed",
-        "reason",
-        "the array has changed its LUNs or their size",
-        "Check on the array what has changed. Rescan a LUN that has grown, and remove the map and disks of a deleted "
-        "one.",
-        pasted=(
-            rf"{_SCSI}(?:Warning! Received an indication that the )?LUN assignments on this target have changed",
-            rf"{_SCSI}Capacity data has changed",
-        ),
-    ),
-    Kind(
-        "configuration-invalid",
-        "reason",
-        "multipath does not accept a part of its configuration",
-        "Run `multipath -t`, and correct the first line that it complains about. Check braces and quotes above it, "
-        "and that this version has the option.",
-        pasted=(
-            r"\S*multipath\S* line \d+, (?:invalid|parsing failed)|error parsing config file$",
-            r"(?:missing|unmatched|expecting|invalid keyword) .* line \d+ of /etc/multipath",
-        ),
-    ),
-    Kind(
-        "reservation-key-wrong",
-        "reason",
-        "multipath has no reservation key for a map, or another one",
-        "Set `reservation_key` in multipath.conf to `file`, or to the key that this host registers.",
-        pasted=(rf"{_MAP}(?:configured reservation key doesn't match|no configured reservation key)",),
-    ),
-    Kind(
-        "map-in-use",
-        "reason",
-        "a map cannot be removed while it is open",
-        "Find what holds it with `lsblk` and `fuser -vm /dev/mapper/MAP`: a mount, a volume, a partition or a guest. "
-        "Release that first.",
-        pasted=(rf"{_MAP}(?:map (?:or partition )?in use|can't flush$)",),
-    ),
-    Kind(
-        "wwid-unreadable",
-        "reason",
-        "multipath cannot read the WWID of a disk",
-        "Blacklist a local or virtual disk, or set `disk.EnableUUID` under VMware. For a LUN, check that it is still "
-        "mapped, and that `udevadm info /dev/DEV` shows its ID.",
-        pasted=(rf"{_PATH}failed to get \w+ uid",),
     ),
     Kind(
         STOPPED_SOMEWHERE,
@@ -790,63 +577,22 @@ KINDS: Final = (
         ),
     ),
     Kind(
-        "map-not-set-up",
-        "symptom",
-        "multipath cannot set up a map",
-        "Look for the reason in `dmesg` and `multipath -d -v3`. Check with `lsblk` whether LVM or a mount holds a "
-        "path.",
-        pasted=(rf"{_MAP}(?:ignoring map|failed to (?:setup|load|create) map|failed in domap|domap \(0\) failure)",),
-    ),
-    Kind(
-        "path-state-unreadable",
-        "symptom",
-        "the size or the ALUA or ANA state of a disk cannot be read or set",
-        "Check that the path is up and the LUN still mapped. Then check that the host mode on the array fits `prio` "
-        "and `hardware_handler`. A standby path may refuse to tell the size.",
-        pasted=(
-            rf"{_PATH}(?:alua not supported|couldn't get (?:target port group|asymmetric access state))",
-            rf"{_SCSI}(?:alua: [rs]tpg failed|\w+: Attach failed|(?:Read Capacity|READ CAPACITY)(?:\(\d+\))? failed)",
-            rf"{_TABLE}error attaching hardware handler|{_NVME}(?:Failed to get ANA log|ANATT timeout)",
-        ),
-    ),
-    Kind(
-        "contact-lost",
-        "symptom",
-        "a disk, target or initiator cannot be reached",
-        "Check the session or link, and the log of the other side. If the LUN or target was removed, remove its "
-        "stale disks and sessions. A disk can stay offline after the repair: see `lsblk -S -o +STATE`.",
-        pasted=(
-            rf"{_SCSI}rejecting I/O to (?:offline|dead) device",
-            rf"{_SCSI}(?:FAILED )?Result: hostbyte=(?P<code>DID_(?:NO_CONNECT|TRANSPORT_\w+))",
-            rf"{_NVME}(?:failed nvme_keep_alive_end_io|keep-alive failed)",
-            r"Kernel reported iSCSI connection (?P<session>\d+):\d+ error \((?!1022)",
-            r"nvmet: ctrl \d+ keep-alive timer .* expired|Did not receive response to NOPIN",
-        ),
-    ),
-    Kind(
-        "task-hung",
-        "symptom",
-        "a process has been blocked for a long time",
-        "Check with `multipath -ll` whether a LUN without a path holds its I/O, and restore a path.",
-        pasted=(r"INFO: task .+ blocked for more than \d+ seconds",),
-    ),
-    Kind(
         "path-reinstated",
         "mark",
         kernel=(r"device-mapper: multipath: (?:\d+:\d+: )?Reinstating path (?P<device>\d+:\d+)",),
-        daemon=(r"(?P<device>\d+:\d+): reinstated", rf"{_PATH}\w+ checker reports path is up"),
+        daemon=(r"(?P<device>\d+:\d+): reinstated", rf"{PATH}\w+ checker reports path is up"),
         ends=("path-failed", "path-down"),
     ),
     Kind(
         "path-left",
         "mark",
-        daemon=(rf"{_MAP}remaining active paths: [1-9]",),
+        daemon=(rf"{MAP}remaining active paths: [1-9]",),
         ends=("no-path-left", "queueing-ended"),
     ),
     Kind(
         "logged-in",
         "mark",
-        kernel=(rf"{_NVME}(?:Successfully reconnected|controller connect complete)",),
+        kernel=(rf"{NVME}(?:Successfully reconnected|controller connect complete)",),
         daemon=(rf"{_SESSION_TO}is operational now", rf"{_CONNECTION}is operational"),
         ends=_LOGIN_FAULTS,
     ),
@@ -854,21 +600,21 @@ KINDS: Final = (
     Kind(
         "link-up",
         "mark",
-        kernel=(rf"{_QLOGIC}LOOP UP detected", rf"{_EMULEX}1303 Link Up", rf"{_INTERFACE}[Uu]p", rf"{_BONDED}up"),
+        kernel=(rf"{QLOGIC}LOOP UP detected", rf"{EMULEX}1303 Link Up", rf"{_INTERFACE}[Uu]p", rf"{_BONDED}up"),
         ends=("link-down",),
     ),
     Kind(
         MOUNT_CHANGED,
         "mark",
         kernel=(
-            rf"EXT4-fs \({_DEVICE}\): (?:mounted|unmounting) filesystem",
-            rf"XFS \({_DEVICE}\): (?:Unmounting Filesystem|Ending clean mount|Ending recovery)",
-            rf"BTRFS info \(device {_DEVICE}(?::? state \w+)?\): (?:first mount|last unmount) of filesystem",
+            rf"EXT4-fs \({DEVICE}\): (?:mounted|unmounting) filesystem",
+            rf"XFS \({DEVICE}\): (?:Unmounting Filesystem|Ending clean mount|Ending recovery)",
+            rf"BTRFS info \(device {DEVICE}(?::? state \w+)?\): (?:first mount|last unmount) of filesystem",
         ),
         ends=(STOPPED,),
     ),
-    Kind("device-added", "mark", kernel=(rf"{_SCSI}Attached SCSI disk", rf"{_NVME}new ctrl: "), renames=True),
-    Kind("map-added", "mark", daemon=(rf"{_MAP}addmap \[",), renames=True),
+    Kind("device-added", "mark", kernel=(rf"{SCSI}Attached SCSI disk", rf"{NVME}new ctrl: "), renames=True),
+    Kind("map-added", "mark", daemon=(rf"{MAP}addmap \[",), renames=True),
     Kind("boot", "mark", kernel=(r"Linux version \d+\.\d+",)),
 )
 _BY_NAME: Final = {kind.name: kind for kind in KINDS}
@@ -884,11 +630,6 @@ def kind_of(event: Event) -> Kind:
 def is_answer(event: Event) -> bool:
     """Return whether an event says why the array has failed a request."""
     return kind_of(event).role == "answer"
-
-
-def is_hint(event: Event) -> bool:
-    """Return whether an event only helps to explain a pasted log."""
-    return bool(kind_of(event).pasted)
 
 
 def rank(event: Event) -> int:

@@ -10,6 +10,7 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.hints import KINDS_AND_HINTS
 from pathfleet.core._logs.kinds import KINDS, Kind
 
 #: `unknown`: a pasted line without its prefix.
@@ -98,7 +99,7 @@ def _patterns(source: Source) -> _Patterns:
 
 @cache
 def _hints() -> _Patterns:
-    return _Patterns([(kind, pattern) for kind in KINDS for pattern in kind.pasted])
+    return _Patterns([(kind, pattern) for kind in KINDS_AND_HINTS for pattern in kind.pasted])
 
 
 @cache
