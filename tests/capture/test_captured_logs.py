@@ -17,6 +17,7 @@ from pathfleet.capture.facts import lacks_of
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.kinds import KINDS
 from pathfleet.core._logs.reader import Message, event_of
+from tests.capture.facts import host
 from tests.capture.hosts import UP, archive, captured, codes, listing, wwid
 
 NOW = 1_797_768_000  # 2026-12-20 12:00 UTC
@@ -116,14 +117,14 @@ def test_a_journal_is_whole_only_from_its_boot_to_its_end(kernel, code, is_parti
     assert (log and log.is_partial) is is_partial
 
 
-def of_script(*messages, created=1, sysfs="", mounts=""):
+def of_script(*messages, created=1, sysfs=""):
     """Return the capture of a host with a mounted volume on its map."""
     rows = "".join(f"kernel 86390000000 {NOW - 10} {NOW - 10} 1 {text}\n" for text in (BOOT, *messages))
     sections = {
         "script 1": "",
         "daemon": "running",
         "maps": listing(UP, UP, name="acmedb"),
-        "mounts": f"{mounts}254:7 /srv/acme",
+        "mounts": "254:7 /srv/acme",
         "sysfs": f"{sysfs}file block/dm-1/dm/uuid mpath-{wwid(1)}\nfile block/dm-1/holders/dm-7\n"
         "file block/dm-7/slaves/dm-1\nfile block/dm-7/dev 254:7\n"
         "file block/dm-7/dm/name acme-files\nfile block/dm-7/dm/uuid LVM-1",
@@ -259,3 +260,30 @@ def test_a_bundle_keeps_the_events_without_their_names():
     assert {"Space allocation failed write protect", "I/O"} < {event.code for event in hidden.log.events}
     assert hidden.maps[0].name in {event.device for event in hidden.log.events}
     assert codes(Audited([hidden]).document()) == codes(Audited([capture]).document())
+
+
+POOL = {
+    "run/udev/data/b254:1": "E:ID_FS_LABEL_ENC=acme\nE:ID_FS_UUID_ENC=42\nE:ID_FS_TYPE=zfs_member",
+    "proc/spl/kstat/zfs/acme/guid": "42",
+    "proc/spl/kstat/zfs/acme/state": "SUSPENDED",
+}
+WITHDRAWN = {"sys/fs/gfs2/c:acme/id": "254:1", "sys/fs/gfs2/c:acme/withdraw": "1"}
+
+
+@pytest.mark.system
+@pytest.mark.parametrize(
+    ("files", "mount", "step"),
+    [
+        (POOL, "", "`zpool clear acme`"),
+        (POOL | {"proc/spl/kstat/zfs/acme/guid": "7"}, "", None),
+        (WITHDRAWN, "rw - gfs2 /dev/dm-1 rw", "unmount /acme"),
+        ({}, "rw - ocfs2 /dev/dm-1 ro,heartbeat=local", "unmount /acme"),
+        ({}, "ro - ocfs2 /dev/dm-1 ro", None),
+    ],
+)
+def test_the_script_shows_a_stopped_gfs2_ocfs2_or_pool_without_a_message(tmp_path, files, mount, step):
+    mounts = mount and f"2 1 254:1 / /acme {mount}"
+    (capture,) = captured(n1=host(tmp_path, files | {"sys/block/dm-1/dev": "254:1"}, mounts))
+    remedies = [problem.remedy for problem in Audited([capture]).document().problems if problem.code == "io-failed"]
+    assert [step in remedy for remedy in remedies] == [True] * bool(step)
+    assert "acme" not in str(Anonymizer().capture(capture))

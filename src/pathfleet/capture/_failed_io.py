@@ -12,7 +12,7 @@ from pathfleet.capture.model import Capture, LunMount
 from pathfleet.core._logs.clock import scale_of
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.failure import failure_of, users_of
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, kind_of
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, STOPPED_SOMEWHERE, kind_of
 from pathfleet.core._logs.lun_errors import LunError, are_near, is_unsupported, may_be_optional, possible_errors
 from pathfleet.core.paths.health import Facts, Verdict, judge_all
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo, Unchecked
@@ -86,6 +86,13 @@ def _placed_stops(unplaced: Iterable[Event], events: Sequence[Event]) -> list[Ev
     return stops
 
 
+def _stops_by_state(capture: Capture, events: Iterable[Event]) -> list[Event]:
+    """Return the stops that the state of a host shows, at the time of the last message about such a stop."""
+    times = (event.last for event in events if event.kind == STOPPED_SOMEWHERE and not event.is_former)
+    time = max(filter(None, times), default=None)
+    return [Event(STOPPED, stop.device, first=time, last=time, luns=stop.luns) for stop in capture.stops]
+
+
 class _Log:
     """The events of one boot that are about LUNs, or may be."""
 
@@ -93,7 +100,7 @@ class _Log:
         self._events = [event for event in events if event.luns and not event.is_former]
         self._unplaced = _unplaced_harm(capture, events)
         self._events += _placed_stops(self._unplaced, self._events)
-        self._events += [Event(STOPPED, stop.device, luns=stop.luns) for stop in capture.stops]
+        self._events += _stops_by_state(capture, events)
         self._errors = possible_errors(self._events)
         self._capture = capture = _with_mounted_volumes(capture)
         self._as_of = as_of or max((event.last or 0 for event in events if not event.is_former), default=0)

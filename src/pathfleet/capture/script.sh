@@ -112,10 +112,11 @@ routes() {
 
 # `zpool` can block. Without a pool, the pattern itself shows that they were listed.
 zfs() {
-    pools=
+    pools='' suspended=
     for pool in ../proc/spl/kstat/zfs/*/; do
         printf 'file %s\n' "${pool%/}"
         [ -d "$pool" ] && pools=1 && printf 'file %s\n' "${pool}state" && values "${pool%/}" guid state
+        read -r value <"${pool}state" && [ "$value" = SUSPENDED ] && suspended=1
     done
 }
 
@@ -154,7 +155,9 @@ sysfs() {
         resolve "$disk" || continue
         limit
         case $disk in
-        block/dm-*) values "$disk" size dev dm/name dm/uuid; names "$disk"/slaves/* "$disk"/holders/*; continue ;;
+        block/dm-*) values "$disk" size dev dm/name dm/uuid; names "$disk"/slaves/* "$disk"/holders/*
+            [ -n "$suspended" ] && udev "$disk"
+            continue ;;
         block/sd*)
             values "$disk" size ro
             values "$disk/device" state access_state wwid sas_address vendor model timeout
