@@ -9,11 +9,13 @@ from pathfleet.agent import history_outages
 from pathfleet.agent.failed_io import Failures
 from pathfleet.cli.problem_lines import io_errors
 from pathfleet.core import wire
+from pathfleet.core._guest_table import _Failures
 from pathfleet.core._logs.events import Event
 from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems import problems
 from pathfleet.core.episodes import Episodes
+from pathfleet.core.guests.located import Located
 from pathfleet.core.outages import Wanted
 from pathfleet.core.report import failed_io
 from pathfleet.core.report.users import GUEST, MOUNT, POOL, FileSystem, User, Users
@@ -324,3 +326,17 @@ def test_the_luns_of_failed_requests_are_not_given_as_complete(event, may_be_mor
     node = Node(SRV)
     problem, _ = judged(node.logs(event), node.now)
     assert ("Other LUNs may have errors too" in problem.remedy) == may_be_more
+
+
+def test_the_last_error_of_a_guest_is_that_of_its_lun_and_may_not_be_the_final_one():
+    node = Node(VM)
+    guest = Located(name=VM.name, node="n1", state="running", luns=VM.luns)
+    for _ in range(5):
+        problem, examined = judged(node.logs(FULL), node.now)
+        assert _Failures(examined).last(guest) == ("open", problem.events[0].last, True)
+        node.after(28)
+    last_error = node.now - 30
+    node.after(300)
+    node.after(901)
+    _, examined = judged(node.failures.published, node.now)
+    assert _Failures(examined).last(guest) == ("open", last_error, False)

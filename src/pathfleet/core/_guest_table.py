@@ -42,6 +42,7 @@ class GuestRow(Struct, frozen=True, rename="kebab"):
 
     The paths are those of its worst LUN, null if unknown. `io`: what hinders its I/O now.
     `last-error`: when its I/O last failed (epoch seconds), as long as a node reports that.
+    `may-be-ongoing`: there may be later errors, which a node reports within 5 minutes.
     """
 
     name: str
@@ -54,6 +55,7 @@ class GuestRow(Struct, frozen=True, rename="kebab"):
     io: GuestIo | None
     errors: GuestErrors
     last_error: int | None
+    may_be_ongoing: bool = False
 
 
 class GuestTable(Struct, frozen=True):
@@ -76,14 +78,15 @@ class _Failures:
             for user in failure.io.users:
                 self._by_user[identity(user)].append(failure)
 
-    def last(self, guest: Located) -> tuple[GuestErrors, int | None]:
-        """Return whether a guest had I/O errors, and the time of the last one."""
+    def last(self, guest: Located) -> tuple[GuestErrors, int | None, bool]:
+        """Return whether a guest had I/O errors, the time of the last known one, and whether they may go on."""
         candidates = self._by_user.get(identity(User(GUEST, guest.name, guest.luns)), ())
         if own := [failure for failure in candidates if is_named(guest, failure)]:
             is_accepted = all(failure.is_accepted for failure in own)
-            return "acknowledged" if is_accepted else "open", max(failure.io.latest for failure in own)
+            may_go_on = any(failure.may_go_on for failure in own)
+            return "acknowledged" if is_accepted else "open", max(failure.io.latest for failure in own), may_go_on
         may_have_failed = any(may_be_unnamed(guest, failure) for failure in self._by_node[guest.node])
-        return "unknown" if may_have_failed or guest.state == "unknown" else "none", None
+        return "unknown" if may_have_failed or guest.state == "unknown" else "none", None, False
 
 
 def guest_table(view: View, wanted: GuestFilter, now: float) -> GuestTable:
@@ -114,11 +117,11 @@ def _row(guest: Located, view: View, examined: Examined, failures: _Failures) ->
     health = guest_health(guest, view)
     cells = {wwid: cell for wwid in guest.luns if (cell := view.matrix.cell(wwid, guest.node))}
     paths_active, paths_total = _paths(cells, health)
-    errors, last_error = failures.last(guest)
+    errors, last_error, may_go_on = failures.last(guest)
     luns = {wwid: view.matrix.labels.get(wwid, wwid) for wwid in sorted(guest.luns)}
     io = _hindrance(guest, cells, examined)
     return GuestRow(
-        guest.name, guest.node, guest.state, health, luns, paths_active, paths_total, io, errors, last_error
+        guest.name, guest.node, guest.state, health, luns, paths_active, paths_total, io, errors, last_error, may_go_on
     )
 
 

@@ -629,6 +629,7 @@ export const texts = {
     luns: "LUNs",
     paths: "Paths",
     lastError: "Last I/O error",
+    mayBeOngoing: "may be ongoing",
     noLun: "no LUN",
     states: { stopped: "stopped", unknown: "may be running" },
     io: { queued: "I/O queued", stalled: "I/O stalled", suspended: "I/O suspended", "read-only": "read-only" },

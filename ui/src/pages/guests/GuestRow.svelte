@@ -3,7 +3,7 @@
   import Glyph from "../../components/Glyph.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import type { Schema } from "../../lib/api";
-  import { moment } from "../../lib/format";
+  import { exactly } from "../../lib/format";
   import { link } from "../../lib/route.svelte";
   import { NAMED, texts } from "../../lib/texts";
 
@@ -29,9 +29,9 @@
 </td>
 <td>
   {#if guest["last-error"]}
-    <span class="signed">{#if guest.errors === "open"}<Glyph state="failed" />{/if}{moment(guest["last-error"])}</span>
+    <span class="signed">{#if guest.errors === "open"}<Glyph state="failed" />{/if}{exactly(guest["last-error"])}</span>
   {/if}
-  <span class="dim">{t.errors[guest.errors]}</span>
+  <span class="dim">{guest["may-be-ongoing"] ? t.mayBeOngoing : t.errors[guest.errors]}</span>
 </td>
 
 <style>

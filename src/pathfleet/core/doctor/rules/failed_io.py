@@ -45,6 +45,11 @@ class NodeFailure(Struct, frozen=True):
     is_recent: bool
     is_accepted: bool
 
+    @property
+    def may_go_on(self) -> bool:
+        """Whether it may have later errors than the known ones. Nodes report those within minutes."""
+        return self.is_recent and bool(self.io.events) and not self.is_accepted
+
 
 def failures(examined: Examined) -> dict[str, FailedIo]:
     """Return the failures that are still errors, by node."""
@@ -166,7 +171,7 @@ def period(failed: Collection[NodeFailure], now: int) -> str:
         return _as_logged(failed)
     start, latest = _utc(min(io.start for io in dated)), _utc(max(io.latest for io in dated))
     times = _from_to(start, latest, now)
-    may_go_on = any(failure.is_recent and failure.io.events and not failure.is_accepted for failure in failed)
+    may_go_on = any(failure.may_go_on for failure in failed)
     return f"{times} (may be ongoing)" if may_go_on else times
 
 
