@@ -8,6 +8,7 @@ from pathfleet.cluster.doctor import look
 from pathfleet.core.alerts.conditions import of_problems
 from pathfleet.core.config import applied, configuration
 from pathfleet.core.doctor import mutes
+from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.problems import HANDLING, problems
 from pathfleet.core.doctor.rules import NOW as CURRENT
 from pathfleet.core.paths.health import Flag
@@ -227,6 +228,14 @@ def unread(seconds, **fields):
 def test_an_unread_journal_is_one_warning_unless_no_executor_is_meant_to_run(published, codes):
     shown, word, alerts = told(view_of({"a": values(versions={"pathfleet": "0.6.0"}) | published}, NOW))
     assert (shown, word, len(alerts)) == (codes, "WARNING" if codes else "OK", len(codes))
+
+
+def test_an_unread_journal_can_be_acknowledged_without_a_date():
+    view = view_of({"a": values() | unread(1)}, NOW)
+    examined = view.examined(NOW)
+    planned = plan(problems(examined)[0], examined, view.fabric, None, "", date="")
+    assert not planned.needs_date
+    assert [problem.plugin for problem in problems(replace(examined, mutes=(planned.mute,)))] == ["OK"]
 
 
 @pytest.mark.parametrize(("is_reboot", "codes"), [(True, []), (False, ["executor-not-running"])])

@@ -116,7 +116,7 @@ zfs() {
     for pool in ../proc/spl/kstat/zfs/*/; do
         printf 'file %s\n' "${pool%/}"
         [ -d "$pool" ] && pools=1 && printf 'file %s\n' "${pool}state" && values "${pool%/}" guid state
-        read -r value <"${pool}state" && [ "$value" = SUSPENDED ] && suspended=1
+        [ -e "${pool}state" ] && read -r value <"${pool}state" && [ "$value" = SUSPENDED ] && suspended=1
     done
 }
 

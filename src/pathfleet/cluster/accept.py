@@ -46,7 +46,7 @@ _REVIEW_SECONDS: Final = 15.0
 _ABSENT_SECONDS: Final = 120
 #: The doctor can find a problem this long before the node examines itself.
 _EXAMINED_SECONDS: Final = 1200
-_INTERMITTENT: Final = {"part-slow": 900, "part-unsteady": 900, "luns-marginal": 900}
+_INTERMITTENT: Final = {"part-slow": 900, "part-unsteady": 900, "luns-marginal": 900, "journal-unread": 900}
 
 
 class Acceptance(Struct, frozen=True, rename="kebab"):

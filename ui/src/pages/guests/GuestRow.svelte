@@ -3,7 +3,7 @@
   import Glyph from "../../components/Glyph.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import type { Schema } from "../../lib/api";
-  import { exactly } from "../../lib/format";
+  import { exactly } from "../../lib/outages.svelte";
   import { link } from "../../lib/route.svelte";
   import { NAMED, texts } from "../../lib/texts";
 
