@@ -1,5 +1,6 @@
 """For which news the update of a large view waits."""
 
+import asyncio
 import time
 
 import pytest
@@ -49,3 +50,25 @@ def test_an_update_waits_only_if_several_of_many_writing_nodes_have_news(age, fa
             return time.monotonic() - began
 
     assert (timelapse.run(simulated_wait()) > READ_SECONDS) == waits
+
+
+@pytest.mark.parametrize("pace", [Pace.EACH_CHANGE, Pace.BATCHES])
+def test_a_view_catches_up_with_a_failure_although_its_watch_lags(pace):
+    async def shown_maps():
+        async def late_watch():
+            await asyncio.sleep(3)
+            await live._gather(Change(frozenset(NODES)))
+
+        async with MemoryStore(None, Memory()) as store:
+            store.wait_for_changed_values = late_watch
+            live = ScaledLive(store)
+            live.pace = pace
+            await publish(store.memory)
+            await live.read()
+            await publish(store.memory, failing=1)
+            judging = asyncio.create_task(live.keep_judging())
+            await live.catch_up()
+            judging.cancel()
+            return live.columns["node0"].maps
+
+    assert timelapse.run(shown_maps()) == FAILED

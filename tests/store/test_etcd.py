@@ -342,6 +342,23 @@ class TestChangesOfEtcd:
             await b.forget("a")
             assert await anext(changes) == (Change(frozenset("a")), {"a": {}})
 
+    async def test_can_be_awaited_up_to_the_last_write(self, one: EtcdServers, prefix: str) -> None:
+        async with store(one, prefix) as a, store(one, prefix, "b") as b, store(one, f"{prefix}x") as foreign:
+            await a.put("key", b"1")
+            changes = b.changed_values()
+            await anext(changes)
+            await a.clear("absent")  # a write without a change
+            await foreign.put("key", b"1")
+            await b.wait_for_changed_values()
+            for write in (lambda: b.put("key", b"2"), lambda: a.swap("file", b"3", None)):
+                await write()
+                waiting = asyncio.create_task(b.wait_for_changed_values())
+                for _ in range(5):
+                    await b.members()
+                assert not waiting.done()
+                await anext(changes)
+                await waiting
+
     async def test_continue_if_etcd_compacted_their_start(self, one: EtcdServers, prefix: str) -> None:
         async with store(one, prefix) as a:
             for number in range(3):

@@ -20,7 +20,6 @@ from pathfleet.cluster.access import Role
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import WindowProgress
 from pathfleet.cluster.node_known import NodeKnown, known_of
-from pathfleet.cluster.scaled_live import READ_SECONDS
 from pathfleet.core.answers import Summary
 from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS
 from pathfleet.core.fabric.impact_text import WordedImpact, worded
@@ -35,9 +34,8 @@ from pathfleet.store.large import extras
 _PROBE_SECONDS: Final = 2.0
 #: No such file exists. Only the quorum of a large store can tell that.
 _PROBED: Final = "probe"
-#: The longest wait for an update of a large view, and the pause between two looks at it.
+#: The longest wait for an update of a large view.
 _UPDATE_SECONDS: Final = 12.0
-_LOOK_SECONDS: Final = 0.05
 
 #: The summaries of each view, with and without known problems, and the event up to which they are valid.
 _summaries: WeakKeyDictionary[Live, tuple[str, dict[bool, Summary]]] = WeakKeyDictionary()
@@ -189,15 +187,9 @@ def _followed(live: Live) -> Live:
 
 async def _caught_up(live: Live) -> Live:
     """Return a view that has what was written before now, such as a new window. Raises StoreError."""
-    if _followed(live).fabric.pinned_at is None:
-        await live.refresh()
-        return _followed(live)
-    # a large view must choose the time of its update, because half of a failure has hundreds of wrong causes
-    asked = time.time()
     try:
         async with asyncio.timeout(_UPDATE_SECONDS):
-            while (live.fabric.pinned_at or 0) < asked + READ_SECONDS:  # noqa: ASYNC110 - an update may have no event
-                await asyncio.sleep(_LOOK_SECONDS)
+            await _followed(live).catch_up()
     except TimeoutError:
         raise StoreUnavailable(f"the view was not updated within {_UPDATE_SECONDS:g} s") from None
     return _followed(live)

@@ -223,6 +223,14 @@ class Live:
             self._join(members)
             self._judge()
 
+    async def catch_up(self) -> None:
+        """Make the view show all that was written before now, even if the watch lags. Raises StoreError."""
+        await self.refresh()
+        async with self._reading:
+            torn = self._take(await self._store.all_values())
+        if torn:
+            await self._read_again(torn)
+
     async def calm(self) -> None:
         """Wait a limited time until a `refresh` would not show half of a failure."""
 

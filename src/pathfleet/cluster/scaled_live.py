@@ -52,6 +52,8 @@ class ScaledLive(Live):
         self._has_all = False
         self._burst_until = 0.0
         self._updating = asyncio.Lock()
+        #: The view has all that was read before this monotonic time.
+        self._shown_until = 0.0
 
     async def run_at(self, pace: Pace | None) -> None:
         """Follow the store at this pace until cancelled. Raises StoreError."""
@@ -95,6 +97,18 @@ class ScaledLive(Live):
         """Read files and members now. Raises StoreError, NoView."""
         await super().refresh()
         await self._update()
+
+    async def catch_up(self) -> None:
+        """Wait, without a deadline, until the view shows all that was written before now. Raises StoreError."""
+        if self.pace is not Pace.BATCHES:
+            await super().catch_up()
+            return
+        await self._store.wait_for_changed_values()
+        async with self._reading:  # the last change may still be waiting for its files
+            read_at = time.monotonic()
+        # the view must choose the time of its update, because half of a failure has hundreds of wrong causes
+        while self._shown_until <= read_at:  # noqa: ASYNC110 - an update may have no event
+            await asyncio.sleep(READ_SECONDS / 10)
 
     async def keep_judging(self) -> None:
         """Keep the view up to date, even while `run` waits for the store."""
@@ -161,6 +175,7 @@ class ScaledLive(Live):
         async with self._updating:
             if self.pace is not Pace.BATCHES:
                 return
+            began = time.monotonic()
             view, values, files, has_all = self._view.copy(), dict(self._values), self._files, self._has_all
             view.online, view.source = self._presence.now(), self._source()
             try:
@@ -172,6 +187,8 @@ class ScaledLive(Live):
                 node: each for node, each in self._values.items() if node in self._torn or each is not values.get(node)
             }
             self._view, self._files = view, None if self._files is files else self._files
+            if not self._torn:  # the view lacks the news of a node that is still writing
+                self._shown_until = began
             self._tell(changes)
             self.ready = self.ready or has_all
 

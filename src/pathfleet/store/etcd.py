@@ -64,7 +64,7 @@ from pathfleet.store.etcd_messages import (
 from pathfleet.store.etcd_seats import Seats
 from pathfleet.store.etcd_tls import certificate_end
 from pathfleet.store.etcd_url import Address
-from pathfleet.store.etcd_watch import Watch
+from pathfleet.store.etcd_watch import GATHER_SECONDS, Watch
 from pathfleet.store.large import LargeStore, Seat
 
 DEADLINE_SECONDS: Final = 5.0
@@ -366,6 +366,17 @@ class EtcdStore(LargeStore):
                 events.clear()
                 values |= {node: each for node, each in changed.items() if each}
                 yield change, changed
+
+    async def wait_for_changed_values(self) -> None:
+        # etcd's own revision also grows with keys outside the prefix, of which the watch never hears
+        latest = {"sort_target": "MOD", "sort_order": "DESCEND", "limit": "1", "keys_only": True}
+        records = await self._ranges([below(self._key(kind, "")) | latest for kind in ("member", "wrote")])
+        revision = max((record.mod_revision for record in records), default=0)
+        while not self._has_yielded(revision):  # noqa: ASYNC110 - the watch can be replaced meanwhile
+            await asyncio.sleep(GATHER_SECONDS)
+
+    def _has_yielded(self, revision: int) -> bool:
+        return not self._rereads and any(watch.has_values and watch.has_returned(revision) for watch in self._watches)
 
     async def _changes(self, only: str = "", events: dict[bytes, Event] | None = None) -> AsyncGenerator[Change]:
         watch = Watch(self._gateway, self._root, check_seconds=self._deadline_seconds, only=only, events=events)

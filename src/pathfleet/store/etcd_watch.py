@@ -35,6 +35,7 @@ class Watch:
     ) -> None:
         #: Whether changes may have been lost, and `next` has not told that yet.
         self.is_broken = False
+        self.has_values = events is not None
         self._events = events
         self._gateway = gateway
         self._prefix = prefix
@@ -45,12 +46,19 @@ class Watch:
         self._task: asyncio.Task[None] | None = None
         self._stopped = False
         self._failed = 0
+        #: The revisions up to which events have arrived, and up to which `next` has returned them.
+        self._received = self._returned = 0
+
+    def has_returned(self, revision: int) -> bool:
+        """Return whether `next` has returned all changes up to the revision of a write."""
+        reached = self._received if self._pending is None else self._returned
+        return not self.is_broken and reached >= revision
 
     async def start(self) -> None:
         """Start to collect changes. No write after this call is lost."""
         position = None
         try:
-            position = await self._position()
+            position = self._received = await self._position()
         except StoreError:  # the first Change after the recovery is then empty
             self._failed, self.is_broken = 1, True
         if not self._stopped:
@@ -72,6 +80,7 @@ class Watch:
             await asyncio.sleep(GATHER_SECONDS)
             self._something.clear()
             change, self._pending = self._pending, None
+            self._returned = self._received
             if change is not None:
                 self.is_broken = self.is_broken and change != Change()
                 return change
@@ -86,7 +95,7 @@ class Watch:
             try:
                 if position is None:
                     await asyncio.sleep(_RETRY_SECONDS[min(self._failed, len(_RETRY_SECONDS)) - 1])
-                    position = await self._position()
+                    position = self._received = await self._position()
                     self._add(Change())
                 # In its own task: before Python 3.13, a TaskGroup with a failed child leaves its task marked as
                 # canceled, and up to 3.11.2 asyncio.timeout does not raise TimeoutError in such a task.
@@ -115,6 +124,8 @@ class Watch:
                 raise StoreUnavailable(f"etcd ended the watch: {why}")
             told.set()
             self._failed = 0
+            if piece.events:
+                self._received = piece.events[-1].kv.mod_revision
             if self._events is not None:
                 self._events |= {event.kv.key: event for event in piece.events}
             change = changed(piece.events, self._prefix)

@@ -51,6 +51,9 @@ class Extras:
         """Yield the changes of files, as `Store.changes` does. It can yield other changes too."""
         return self._plain.changes()
 
+    async def wait_for_changed_values(self) -> None:
+        """Wait, without a deadline, until `LargeStore.changed_values` has yielded all that was written before now."""
+
     async def refusal(self) -> str | None:
         """Return the `refusal` of `members` alone."""
         return (await self._plain.members()).refusal
