@@ -11,6 +11,7 @@ import click
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.api._roll_call import silent_agents
 from pathfleet.api.ask import Asker
 from pathfleet.api.own_agent import CURRENT_SECONDS
 from pathfleet.cli import causes, confirm, impact, local, maintenance_ha, render
@@ -70,8 +71,12 @@ class _Opening(Struct, frozen=True):
     async def run(self, store: Store) -> Started:
         """Open the window unless there is a refusal."""
         view = Live(store, node=store.node)
+        silent = frozenset[str]()
+        if self.no_guests or not self.force:
+            await view.read()
+            silent = await silent_agents(store, view, lambda text: render.say(f"waiting: {text}", err=True))
         return await windows.start(
-            store, view, self.parts, self.seconds, self.reason, force=self.force, no_guests=self.no_guests
+            store, view, self.parts, self.seconds, self.reason, force=self.force, no_guests=self.no_guests, silent=silent
         )
 
 

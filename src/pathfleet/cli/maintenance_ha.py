@@ -11,6 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
+from pathfleet.api._roll_call import silent_agents
 from pathfleet.cli import render
 from pathfleet.cluster import ha, in_use, progress
 from pathfleet.cluster import maintenance as windows
@@ -90,15 +91,19 @@ class Emptying(Struct, frozen=True, kw_only=True):
     async def run(self, store: Store, nodes: Nodes) -> Emptied:
         """Open the window, request the mode, and wait for HA's guests to leave. Raises Refused, StoreError."""
         seen = Live(store, node=store.node)
+        await seen.read()
+        silent = () if self.force else await silent_agents(store, seen, _waits)
         async with ha.locked(store, _waits):
             if (found := await self.check(store)).obstacles:
                 return found
             if (window := found.window) is None:
                 with progress.step("opened the window", (Refused,)):
-                    force = self.force or not found.impact.is_safe  # `check` has accepted that answer
-                    new = await windows.start(store, seen, self._parts, self.seconds, self.reason, force=force)
+                    is_excused = not found.impact.is_safe and not silent  # `check` has accepted that answer
+                    force = self.force or is_excused
+                    new = await windows.start(store, seen, self._parts, self.seconds, self.reason, force=force, silent=silent)
                 if (window := new.window) is None:
-                    return replace(found, impact=new.impact, obstacles=(Obstacle("no", new.impact.reason),))
+                    obstacle = Obstacle("no" if new.impact.answer == "no" else "cannot-tell", new.impact.reason)
+                    return replace(found, impact=new.impact, obstacles=(obstacle,))
             found, claim = replace(found, window=window), ha.Claim(self.node, window.id, window.start)
             render.say(f"window {window.id} is open; `pathfleet maintenance end {window.id}` cancels it", err=True)
             try:

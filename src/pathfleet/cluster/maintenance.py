@@ -116,13 +116,17 @@ async def start(
     *,
     force: bool = False,
     no_guests: bool = False,
+    silent: Collection[str] = (),
 ) -> Started:
-    """Open a window unless there is a `refusal`. Raises Busy if a part has one, NotFound, StoreError, Malformed."""
+    """Open a window unless there is a `refusal`. Raises Busy if a part has one, NotFound, StoreError, Malformed.
+
+    `silent`: nodes whose agents are gone, although the store does not show that yet.
+    """
     results: list[Started] = []
     await live.read_guests()
 
     def opened(san: Fabric, now: int) -> list[Window]:
-        found = preview(san, components, seconds)
+        found = preview(san.with_offline(silent, now) if silent else san, components, seconds)
         impact = found.impact
         for other in san.planned.windows:
             if same := [san.names.labeled(name) for name in impact.components if name in other.components]:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.matrix.column import Column, judge
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.fabric._answers import cause_list, components, guest_moves, lookup, part_list, verdict, window_list
 from pathfleet.core.fabric._answers.components import FabricDocument
@@ -41,7 +42,6 @@ from pathfleet.errors import Malformed
 
 if TYPE_CHECKING:
     from pathfleet.core.guests.stopped import Stopped
-    from pathfleet.core.matrix.column import Column
     from pathfleet.core.matrix.expectation import Expectations
 
 _T = TypeVar("_T")
@@ -198,6 +198,15 @@ class Fabric:
         other.windows = stored
         other.windows_trouble = None
         other.follow(self._followed.nodes.columns, now, is_store_lost=self.is_store_lost)
+        return other
+
+    def with_offline(self, nodes: Collection[str], now: int) -> Fabric:
+        """Return a copy of this SAN in which the reports of these nodes are not current."""
+        columns = dict(self._followed.nodes.columns)
+        for node in columns.keys() & nodes:
+            columns[node] = judge(node, online=False, published=columns[node].published, now=now)
+        other = copy(self)
+        other.follow(columns, now, is_store_lost=self.is_store_lost)
         return other
 
     # The store and the nodes
