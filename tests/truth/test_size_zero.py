@@ -11,7 +11,7 @@ from pathfleet.core.doctor.traits import traits_of
 from pathfleet.core.facts import Disk, MapFacts, NodeFacts
 from pathfleet.core.report import examination
 from pathfleet.lab.node import facts_of
-from tests.truth.site import FC, ISCSI, in_lab
+from tests.truth.site import FC, ISCSI, in_lab, named
 
 pytestmark = pytest.mark.quick
 
@@ -93,3 +93,15 @@ def test_an_examination_that_cannot_read_the_disks_does_not_repair_them():
     blind = local.examination(NodeFacts("n", 1), Examined(1, earlier=earlier))
     for name in (examination.EMPTY, examination.REJECTING):
         assert blind.traits.get(name) == earlier.traits[name]
+
+
+@in_lab()
+async def test_a_window_ends_with_the_present_name_and_a_warning_about_paths_that_never_had_a_size(site):
+    with size_zero(site, "fabric:B"):
+        await site.passes(1, 35)
+        await site.start("fabric:B")
+        await named(site, "fabric:B", "blue")
+        ended = await site.end(steady_seconds=0)
+    assert "blue" in ended.subject
+    assert not ended.abandoned
+    assert ended.warnings[0].startswith("paths on pve1 have size 0")

@@ -224,7 +224,7 @@ async def end(
 
     Unless it is forced, raises Busy while something is `awaited`.
     """
-    unverified: list[str] = []
+    last_looks: list[MaintenanceWindow] = []
 
     def ended(san: Fabric, now: int) -> list[Window]:
         found = find(san, str(number))
@@ -235,12 +235,15 @@ async def end(
         found = replace(found, was_down=True, never_down=()) if was_down else found
         if not force and (why := awaited(san, found, steady_seconds, expect_outage=expect_outage)):
             raise Busy(f"cannot end the maintenance of {found.subject}: {found.progress if found.missing else why}")
-        unverified[:] = found.unverified
-        own = (records.with_outages(each, found) for each in san.windows if each.id == number)
+        last_looks.append(found)
+        own = (replace(records.with_outages(each, found), subject=found.subject) for each in san.windows if each.id == number)
         return [records.closed(each, now, author().name, abandoned=bool(found.missing)) for each in own]
 
     await _change(store, live, ended)
-    return replace(find(live.fabric, str(number)), unverified=tuple(unverified))
+    window = find(live.fabric, str(number))
+    if not last_looks:
+        return window
+    return replace(window, unverified=last_looks[-1].unverified, warnings=last_looks[-1].warnings)
 
 
 def find(san: Fabric, text: str | None) -> MaintenanceWindow:
@@ -295,7 +298,7 @@ class _Keeper:
             is_done = awaited(san, found, STEADY_SECONDS, expect_outage=True) is None
             if ticks >= self._deadlines[found.id, found.until]:
                 if is_done:
-                    new = records.closed(new, now, None)
+                    new = records.closed(replace(new, subject=found.subject), now, None)
                 elif old.until > now + STALE:
                     new = _lasting(new, now, 0)
             if new != replace(old, down=old.down or ()):

@@ -118,9 +118,26 @@ def test_all_answers_agree_on_a_path(row):
     assert destination_without_b(path) == destination
 
 
-@pytest.mark.parametrize(("state", "can_end"), [("marginal", True), ("silent", False), ("size 0", False)])
-def test_a_window_excuses_only_a_marginal_path_that_was_so_at_its_start(state, can_end):
+@pytest.mark.parametrize(("state", "can_end"), [("marginal", True), ("silent", False), ("size 0", True), ("rejecting", True), ("size 0 in use", False)])
+def test_a_window_excuses_only_a_marginal_or_rejecting_path_that_was_so_at_its_start(state, can_end):
     assert window_can_end(STATES[state].graph(), STATES[state].graph()) == can_end
+
+
+def test_a_window_waits_for_a_path_of_size_zero_that_was_down_or_is_the_last():
+    assert not window_can_end(STATES["failed"].graph(), STATES["size 0"].graph())
+    assert not window_can_end(STATES["size 0"].graph(), STATES["size 0"].graph(other="d"))
+
+
+def test_a_window_excuses_a_rejecting_path_only_for_its_own_lun():
+    def graph(*rejecting):
+        testimony = node("n1", fc(groups=(1,)), {"lun": "uu", "other": "uu"})
+        return build([replace(testimony, rejecting=trait({"array-a1": rejecting}))])
+
+    before = graph("lun")
+    window = with_paths(Window(1, (PORT_A,), "a", NOW, NOW + 600, "work"), before, [before.parts[PORT_A]])
+    (progress,) = Maintenance([window], graph("lun", "other"), NOW).planned(NAMES, ["n1"], ()).windows
+    assert (progress.paths_back, progress.paths) == (1, 2)
+    assert "for other, because that path may reject" in progress.missing[0].text
 
 
 UNPLUGGED = {"just unplugged", "unplugged again", "never plugged"}

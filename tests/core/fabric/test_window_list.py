@@ -3,6 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core.fabric.report import Impaired
+from tests.core.fabric.small_cluster import PORT_A, column, followed
+from tests.core.fabric.reports import NOW
 from pathfleet.errors import Malformed
 from tests.core.fabric.reports import NOW, fc
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, by_name, column, followed, unplugged
@@ -50,3 +53,10 @@ def test_a_path_shows_the_switches_at_both_ends():
     port, target = fc()[0]
     (path,) = followed(column(luns={"lun": "u"}, pairs=[(port, replace(target, switch=2))])).paths("lun")["n1"]
     assert path.switches == ("switch:A/1", "switch:A/2")
+
+
+@pytest.mark.parametrize(("slow", "warnings"), [((0, 1), ["paths on n1 are slow or lossy"]), ((2, 3), [])])
+def test_a_window_warns_of_its_own_slow_paths(slow, warnings):
+    impaired = tuple(Impaired(place, NOW - 600, factor=20) for place in slow)
+    (window,) = followed(column(reported={"impaired": impaired}), work_on=[PORT_A]).all_windows()
+    assert ([text.partition(",")[0] for text in window.warnings], window.missing) == (warnings, ())

@@ -45,6 +45,7 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     Release 0.3 neither writes nor keeps the further fields. `past`: the end times of the outages before it. `boots`:
     the boot ids of its nodes. `unnamed`: nodes that had paths without a named connection. `down`: the parts that were
     seen down, null if nobody looked. `up`: its connections that were up, with LUNs or without.
+    Releases up to 0.5 do not keep `rejecting`: LUNs by the connections of paths that rejected requests at its start.
     """
 
     id: int
@@ -67,6 +68,7 @@ class Window(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     unnamed: tuple[str, ...] = ()
     down: tuple[str, ...] | None = None
     up: Places = "0"
+    rejecting: tuple[tuple[Places, tuple[str, ...]], ...] = ()
 
     @property
     def nodes(self) -> tuple[str, ...]:

@@ -5,10 +5,14 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
+from pathfleet.core.fabric._model import path_states
+from pathfleet.core.fabric._model.graph import union
+from pathfleet.core.typed import in_order
 from pathfleet.core.fabric._answers.questions import Questions, parts_named
 from pathfleet.core.fabric._impact.answer import Answer
 from pathfleet.core.fabric._maintenance import outlook, records
@@ -38,10 +42,36 @@ def all_windows(san: Snapshot, fabric: Questions) -> list[MaintenanceWindow]:
     if san.windows_trouble:
         raise Malformed(san.windows_trouble)
     ended = [records.entry(window) for window in reversed(san.windows) if window.ended is not None]
-    windows = [*fabric.planned.windows, *ended]
+    still_open = [replace(window, warnings=_unreliable_paths(san, window)) for window in fabric.planned.windows]
+    windows = [*still_open, *ended]
     if warnings := san.forgotten_warnings():
-        return [replace(window, warnings=warnings) for window in windows]
+        return [replace(window, warnings=(*window.warnings, *warnings)) for window in windows]
     return windows
+
+
+def _unreliable_paths(san: Snapshot, window: MaintenanceWindow) -> tuple[str, ...]:
+    """Return warnings about paths that are back, but that `impact` does not accept as spares."""
+    if window.missing:
+        return ()
+    graph = san.graph
+    through_parts = union(graph.parts[part_id].through for part_id in window.components if part_id in graph.parts)
+    slow = union(cause.through for cause in san.seen.causes if cause.slowness)
+    flapping = union(cause.through for cause in san.seen.causes if cause.flapping) | graph.unsteady
+    nodes_by_fault = defaultdict[str, set[str]](set)
+    for group in graph.luns:
+        paths_by_fault = {
+            "are slow or lossy": slow,
+            "are flapping": flapping,
+            "are marginal": group.marginal,
+            "have size 0 or reject requests": group.rejecting,
+        }
+        for fault, paths in paths_by_fault.items():
+            if paths & through_parts & path_states.passing(group):
+                nodes_by_fault[fault].add(group.node)
+    return tuple(
+        f"paths on {listed(in_order(nodes))} {fault}, so further work cannot rely on them; see `pathfleet doctor`"
+        for fault, nodes in nodes_by_fault.items()
+    )
 
 
 def window_warnings(fabric: Questions, alarming_answers: Collection[Answer]) -> Iterator[tuple[int, str]]:

@@ -14,6 +14,7 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.fabric._maintenance.placement import NodeReports, PlacedWindow, Placement, nodes_with_unnamed_paths
 from pathfleet.core.fabric._model import path_states
@@ -52,15 +53,29 @@ class PathCount:
         self.missing: dict[ExpectedConnection, list[str]] = {}
         #: By node and WWID, the number of unnamed paths that are not back.
         self.missing_unnamed: dict[str, dict[str, int]] = {}
+        self._groups = list(self._groups_with_equal_past())
         self._count_listed_paths()
         self._count_stored_paths()
         self._count_unnamed_paths()
+
+    def _groups_with_equal_past(self) -> Iterator[LunGroup]:
+        """Yield the groups of all nodes, split where their LUNs differ in the paths that rejected at the start."""
+        for group in (*self._graph.luns, *self._graph.last_luns):
+            if not group.rejecting:
+                yield group
+                continue
+            luns_by_paths = defaultdict[ConnectionSet, list[str]](list)
+            for wwid in group.luns:
+                luns_by_paths[self._placed.rejecting_at_start.get(wwid, 0) & group.rejecting].append(wwid)
+            for luns in luns_by_paths.values():
+                yield replace(group, luns=tuple(luns))
 
     def _paths_back(self, group: LunGroup) -> ConnectionSet:
         """Return the paths of a group that are back. A silent node has none, because its report proves nothing."""
         if group.node in self._reports.silent_nodes:
             return 0
-        return path_states.back(group, self._graph, self._placed.worked_at_start)
+        rejected_before = self._placed.rejecting_at_start.get(group.luns[0], 0) if group.rejecting else 0
+        return path_states.back(group, self._graph, self._placed.worked_at_start, rejected_before)
 
     def _add(self, connection: ExpectedConnection, luns: Collection[str], paths_back: ConnectionSet) -> None:
         """Count one path over a connection for each LUN. It is back if the connection is among `paths_back`."""
@@ -72,7 +87,7 @@ class PathCount:
 
     def _count_listed_paths(self) -> None:
         """Count the paths through the parts of the window that the nodes list in their last reports."""
-        for group in (*self._graph.luns, *self._graph.last_luns):
+        for group in self._groups:
             paths_back = self._paths_back(group)
             for number in members(group.paths & self._placed.affected):
                 connection = ExpectedConnection(*self._placement.ends[number], bit=1 << number)
@@ -81,7 +96,7 @@ class PathCount:
     def _count_stored_paths(self) -> None:
         """Count the paths that worked at the start, except those that `_count_listed_paths` has counted."""
         groups_by_node: dict[str, list[LunGroup]] = defaultdict(list)
-        for group in (*self._graph.luns, *self._graph.last_luns):
+        for group in self._groups:
             groups_by_node[group.node].append(group)
         luns_by_paths_at_start = self._placed.window.worked
         for stored_set, wwids in luns_by_paths_at_start:

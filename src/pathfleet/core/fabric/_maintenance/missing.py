@@ -72,7 +72,8 @@ class Shortfall:
     def _why_missing(self, connection: ExpectedConnection, luns: Collection[str]) -> str | None:
         """Return the words for why the paths of these LUNs are not back, or None if they are simply down."""
         groups_of_node = self._graph.groups_near(connection.bit)
-        groups = [group for group in groups_of_node if group.luns[0] in luns]  # one LUN stands for its group
+        wwids = frozenset(luns)
+        groups = [group for group in groups_of_node if not wwids.isdisjoint(group.luns)]
         if any(group.untried & connection.bit for group in groups):
             return "it has not logged in since its restart"
         is_connection_up = connection.bit & ~self._graph.down

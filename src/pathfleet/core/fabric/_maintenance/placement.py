@@ -168,6 +168,14 @@ class PlacedWindow:
         paths_of_all_luns = union(int(hex_set, 16) for hex_set, _luns in self.window.worked)
         return self.connections_at(f"{paths_of_all_luns:x}")
 
+    @cached_property
+    def rejecting_at_start(self) -> Mapping[str, ConnectionSet]:
+        """By WWID, the paths that rejected requests before the work."""
+        by_lun: dict[str, ConnectionSet] = {}
+        for hex_set, luns in self.window.rejecting:
+            by_lun |= dict.fromkeys(luns, self.connections_at(hex_set))
+        return by_lun
+
 
 def _replacement(vanished: Ends, candidates: Sequence[Ends]) -> Ends | None:
     """Return the first candidate on the same node that shares a port with a vanished connection."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Final
 
@@ -14,7 +14,7 @@ from pathfleet.core.fabric._maintenance import downtime
 from pathfleet.core.fabric._maintenance.placement import connection_ends, interface_links, nodes_with_unnamed_paths
 from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric._model import path_states
-from pathfleet.core.fabric._model.graph import Graph, Part, members, set_of, union
+from pathfleet.core.fabric._model.graph import Graph, LunGroup, Part, members, set_of, union
 from pathfleet.core.fabric._model.host import Host
 from pathfleet.core.fabric._model.parts import ConnectionSet, OfNode
 from pathfleet.core.fabric.report import UP
@@ -39,7 +39,8 @@ def with_paths(window: Window, graph: Graph, parts: Sequence[Part], hosts: Mappi
         window,
         connections=tuple(connection_ends(graph)),
         taken=f"{taken:x}",
-        worked=_luns_by_working_paths(graph),
+        worked=_luns_by_paths(graph, lambda group: _sound_paths(group, graph)),
+        rejecting=_luns_by_paths(graph, lambda group: group.rejecting & possibly_affected),
         links=_interfaces_with_link_state(graph, parts),
         past=downtime.past_outage_ends(graph, possibly_affected),
         boots=downtime.boots_of(hosts[node] for node in in_order(nodes) if node in hosts),
@@ -49,18 +50,21 @@ def with_paths(window: Window, graph: Graph, parts: Sequence[Part], hosts: Mappi
     )
 
 
-def _luns_by_working_paths(graph: Graph) -> tuple[tuple[Places, tuple[str, ...]], ...]:
-    """Return the WWIDs of the LUNs, grouped by the connections of their working paths on all nodes."""
+def _sound_paths(group: LunGroup, graph: Graph) -> ConnectionSet:
+    """Return the working paths without the marginal ones, so that a window can end while these still are."""
+    return path_states.working(group, graph) & path_states.passing_normally(group)
+
+
+def _luns_by_paths(graph: Graph, choose: Callable[[LunGroup], ConnectionSet]) -> tuple[tuple[Places, tuple[str, ...]], ...]:
+    """Return the WWIDs of the LUNs, grouped by the connections of their chosen paths on all nodes."""
     paths_by_lun: dict[str, ConnectionSet] = defaultdict(int)
     for group in graph.luns:
-        # leave out paths that are marginal already, so that the window can end while they still are
-        working = path_states.working(group, graph) & path_states.passing_normally(group)
-        for wwid in group.luns:
-            paths_by_lun[wwid] |= working
+        if chosen := choose(group):
+            for wwid in group.luns:
+                paths_by_lun[wwid] |= chosen
     luns_by_paths: dict[ConnectionSet, list[str]] = defaultdict(list)
     for wwid, paths in paths_by_lun.items():
-        if paths:
-            luns_by_paths[paths].append(wwid)
+        luns_by_paths[paths].append(wwid)
     return tuple((f"{paths:x}", tuple(luns)) for paths, luns in luns_by_paths.items())
 
 
@@ -100,6 +104,7 @@ def closed(window: Window, now: int, author: str | None, *, abandoned: bool = Fa
         connections=kept,
         taken=f"{all_kept:x}",
         worked=(),
+        rejecting=(),
         links=(),
         past=None,
         boots=(),

@@ -8,8 +8,9 @@ Each function returns a set of connections, as `graph` describes it.
 | standby                           | yes       | yes   | yes      |            | yes              |        |
 | slow or flapping                  | yes       | yes   |          |            | yes              |        |
 | marginal                          | yes       | yes   |          |            | if it was before |        |
-| hanging, or may reject requests   | yes       |       |          |            |                  |        |
-| of size 0                         |           |       |          |            |                  |        |
+| hanging                           | yes       |       |          |            |                  |        |
+| suspected of rejecting requests   | yes       |       |          |            | if it was before |        |
+| of size 0                         |           |       |          |            | if it was before |        |
 | returning, or awaiting its login  |           |       |          |            |                  |        |
 | failed, or its connection is down |           |       |          |            |                  | yes    |
 
@@ -74,11 +75,14 @@ def reliable(group: LunGroup, graph: Graph, unsteady: ConnectionSet = 0) -> Conn
     return steady(group, graph, unsteady) & active(group, graph)
 
 
-def back(group: LunGroup, graph: Graph, worked_before: ConnectionSet) -> ConnectionSet:
+def back(group: LunGroup, graph: Graph, worked_before: ConnectionSet, rejected_before: ConnectionSet = 0) -> ConnectionSet:
     """Return the paths for which a maintenance window need not wait.
 
     A marginal path is awaited only if its connection is in `worked_before`, so was sound when the window began.
+    The paths in `rejected_before` may still reject requests, unless that leaves the LUNs no working path.
     """
+    if rejected_before and working(group, graph):
+        group = replace(group, rejecting=group.rejecting & ~rejected_before, empty=group.empty & ~rejected_before)
     newly_marginal = group.marginal & worked_before
     return fit(group, graph) & ~newly_marginal & ~graph.held_up
 
