@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from pathfleet.core.fabric.measured import Measured
 from pathfleet.agent.connections import Connections
 from pathfleet.core.fabric.observation import Session
 from pathfleet.core.fabric.report import DOWN, UNNAMED, UP, Initiator, Omission, Target
@@ -178,3 +179,25 @@ def test_a_new_alua_state_of_a_failed_path_is_news(failed: int, seconds: int, tm
     write(tmp_path, "block/sd0/device/access_state", "standby")
     now += seconds
     assert connections.look(verdicts)
+
+
+SECOND = "0x2", "0x9"
+
+
+@pytest.mark.parametrize(
+    ("measured", "session", "stalls"),
+    [
+        (Measured(silent=frozenset([SECOND])), UP, [(1,)]),
+        (Measured(stalled={SECOND: frozenset([WWID])}), UP, [(1,)]),
+        (Measured(stalled={SECOND: frozenset([WWID])}), DOWN, []),
+        (Measured(stalled={SECOND: frozenset([WWID])}, stuck={WWID: frozenset([SECOND])}), UP, []),
+    ],
+)
+def test_a_past_stall_is_published_unless_an_outage_or_its_lun_explains_it(measured, session, stalls) -> None:
+    reader, verdicts = Reader(), seen("sda", "sdb")
+    connections = Connections(reader)
+    connections.look(verdicts)
+    assert "stalls" not in connections.content(verdicts, BOTH, {}, measured=measured)
+    reader.states["sdb"] = session
+    connections.look(verdicts)
+    assert [stall.over for stall in connections.content(verdicts, BOTH, {}).get("stalls", ())] == stalls

@@ -13,6 +13,7 @@ from typing import Protocol, runtime_checkable
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.fabric._stall_log import StallLog
 from pathfleet.agent._link_losses import LinkLosses, LossReader
 from pathfleet.agent._storage_ports import StoragePorts
 from pathfleet.agent.known_maps import Reports
@@ -123,6 +124,7 @@ class Connections:
         #: The connections that could carry no I/O at the last `content`.
         self.failed: Collection[Pair] = ()
         self._log = Log(int(clock()))
+        self._stalls = StallLog()
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
         self._intact: frozenset[str] = frozenset()
@@ -317,8 +319,19 @@ class Connections:
             self._add_decommissioned()
             self._add_intact()
             self._add_numbers(found.luns.keys(), verdicts or (), facts)
+            self._stalls = self._stalls.after(measured, failing, now)
+            self._add_stalls()
             self._made_of = made_of
         return self._content
+
+    def _add_stalls(self) -> None:
+        """Add the stalls that have ended to the content, if it has room."""
+        if not self._stalls.ended:
+            return
+        initiators, targets, nexuses = (self._content[key] for key in ("initiators", "targets", "nexuses"))
+        places = {(initiators[near].name, targets[far].name): place for place, (near, far, _) in enumerate(nexuses)}
+        if fits(more := {**self._content, "stalls": self._stalls.stalls(places)}, VALUE_LIMIT):
+            self._content = more
 
     def _add_decommissioned(self) -> None:
         portals = self._storage_ports.decommissioned

@@ -3,9 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.core.fabric._maintenance import records
+from pathfleet.core.fabric.windows import Window
 from pathfleet.core.fabric.report import Outage
 from tests.core.fabric.reports import NOW
-from tests.core.fabric.small_cluster import PORT_A, column, followed
+from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed
 
 DAY = 86400
 
@@ -50,3 +52,29 @@ def test_two_parts_that_failed_at_different_times_are_still_spares_for_each_othe
     first = outage_of_b(5000, over=(2,), unlinked=False)
     second = outage_of_b(100, over=(3,), unlinked=False)
     assert warnings(first, second) == []
+
+
+@pytest.mark.parametrize(("unlinked", "texts"), [(True, ["n1 b (fabric B) was down until 2 minutes ago"]), (False, [])])
+def test_a_cable_that_was_down_when_the_agent_started_counts_but_no_new_session(unlinked, texts):
+    assert warnings(outage_of_b(900, end=NOW - 120, found=True, unlinked=unlinked)) == texts
+
+
+def warnings_after_window(part, **reported):
+    san = followed(column(reported=reported), column("n2"))
+    window = san.completed(Window(1, (part,), "", NOW - 1000, NOW, "work"))
+    impact = san.under((records.closed(window, NOW - 10, None),), NOW).impact([PORT_A])
+    assert impact.is_safe
+    return [failure.text for failure in impact.recent_failures]
+
+
+@pytest.mark.parametrize(
+    ("part", "losses", "warns"), [("fabric:B", 3, True), ("fabric:B", 2, False), (PORT_B, 3, False)]
+)
+def test_a_link_that_flaps_in_a_window_whose_part_stayed_up_counts(part, losses, warns):
+    outages = tuple(outage_of_b(900 - 100 * number) for number in range(losses))
+    assert bool(warnings_after_window(part, outages=outages)) == warns
+
+
+@pytest.mark.parametrize(("ago", "texts"), [(1200, ["n1 b (fabric B) stalled 20 minutes ago"]), (500, []), (2 * DAY, [])])
+def test_a_recent_stall_counts_unless_it_was_planned(ago, texts):
+    assert warnings_after_window("fabric:B", stalls=(outage_of_b(ago, unlinked=False),)) == texts

@@ -219,6 +219,8 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     stuck: tuple[StuckLun, ...] = ()
     unanswered: str = ""
     intact: str = ""
+    #: The latest stalls that ended without an outage.
+    stalls: Annotated[tuple[Outage, ...], Meta(max_length=OUTAGES)] = ()
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):
@@ -309,7 +311,7 @@ def decode(value: bytes) -> FabricReport:
     if any(not _CUT <= place < len(found.profiles) for place, _ in found.luns):
         raise Malformed(f"`{KEY}` names a profile that it does not have")
     places = [*found.unsteady, *found.stalled, *found.silent, *(disk.over for disk in found.bare)]
-    places += (place for outage in found.outages for place in outage.over)
+    places += (place for outage in (*found.outages, *found.stalls) for place in outage.over)
     places += (place for lun in found.stuck for place in lun.over)
     places += (place for omission in found.omitted for place in omission.over)
     places += (*found.even, *(each.over for each in found.impaired), *range(len(found.pauses)))

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from statistics import median_low
 from typing import Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from pathfleet.core.fabric._state.snapshot import Snapshot
 from pathfleet.core.fabric._causes.blame import Blame, blamed_parts
 from pathfleet.core.fabric._impact.answer import RecentFailure
 from pathfleet.core.fabric._impact.takeover import Rerouting
-from pathfleet.core.fabric._model.graph import Graph, Outage, Part, members, union
+from pathfleet.core.fabric._model.graph import Graph, Outage, Part, members, set_of, union
 from pathfleet.core.fabric._model.naming import Names, part_name
 from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.words import count
@@ -23,38 +24,65 @@ from pathfleet.core.words import count
 _RECENT_SECONDS: Final = 24 * 3600
 #: Work can take some connections down once more than others, such as those that cross two switches.
 _FURTHER_LOSSES_BY_WORK: Final = 1
+#: After a boot, a healthy link can come up this much later than the agent.
+_LINK_UP_SECONDS: Final = 60
 
 
 class _Failure(Struct, frozen=True):
-    """The `connections` that a part has lost, and the `start` of its last outage."""
+    """The `connections` that a part has lost, and its `last` outage."""
 
     blame: Blame
     connections: ConnectionSet
-    start: int
+    last: Outage
 
 
-def recent_failures(graph: Graph, taken_out: Sequence[Part], names: Names, now: float) -> tuple[RecentFailure, ...]:
+def recent_failures(san: Snapshot, taken_out: Sequence[Part], names: Names) -> tuple[RecentFailure, ...]:
     """Return the recent failures that would leave a LUN no path if they recurred while parts are `taken_out`.
 
     Each failed part appears once, the latest first.
     """
-    graph = _with_flaps_as_unplanned(graph)
-    # `found` marks planned outages, and those that were in progress when an agent started
-    outages = [outage for outage in graph.outages if not outage.found and _has_ended_recently(outage, now)]
+    now = san.followed_at
+    latest_by_part: dict[str, RecentFailure] = {}
+    for graph, verb in (_with_flaps_as_unplanned(san), "failed unexpectedly"), (_with_only_stalls(san), "stalled"):
+        for failure in _dangerous_failures(graph, taken_out, now):
+            latest_by_part.setdefault(failure.blame.part.id, _described(failure, verb, graph, names, now))
+    return tuple(sorted(latest_by_part.values(), key=lambda failure: -failure.time))
+
+
+def _dangerous_failures(graph: Graph, taken_out: Sequence[Part], now: float) -> Iterator[_Failure]:
+    """Yield the recent failures that took all remaining paths of a LUN, the latest first."""
+    outages = [outage for outage in graph.outages if _is_fault(outage) and _has_ended_recently(outage, now)]
     if not outages:
-        return ()
+        return
     rerouting = Rerouting(graph, taken_out)
     remaining_per_lun = {rerouting.remaining(group) for group in rerouting.losing_groups()}
     recently_failed = union(outage.over for outage in outages)
     at_risk = _paths_of_cut_off_luns(recently_failed, remaining_per_lun)
     if not at_risk:  # not even all failures together would cut off a LUN
-        return ()
-
-    latest_by_part: dict[str, RecentFailure] = {}
-    for failure in sorted(_failures(graph, outages, at_risk), key=lambda failure: -failure.start):
+        return
+    for failure in sorted(_failures(graph, outages, at_risk), key=lambda failure: -failure.last.start):
         if _paths_of_cut_off_luns(failure.connections, remaining_per_lun):
-            latest_by_part.setdefault(failure.blame.part.id, _described(failure, graph, names, now))
-    return tuple(latest_by_part.values())
+            yield failure
+
+
+def _is_fault(outage: Outage) -> bool:
+    """Return whether an outage was neither planned nor the normal wait for a first link or login."""
+    if not outage.found:
+        return True
+    lacked_link_at_start = outage.window is None and bool(outage.unlinked)
+    return lacked_link_at_start and outage.end - outage.start > _LINK_UP_SECONDS
+
+
+def _with_only_stalls(san: Snapshot) -> Graph:
+    """Return a graph that has the unplanned stalls as its outages, so that the same rules find their parts."""
+    stalls: list[Outage] = []
+    for node, testimony in san.nodes.testimonies.items():
+        for stall in testimony.report.stalls:
+            first_connection = next(members(san.graph.of_node(node)), 0)
+            over = set_of(stall.over) << first_connection
+            outage = Outage(node, over, stall.start, stall.end or math.inf, unlinked=0, found=False)
+            stalls += san.maintenance.unplanned(outage)
+    return replace(san.graph, outages=tuple(sorted(stalls, key=lambda stall: stall.start)))
 
 
 def _has_ended_recently(outage: Outage, now: float) -> bool:
@@ -62,16 +90,17 @@ def _has_ended_recently(outage: Outage, now: float) -> bool:
     return has_ended and now - outage.end < _RECENT_SECONDS
 
 
-def _with_flaps_as_unplanned(graph: Graph) -> Graph:
+def _with_flaps_as_unplanned(san: Snapshot) -> Graph:
     """Return a graph in which the flaps during maintenance windows count like any other failure."""
-    flaps = set(_flaps_during_work(graph.outages))
+    graph = san.graph
+    flaps = set(_flaps_during_work(graph.outages, san.maintenance.without_work(graph.outages)))
     if not flaps:
         return graph
     outages = (replace(outage, found=False) if outage in flaps else outage for outage in graph.outages)
     return replace(graph, outages=tuple(outages))
 
 
-def _flaps_during_work(outages: Sequence[Outage]) -> Iterator[Outage]:
+def _flaps_during_work(outages: Sequence[Outage], windows_without_work: Collection[int]) -> Iterator[Outage]:
     """Yield the planned outages of connections that failed far more often than most others of their window.
 
     For example, a switch restarts once, and then one of its cables fails twice more before the window ends.
@@ -81,8 +110,10 @@ def _flaps_during_work(outages: Sequence[Outage]) -> Iterator[Outage]:
         if outage.window is not None:
             for connection in members(outage.over):
                 by_window[outage.window].setdefault(connection, []).append(outage)
-    for by_connection in by_window.values():
+    for window, by_connection in by_window.items():
         usual_losses = median_low(len(losses) for losses in by_connection.values())
+        if window in windows_without_work:  # the median would be that of the flapping connections alone
+            usual_losses = 1
         for losses in by_connection.values():
             if len(losses) > usual_losses + _FURTHER_LOSSES_BY_WORK:
                 widest_first = sorted(losses, key=lambda outage: -outage.over.bit_count())  # those are the work
@@ -98,16 +129,19 @@ def _failures(graph: Graph, outages: Sequence[Outage], at_risk: ConnectionSet) -
     """Yield a failure for each part that explains outages of the connections `at_risk`."""
     for blame, its_outages in blamed_parts(graph, outages, at_risk).items():
         failed_connections = blame.part.through & union(outage.over for outage in its_outages)
-        yield _Failure(blame, failed_connections, start=max(outage.start for outage in its_outages))
+        yield _Failure(blame, failed_connections, last=max(its_outages, key=lambda outage: outage.start))
 
 
-def _described(failure: _Failure, graph: Graph, names: Names, now: float) -> RecentFailure:
+def _described(failure: _Failure, verb: str, graph: Graph, names: Names, now: float) -> RecentFailure:
     """Return a failure with its text, in which the part has the name that admins gave it."""
     part = failure.blame.part
     name = names.own.get(part.id) or part_name(part, graph, names)
     if failure.blame.partly:
         name = f"a part of {name}"
-    return RecentFailure(part.id, failure.start, f"{name} failed unexpectedly {_age(now - failure.start)} ago")
+    last = failure.last
+    if last.found:  # its start is unknown
+        return RecentFailure(part.id, last.start, f"{name} was down until {_age(now - last.end)} ago")
+    return RecentFailure(part.id, last.start, f"{name} {verb} {_age(now - last.start)} ago")
 
 
 def _age(seconds: float) -> str:

@@ -147,7 +147,7 @@ def summed_up(san: Snapshot, fabric: Questions, result: Impact) -> Impact:
 
     if result.is_safe:
         parts = [fabric.parts[part_id] for part_id in result.components if part_id in fabric.parts]
-        result = replace(result, recent_failures=recent_failures(san.graph, parts, fabric.names, san.followed_at))
+        result = replace(result, recent_failures=recent_failures(san, parts, fabric.names))
     causes = fabric.causes(san.followed_at).causes if result.repair_first else ()
     return Summarizer(
         result,

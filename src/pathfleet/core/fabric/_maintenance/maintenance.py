@@ -17,7 +17,7 @@ from pathfleet.core.fabric._maintenance.placement import NodeReports, PlacedWind
 from pathfleet.core.fabric._maintenance.progress import progress
 from pathfleet.core.fabric._maintenance.records import NO_HOSTS
 from pathfleet.core.fabric._maintenance.window_status import Planned
-from pathfleet.core.fabric._model.graph import Graph, Outage, Part
+from pathfleet.core.fabric._model.graph import Graph, Outage, Part, union
 from pathfleet.core.fabric._model.host import Host
 from pathfleet.core.fabric._model.ids import node_id
 from pathfleet.core.fabric._model.naming import UNPLACED, Names
@@ -59,6 +59,21 @@ class Maintenance:
         for outage in self._graph.outages:
             outages += explained.split_outage(outage, self._placement)
         return replace(self._graph, held=tuple(absent_parts), outages=tuple(outages))
+
+    def unplanned(self, outage: Outage) -> list[Outage]:
+        """Return the share of an outage that no window explains."""
+        return [share for share in explained.split_outage(outage, self._placement) if share.window is None]
+
+    def without_work(self, outages: Sequence[Outage]) -> set[int]:
+        """Return the numbers of the windows whose parts were down neither at once nor in turn."""
+        numbers = set()
+        for placed in self._placement.windows:
+            window = placed.window
+            if window.down == ():
+                lost = union(outage.over for outage in outages if outage.window == window.id)
+                if placed.planned_down & ~lost:
+                    numbers.add(window.id)
+        return numbers
 
     def marked(
         self, found: CauseEntry, cause: Cause | None, cut_off: Collection[str] = (), were_down: Collection[str] = ()
