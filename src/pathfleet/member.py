@@ -104,7 +104,13 @@ class Member:
         self._beside: dict[str, Body] = {}
         self._failures = collector.failures
         users = users or LunUsers(Path(settings.sysfs)).read
-        own_report = OwnReport(lambda: self.agent, collector.failures, users, lambda: self._log.current)
+        own_report = OwnReport(
+            lambda: self.agent,
+            collector.failures,
+            users,
+            lambda: self._log.current,
+            with_size_zero=lambda: self._examiner.with_size_zero,
+        )
         self._device_names = DeviceNames(collector, Sysfs(Path(settings.sysfs)))
         self._add_view()
         self._add_log(collector)

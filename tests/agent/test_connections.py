@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from pathfleet.core.fabric.measured import Measured
 from pathfleet.agent.connections import Connections
+from pathfleet.core.fabric.measured import Measured
 from pathfleet.core.fabric.observation import Session
 from pathfleet.core.fabric.report import DOWN, UNNAMED, UP, Initiator, Omission, Target
 from pathfleet.core.paths import maps

@@ -1,16 +1,21 @@
 """Paths of size 0, from the examination of a node to what an admin is told."""
 
+import time
 from contextlib import contextmanager
 
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.agent._own_report import OwnReport
+from pathfleet.cluster._own_view import OwnView
 from pathfleet.core.doctor import local
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.traits import traits_of
 from pathfleet.core.facts import Disk, MapFacts, NodeFacts
 from pathfleet.core.report import examination
+from pathfleet.lab.faults import inflict
 from pathfleet.lab.node import facts_of
+from pathfleet.system.examine import signs
 from tests.truth.site import FC, ISCSI, in_lab, named
 
 pytestmark = pytest.mark.quick
@@ -73,6 +78,7 @@ async def test_a_lun_whose_paths_all_have_size_zero_is_an_error_without_any_fail
         (problem,) = site.live.document().problems
         assert (problem.code, problem.plugin, problem.nodes) == ("all-paths-size-zero", "CRITICAL", ("pve1",))
         assert {severity for _, severity in site.alerts} == {"error"}
+        assert own_impacts(site) == ["error"]
     await site.passes()
     assert not site.live.document().problems
     assert site.live.fabric.impact(["fabric:A"]).is_safe
@@ -105,3 +111,55 @@ async def test_a_window_ends_with_the_present_name_and_a_warning_about_paths_tha
     assert "blue" in ended.subject
     assert not ended.abandoned
     assert ended.warnings[0].startswith("paths on pve1 have size 0")
+
+
+@in_lab()
+async def test_cells_and_harm_do_not_promise_a_path_of_size_zero(site):
+    controller = next(part.id for part in site.live.fabric.parts.values() if part.kind == "controller")
+    with size_zero(site, controller):
+        await site.passes(1, 35)
+        cell = site.live.document().luns[0].nodes["pve1"]
+        assert (cell.state, cell.paths_active, cell.flags, site.alerts) == ("optimal", 4, ("size-zero",), set())
+        await site.breaks("switch-a")
+        assert site.live.document().harm[0].text.startswith("pve1 runs on its last path")
+    await site.passes(1)
+    assert "size-zero" not in site.live.document().luns[0].nodes["pve1"].flags
+
+
+def own_impacts(site):
+    """Return the severities of what pve1 would send without the store."""
+    agent, collector, _, examiner = site.cluster._agents["pve1"]
+    report = OwnReport(lambda: agent, collector.failures, None, with_size_zero=lambda: examiner.with_size_zero)
+    own = OwnView("pve1", time.time())
+    if report.may_have_impact:
+        for later in (0, 90):
+            own.judge(report.values(), {}, time.time() + later)
+            own.follow(time.time() + later, later, has_store=False)
+    return [impact.condition.severity for impact in own.impacts.values()]
+
+
+@in_lab()
+async def test_an_outage_by_size_zero_is_an_error_beside_a_flapping_link_and_without_the_store(site):
+    with size_zero(site, "fabric:B"):
+        for _ in range(3):
+            inflict(site.cluster.san, "break", "switch-a")
+            await site.passes(10)
+            await site.repairs("switch-a", 10, 30)
+        assert own_impacts(site) == []
+        site.alerts.clear()
+        await site.breaks("switch-a")
+        assert site.live.document().harm[0].text.startswith("pve1 has no path")
+        assert "error" in {severity for _, severity in site.alerts}
+        assert own_impacts(site) == ["error"]
+
+
+def test_a_size_that_becomes_zero_is_a_reason_to_examine(tmp_path):
+    size = tmp_path / "sys/block/sda/size"
+    size.parent.mkdir(parents=True)
+    (tmp_path / "sys/kernel").mkdir()
+    (tmp_path / "sys/kernel/uevent_seqnum").write_text("7\n")
+    size.write_text("8\n")
+    before = signs(tmp_path / "sys")
+    assert signs(tmp_path / "sys") == before
+    size.write_text("0\n")
+    assert signs(tmp_path / "sys") != before

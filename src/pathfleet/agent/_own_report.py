@@ -14,8 +14,10 @@ from pathfleet.agent.failed_io import Failures
 from pathfleet.agent.loop import Agent
 from pathfleet.agent.users import READ_SECONDS, Reader
 from pathfleet.core import wire
-from pathfleet.core.report import _log, failed_io, node, users
+from pathfleet.core.paths.health import Health
+from pathfleet.core.report import _log, examination, failed_io, node, users
 from pathfleet.core.report._log import NodeLog
+from pathfleet.core.report.examination import Examination
 from pathfleet.core.report.snapshot import Snapshot, contents
 from pathfleet.core.report.users import Users
 from pathfleet.system import waiting
@@ -34,7 +36,9 @@ class OwnReport:
         failures: Failures,
         read_users: Reader,
         log: Callable[[], NodeLog | None] = lambda: None,
+        with_size_zero: Callable[[], Examination | None] = lambda: None,
     ) -> None:
+        self._with_size_zero = with_size_zero
         self._log = log
         self._agent = agent
         self._failures = failures
@@ -64,8 +68,17 @@ class OwnReport:
                 connections.get("waiting"),  # stalled LUNs
                 connections.get("bare"),  # disks without a map, which have no verdict
                 not all(verdict.active for verdict in snapshot.luns.verdicts),
+                self._may_have_only_size_zero(snapshot),
             )
         )
+
+    def _may_have_only_size_zero(self, snapshot: Snapshot) -> bool:
+        """Return whether all paths that multipathd counts as usable for a LUN may have size 0."""
+        examined = self._with_size_zero()
+        if examined is None:
+            return False
+        has_lost_paths = any(verdict.health is not Health.OPTIMAL for verdict in snapshot.luns.verdicts)
+        return has_lost_paths or any(match.code == "all-paths-size-zero" for match in examined.matches)
 
     def read_users(self, devices: Mapping[str, str]) -> Users:
         """Return the users of all LUNs, and keep them for the `values`. It blocks, so call it in a thread."""
@@ -83,7 +96,14 @@ class OwnReport:
         if snapshot is None:
             return None
         now = int(time.time())
-        inputs = snapshot, self._users, self._failures.published, self._log(), now // wire.REFRESH
+        inputs = (
+            snapshot,
+            self._users,
+            self._failures.published,
+            self._log(),
+            self._with_size_zero(),
+            now // wire.REFRESH,
+        )
         if inputs != self._encoded_from:
             self._values = self._encode(snapshot, now)
             self._encoded_from = inputs
@@ -99,6 +119,8 @@ class OwnReport:
             values[users.KEY] = users.encode(self._users.users, info.start, self._users.unseen)
         if log := self._log():
             values[_log.KEY] = _log.encode(replace(log, start=info.start))
+        if examined := self._with_size_zero():
+            values[examination.KEY] = examination.encode(examined)
         return values
 
     async def keep_maps_current(self) -> None:

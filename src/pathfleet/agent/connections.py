@@ -13,11 +13,11 @@ from typing import Protocol, runtime_checkable
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric._stall_log import StallLog
 from pathfleet.agent._link_losses import LinkLosses, LossReader
 from pathfleet.agent._storage_ports import StoragePorts
 from pathfleet.agent.known_maps import Reports
 from pathfleet.core.fabric import observation
+from pathfleet.core.fabric._stall_log import StallLog
 from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.notes import NO_NOTES
 from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Portals, Session, Unmapped

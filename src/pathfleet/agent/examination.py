@@ -101,6 +101,11 @@ class Examiner:
         self.published_at: int | None = None
 
     @property
+    def with_size_zero(self) -> Examination | None:
+        """The last examination, if it has found target ports at which all paths of a LUN have size 0."""
+        return self._last if self._last and examination.EMPTY in self._last.traits else None
+
+    @property
     def misled(self) -> frozenset[str]:
         """The marks of the LUNs with a path to another LUN in the last examination."""
         return self._last.misled if self._last else frozenset()

@@ -92,7 +92,14 @@ async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
     is_checked = body.no_guests or not body.force
     silent = await silent_agents(service.store, service.live) if is_checked else ()
     found = await maintenance.start(
-        service.store, service.live, body.components, body.seconds, reason, force=body.force, no_guests=body.no_guests, silent=silent
+        service.store,
+        service.live,
+        body.components,
+        body.seconds,
+        reason,
+        force=body.force,
+        no_guests=body.no_guests,
+        silent=silent,
     )
     if found.window is None:
         raise Busy(f"cannot start the maintenance: {found.refusal(force=body.force, no_guests=body.no_guests)}")

@@ -76,7 +76,14 @@ class _Opening(Struct, frozen=True):
             await view.read()
             silent = await silent_agents(store, view, lambda text: render.say(f"waiting: {text}", err=True))
         return await windows.start(
-            store, view, self.parts, self.seconds, self.reason, force=self.force, no_guests=self.no_guests, silent=silent
+            store,
+            view,
+            self.parts,
+            self.seconds,
+            self.reason,
+            force=self.force,
+            no_guests=self.no_guests,
+            silent=silent,
         )
 
 

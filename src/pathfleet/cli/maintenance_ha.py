@@ -100,7 +100,9 @@ class Emptying(Struct, frozen=True, kw_only=True):
                 with progress.step("opened the window", (Refused,)):
                     is_excused = not found.impact.is_safe and not silent  # `check` has accepted that answer
                     force = self.force or is_excused
-                    new = await windows.start(store, seen, self._parts, self.seconds, self.reason, force=force, silent=silent)
+                    new = await windows.start(
+                        store, seen, self._parts, self.seconds, self.reason, force=force, silent=silent
+                    )
                 if (window := new.window) is None:
                     obstacle = Obstacle("no" if new.impact.answer == "no" else "cannot-tell", new.impact.reason)
                     return replace(found, impact=new.impact, obstacles=(obstacle,))

@@ -236,7 +236,11 @@ async def end(
         if not force and (why := awaited(san, found, steady_seconds, expect_outage=expect_outage)):
             raise Busy(f"cannot end the maintenance of {found.subject}: {found.progress if found.missing else why}")
         last_looks.append(found)
-        own = (replace(records.with_outages(each, found), subject=found.subject) for each in san.windows if each.id == number)
+        own = (
+            replace(records.with_outages(each, found), subject=found.subject)
+            for each in san.windows
+            if each.id == number
+        )
         return [records.closed(each, now, author().name, abandoned=bool(found.missing)) for each in own]
 
     await _change(store, live, ended)

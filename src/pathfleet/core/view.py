@@ -228,9 +228,10 @@ class View:
     def _with_own_values(self, stored: Published, values: Mapping[str, bytes]) -> Published:
         """Return the current values of this node, with the stored ones that do not come from its maps."""
         if self._own_published is None or self._own_published.values is not values:
+            own = _read(values, None)
             self._own_published = replace(
-                _read(values, None),
-                examination=stored.examination,
+                own,
+                examination=own.examination or stored.examination,
                 applied=stored.applied,
                 boot=stored.boot,
                 proxmox=stored.proxmox,

@@ -60,6 +60,7 @@ _WATCHED: Final = (
 #: Guests and containers come and go with these devices, and no fact is about them.
 _UNWATCHED: Final = ("loop", "nbd", "rbd", "zd")
 #: The sources of mounts that can be single paths.
+_MOST_POLLED = 128
 _DISKS: Final = ("/dev/sd", "/dev/nvme", "/dev/dasd", "/dev/disk/")
 #: States of SCSI devices and NVMe controllers.
 _WORKING: Final = ("running", "live")
@@ -152,9 +153,22 @@ def signs(sysfs: Path, executor_socket: Path | None = None) -> object:
     files += [str(executor_socket)] if executor_socket else []
     latest = Sysfs(sysfs).text("kernel/uevent_seqnum")
     mounts = [each for each in host_mounts(sysfs.parent / "proc") or () if each.source.startswith(_DISKS)]
-    devices = _devices(sysfs, latest or object())
+    devices = _devices(sysfs, latest or object()), _sizeless_disks(sysfs, latest or object())
     pools = Sysfs(sysfs).names(zfs.POOLS)
     return tuple(map(_stamp, files)), mounts, pools, devices, _sbd_signs(sysfs), _iscsid(sysfs).is_missing()
+
+
+def _sizeless_disks(sysfs: Path, latest_uevent: object) -> list[str]:
+    """Return the disks of size 0. The kernel sends no uevent for a change to or from 0 (`set_capacity_and_notify`)."""
+    kernel = Sysfs(sysfs)
+    return [disk for disk in _polled_disks(sysfs, latest_uevent) if kernel.size_bytes(disk) == 0]
+
+
+@lru_cache(maxsize=1)
+def _polled_disks(sysfs: Path, _latest_uevent: object) -> list[str]:
+    """Return the SCSI disks, or an even sample of many. A rescan usually takes the size of all disks at a port."""
+    disks = [name for name in Sysfs(sysfs).names("block") or () if name.startswith("sd")]
+    return disks[:: len(disks) // (_MOST_POLLED + 1) + 1]
 
 
 def _sbd_signs(sysfs: Path) -> object:

@@ -118,7 +118,10 @@ def test_all_answers_agree_on_a_path(row):
     assert destination_without_b(path) == destination
 
 
-@pytest.mark.parametrize(("state", "can_end"), [("marginal", True), ("silent", False), ("size 0", True), ("rejecting", True), ("size 0 in use", False)])
+@pytest.mark.parametrize(
+    ("state", "can_end"),
+    [("marginal", True), ("silent", False), ("size 0", True), ("rejecting", True), ("size 0 in use", False)],
+)
 def test_a_window_excuses_only_a_marginal_or_rejecting_path_that_was_so_at_its_start(state, can_end):
     assert window_can_end(STATES[state].graph(), STATES[state].graph()) == can_end
 

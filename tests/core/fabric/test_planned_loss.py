@@ -1,8 +1,11 @@
 """Whether open windows explain all paths that a LUN lost between two looks."""
 
+from msgspec.structs import replace
+
 from pathfleet.core.fabric._model.building import build
 from pathfleet.core.fabric.planned_loss import planned_losses
 from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.report.examination import trait
 from tests.core.fabric.reports import NOW, fc, node
 from tests.core.fabric.work import (
     cases,
@@ -36,3 +39,9 @@ def test_a_loss_is_planned_if_only_paths_of_open_windows_went(before, now, ended
     window = started([n1()], "fabric:A", ended=ended)
     losses = planned_losses(Reported({"lun": before}), Reported({"added": "dduu", "lun": now}, window))
     assert losses == ({("n1", "lun")} if is_planned else set())
+
+
+def test_a_loss_that_leaves_only_paths_of_size_zero_is_not_planned():
+    now = Reported({"lun": "dduu"}, started([n1()], "fabric:A"))
+    now.reports = [replace(now.reports[0], empty=trait({"array-b1": ["lun"], "array-b2": ["lun"]}))]
+    assert planned_losses(Reported({"lun": "uuuu"}), now) == set()

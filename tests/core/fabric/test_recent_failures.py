@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.fabric._maintenance import records
-from pathfleet.core.fabric.windows import Window
 from pathfleet.core.fabric.report import Outage
+from pathfleet.core.fabric.windows import Window
 from tests.core.fabric.reports import NOW
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, column, followed
 
@@ -54,7 +54,9 @@ def test_two_parts_that_failed_at_different_times_are_still_spares_for_each_othe
     assert warnings(first, second) == []
 
 
-@pytest.mark.parametrize(("unlinked", "texts"), [(True, ["n1 b (fabric B) was down until 2 minutes ago"]), (False, [])])
+@pytest.mark.parametrize(
+    ("unlinked", "texts"), [(True, ["n1 b (fabric B) was down until 2 minutes ago"]), (False, [])]
+)
 def test_a_cable_that_was_down_when_the_agent_started_counts_but_no_new_session(unlinked, texts):
     assert warnings(outage_of_b(900, end=NOW - 120, found=True, unlinked=unlinked)) == texts
 
@@ -75,6 +77,8 @@ def test_a_link_that_flaps_in_a_window_whose_part_stayed_up_counts(part, losses,
     assert bool(warnings_after_window(part, outages=outages)) == warns
 
 
-@pytest.mark.parametrize(("ago", "texts"), [(1200, ["n1 b (fabric B) stalled 20 minutes ago"]), (500, []), (2 * DAY, [])])
+@pytest.mark.parametrize(
+    ("ago", "texts"), [(1200, ["n1 b (fabric B) stalled 20 minutes ago"]), (500, []), (2 * DAY, [])]
+)
 def test_a_recent_stall_counts_unless_it_was_planned(ago, texts):
     assert warnings_after_window("fabric:B", stalls=(outage_of_b(ago, unlinked=False),)) == texts

@@ -4,8 +4,6 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.core.fabric.report import Impaired
-from tests.core.fabric.small_cluster import PORT_A, column, followed
-from tests.core.fabric.reports import NOW
 from pathfleet.errors import Malformed
 from tests.core.fabric.reports import NOW, fc
 from tests.core.fabric.small_cluster import PORT_A, PORT_B, by_name, column, followed, unplugged

@@ -51,7 +51,7 @@ def own_id(problem: Condition | Item, node: str) -> str | None:
         return None
     if problem.kind == IO_FAILED:
         return failed_io_id(node)
-    if is_of_paths(problem) or problem.kind == LAST_REPORT_FAILED:
+    if is_of_paths(problem) or problem.kind in (LAST_REPORT_FAILED, "all-paths-size-zero"):
         return paths_id(node)
     return None
 

@@ -18,13 +18,15 @@ from pathfleet.core.doctor.problems import Problem
 from pathfleet.core.doctor.rules import RULES
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, NodeFailure, open_failures, period, users_in_short
 from pathfleet.core.fabric._causes.users import AffectedUser, incomplete, summary
-from pathfleet.core.fabric._model.graph import UsedDisk
+from pathfleet.core.fabric._model.graph import Testimony, UsedDisk, set_of
 from pathfleet.core.fabric._model.ids import Mode, mode_of
-from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE
-from pathfleet.core.matrix.column import reported_users
+from pathfleet.core.fabric._model.lun_groups import lun_groups
+from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE, FabricReport, Initiator
+from pathfleet.core.matrix.column import Column, reported_users
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.outputs import Concerned
+from pathfleet.core.report.examination import EMPTY
 from pathfleet.core.report.users import GROUP, GUEST, Users
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import count, listed
@@ -286,6 +288,39 @@ def _hits(groups: Iterable[_Group], examined: Examined, only: str | None) -> dic
 
 
 def _by_paths_left(luns: _Luns, node: str, examined: Examined) -> list[tuple[str, _Luns]]:
+    """Split LUNs that have lost paths by what they keep."""
+    parts = []
+    for kind, sizeless in _beside_size_zero(examined.columns[node]) if node in examined.columns else ():
+        if harmed_luns := luns & sizeless:
+            parts.append((kind, harmed_luns))
+            luns -= harmed_luns
+    return parts + _by_paths_counted(luns, node, examined) if luns else parts
+
+
+def _beside_size_zero(column: Column) -> tuple[tuple[str, _Luns], ...]:
+    """Return the LUNs whose cells count paths of size 0, by the harm that their other paths leave."""
+    report, examination = column.published.fabric, column.published.examination
+    if column.doubt or report is None or examination is None or EMPTY not in examination.traits:
+        return ()
+    # without their own ports and times, most nodes share a result
+    ports = (Initiator("", ""),) * len(report.initiators)
+    paths = FabricReport(0, ports, report.targets, report.nexuses, profiles=report.profiles, luns=report.luns)
+    return _harm_of_sized_paths(Testimony("", paths, column.counted_by(report), empty=examination.traits[EMPTY]))
+
+
+@lru_cache(maxsize=64)
+def _harm_of_sized_paths(testimony: Testimony) -> tuple[tuple[str, _Luns], ...]:
+    down = set_of(place for place, (_, _, session) in enumerate(testimony.report.nexuses) if session in (DOWN, GONE))
+    parts = []
+    for group in lun_groups(testimony, 0):
+        working = group.usable & ~group.empty & ~down
+        if group.empty and working:
+            kind = _of_counts(working.bit_count(), group.paths.bit_count()) if working & ~group.standby else "standby"
+            parts.append((kind, frozenset(group.luns)))
+    return tuple(parts)
+
+
+def _by_paths_counted(luns: _Luns, node: str, examined: Examined) -> list[tuple[str, _Luns]]:
     """Split LUNs that have lost paths. Equal cells are mostly one object, so no step here is for a single LUN."""
     report = examined.columns[node].published.fabric if node in examined.columns else None
     if report and (kind := _unnoticed(report.profiles, tuple(each[2] in (DOWN, GONE) for each in report.nexuses))):

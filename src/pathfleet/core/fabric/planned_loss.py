@@ -16,6 +16,8 @@ class _Paths(Struct, frozen=True):
 
     passing: set[Ends]
     failed: set[Ends]
+    #: False if the passing ones have size 0, or have just lost their connections.
+    has_working: bool
 
 
 def planned_losses(before: Fabric, now: Fabric) -> set[tuple[str, str]]:
@@ -32,7 +34,7 @@ def planned_losses(before: Fabric, now: Fabric) -> set[tuple[str, str]]:
     paths_before = _paths_by_lun(before)
     planned = set()
     for lun, paths in _paths_by_lun(now).items():
-        if lun not in paths_before or not paths.passing:
+        if lun not in paths_before or not paths.has_working:
             continue
         newly_lost = paths_before[lun].passing - paths.passing
         lacks_planned_paths = paths.failed & in_maintenance
@@ -49,7 +51,7 @@ def _paths_by_lun(san: Fabric) -> dict[tuple[str, str], _Paths]:
     for group in graph.luns:
         listed = {ends[number] for number in members(group.paths)}
         passing = {ends[number] for number in members(path_states.passing(group))}
-        paths = _Paths(passing, failed=listed - passing)
+        paths = _Paths(passing, failed=listed - passing, has_working=bool(path_states.working(group, graph)))
         for wwid in group.luns:
             by_lun[group.node, wwid] = paths
     return by_lun

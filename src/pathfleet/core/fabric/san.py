@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.matrix.column import Column, judge
 from pathfleet.core.fabric import notes, windows
 from pathfleet.core.fabric._answers import cause_list, components, guest_moves, lookup, part_list, verdict, window_list
 from pathfleet.core.fabric._answers.components import FabricDocument
@@ -38,6 +37,7 @@ from pathfleet.core.fabric._state.nodes import Nodes
 from pathfleet.core.fabric._state.snapshot import Snapshot
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.matrix.column import Column, judge
 from pathfleet.errors import Malformed
 
 if TYPE_CHECKING:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from msgspec.structs import replace
 
 from pathfleet.core.matrix import reason
@@ -16,6 +18,7 @@ from pathfleet.core.report.report import NO_MAP, MapReport
 
 #: Flags that only cells have, because they do not follow from the states of paths.
 OTHER_LUN, STALLED = "other-lun", "stalled"
+_SIZE_ZERO = "size-zero"
 _SAYS = {OTHER_LUN: "a path leads to another LUN", STALLED: "I/O is stalled"}
 _WORKING = (State.OPTIMAL, State.DEGRADED)
 _REPORTED = {state.value: state for state in (Health.OPTIMAL, Health.DEGRADED, Health.FAILED)}
@@ -36,6 +39,8 @@ def cells(column: Column, expectations: Expectations) -> dict[str, Cell]:
         found |= dict.fromkeys(column.published.proxmox.missing, Cell(State.MISSING, None, None, _UNMAPPED))
     for source in column.sources:
         found |= _reported(source, expectations, native=source is column.nvme)
+    if sizeless := column.sizeless:
+        found |= {wwid: _with_size_zero(cell) for wwid, cell in found.items() if mark(wwid) in sizeless}
     if misled := column.misled:
         found |= {w: _flagged(cell, OTHER_LUN) for w, cell in found.items() if mark(w) in misled}
     found |= {wwid: _flagged(found[wwid], STALLED) for wwid in column.stalled if wwid in found}
@@ -90,6 +95,15 @@ def _flagged(cell: Cell, flag: str) -> Cell:
     if cell.state not in _WORKING:
         return cell
     return replace(cell, state=State.DEGRADED, reason=f"{cell.reason}; {_SAYS[flag]}", flags=(*cell.flags, flag))
+
+
+@lru_cache(maxsize=64)
+def _with_size_zero(cell: Cell) -> Cell:
+    """Return a cell that qualifies its count. Its state stays, because some arrays always have such standby paths."""
+    if cell.state not in _WORKING:
+        return cell
+    text = f"{cell.reason}; paths of size 0 count as usable, but carry no I/O"
+    return replace(cell, reason=text, flags=(*cell.flags, _SIZE_ZERO))
 
 
 def _told_by_proxmox(cell: Cell) -> Cell:

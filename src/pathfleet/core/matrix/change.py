@@ -230,7 +230,7 @@ class Matrix:
         touched.has_clues |= old is None or basis(old) != basis(column)
         if old is None or _timeless(node_head(old)) != _timeless(node_head(column)):
             touched.nodes.append(NodeChange(node, node_head(column)))
-        if old is None or not _is_refresh(old, column) or (old.misled, old.stalled) != (column.misled, column.stalled):
+        if old is None or not _is_refresh(old, column) or _flagged_luns(old) != _flagged_luns(column):
             self._fill(node, cells(column, self._expectations), touched)
             if old:
                 touched.rows |= _luns_with_new_facts(old, column)
@@ -376,6 +376,10 @@ def _naming(head: LunHead) -> object:
 def _timeless(head: NodeHead) -> NodeHead:
     """Return the head without the time of its configuration report, which nodes refresh."""
     return head if head.apply is None else replace(head, apply=replace(head.apply, time=0))
+
+
+def _flagged_luns(column: Column) -> tuple[frozenset[str], ...]:
+    return column.misled, column.stalled, column.sizeless
 
 
 def _is_refresh(old: Column, new: Column) -> bool:

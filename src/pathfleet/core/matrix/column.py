@@ -184,6 +184,11 @@ class Column(Struct, frozen=True, dict=True):
         return self.published.examination.misled if self.published.examination else frozenset()
 
     @cached_property
+    def sizeless(self) -> frozenset[str]:
+        """The marks of the LUNs that have a path of size 0."""
+        return self.published.examination.sizeless if self.published.examination else frozenset()
+
+    @cached_property
     def stalled(self) -> frozenset[str]:
         """The WWIDs of the LUNs whose I/O stands still by the agent's last report."""
         marks = {*split(self.published.fabric.waiting)} if self.published.fabric and not self.by_proxmox else ()

@@ -108,6 +108,15 @@ class Examination(Struct, frozen=True, omit_defaults=True):
         found = (each for each in self.matches if each.code in ("path-of-another-lun", "disk-in-two-maps"))
         return frozenset(lun for each in found for lun in split(each.luns) or [mark(each.subject)])
 
+    @property
+    def sizeless(self) -> frozenset[str]:
+        """The marks of the LUNs that have a path of size 0, which multipathd counts as healthy."""
+        luns = {lun for _port, at_port in values_in(self.traits.get(EMPTY, "")) for lun in at_port}
+        for match in self.matches:
+            if match.code == "path-size-zero":
+                luns.update(split(match.luns) or [mark(match.subject)])
+        return frozenset(luns)
+
 
 def mark(text: str) -> str:
     """Return 36 bits that stand for a WWID, because 1,000 of these must fit into the value several times."""

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from statistics import median_low
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.fabric._state.snapshot import Snapshot
 from pathfleet.core.fabric._causes.blame import Blame, blamed_parts
 from pathfleet.core.fabric._impact.answer import RecentFailure
 from pathfleet.core.fabric._impact.takeover import Rerouting
 from pathfleet.core.fabric._model.graph import Graph, Outage, Part, members, set_of, union
 from pathfleet.core.fabric._model.naming import Names, part_name
 from pathfleet.core.fabric._model.parts import ConnectionSet
+from pathfleet.core.fabric._state.snapshot import Snapshot
 from pathfleet.core.words import count
 
 #: A failure counts for this time after its end.
@@ -26,6 +26,8 @@ _RECENT_SECONDS: Final = 24 * 3600
 _FURTHER_LOSSES_BY_WORK: Final = 1
 #: After a boot, a healthy link can come up this much later than the agent.
 _LINK_UP_SECONDS: Final = 60
+
+_Kind = Literal["outage", "undated", "stall"]
 
 
 class _Failure(Struct, frozen=True):
@@ -43,15 +45,21 @@ def recent_failures(san: Snapshot, taken_out: Sequence[Part], names: Names) -> t
     """
     now = san.followed_at
     latest_by_part: dict[str, RecentFailure] = {}
-    for graph, verb in (_with_flaps_as_unplanned(san), "failed unexpectedly"), (_with_only_stalls(san), "stalled"):
+    kinds: Mapping[_Kind, Graph] = {
+        "outage": _with_flaps_as_unplanned(san),
+        "undated": _with_only_undated(san.graph),
+        "stall": _with_only_stalls(san),
+    }
+    for kind, graph in kinds.items():
         for failure in _dangerous_failures(graph, taken_out, now):
-            latest_by_part.setdefault(failure.blame.part.id, _described(failure, verb, graph, names, now))
+            latest_by_part.setdefault(failure.blame.part.id, _described(failure, kind, graph, names, now))
     return tuple(sorted(latest_by_part.values(), key=lambda failure: -failure.time))
 
 
 def _dangerous_failures(graph: Graph, taken_out: Sequence[Part], now: float) -> Iterator[_Failure]:
     """Yield the recent failures that took all remaining paths of a LUN, the latest first."""
-    outages = [outage for outage in graph.outages if _is_fault(outage) and _has_ended_recently(outage, now)]
+    # `found` marks planned outages, and those that were in progress when an agent started
+    outages = [outage for outage in graph.outages if not outage.found and _has_ended_recently(outage, now)]
     if not outages:
         return
     rerouting = Rerouting(graph, taken_out)
@@ -65,12 +73,14 @@ def _dangerous_failures(graph: Graph, taken_out: Sequence[Part], now: float) -> 
             yield failure
 
 
-def _is_fault(outage: Outage) -> bool:
-    """Return whether an outage was neither planned nor the normal wait for a first link or login."""
-    if not outage.found:
-        return True
-    lacked_link_at_start = outage.window is None and bool(outage.unlinked)
-    return lacked_link_at_start and outage.end - outage.start > _LINK_UP_SECONDS
+def _with_only_undated(graph: Graph) -> Graph:
+    """Return a graph whose outages are the links that were down when an agent started, and stayed so for a while."""
+    undated = []
+    for outage in graph.outages:
+        lacked_link_at_start = outage.found and outage.window is None and outage.unlinked
+        if lacked_link_at_start and outage.end - outage.start > _LINK_UP_SECONDS:
+            undated.append(replace(outage, found=False))
+    return replace(graph, outages=tuple(undated))
 
 
 def _with_only_stalls(san: Snapshot) -> Graph:
@@ -132,15 +142,16 @@ def _failures(graph: Graph, outages: Sequence[Outage], at_risk: ConnectionSet) -
         yield _Failure(blame, failed_connections, last=max(its_outages, key=lambda outage: outage.start))
 
 
-def _described(failure: _Failure, verb: str, graph: Graph, names: Names, now: float) -> RecentFailure:
+def _described(failure: _Failure, kind: _Kind, graph: Graph, names: Names, now: float) -> RecentFailure:
     """Return a failure with its text, in which the part has the name that admins gave it."""
     part = failure.blame.part
     name = names.own.get(part.id) or part_name(part, graph, names)
     if failure.blame.partly:
         name = f"a part of {name}"
     last = failure.last
-    if last.found:  # its start is unknown
+    if kind == "undated":
         return RecentFailure(part.id, last.start, f"{name} was down until {_age(now - last.end)} ago")
+    verb = "stalled" if kind == "stall" else "failed unexpectedly"
     return RecentFailure(part.id, last.start, f"{name} {verb} {_age(now - last.start)} ago")
 
 

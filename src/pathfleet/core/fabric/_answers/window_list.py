@@ -10,16 +10,16 @@ from collections.abc import Collection, Iterator
 
 from msgspec.structs import replace
 
-from pathfleet.core.fabric._model import path_states
-from pathfleet.core.fabric._model.graph import union
-from pathfleet.core.typed import in_order
 from pathfleet.core.fabric._answers.questions import Questions, parts_named
 from pathfleet.core.fabric._impact.answer import Answer
 from pathfleet.core.fabric._maintenance import outlook, records
 from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow, Planned
+from pathfleet.core.fabric._model import path_states
+from pathfleet.core.fabric._model.graph import union
 from pathfleet.core.fabric._model.naming import part_name
 from pathfleet.core.fabric._state.snapshot import Snapshot
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.typed import in_order
 from pathfleet.core.words import listed
 from pathfleet.errors import Malformed, NotFound
 

@@ -55,7 +55,9 @@ def _sound_paths(group: LunGroup, graph: Graph) -> ConnectionSet:
     return path_states.working(group, graph) & path_states.passing_normally(group)
 
 
-def _luns_by_paths(graph: Graph, choose: Callable[[LunGroup], ConnectionSet]) -> tuple[tuple[Places, tuple[str, ...]], ...]:
+def _luns_by_paths(
+    graph: Graph, choose: Callable[[LunGroup], ConnectionSet]
+) -> tuple[tuple[Places, tuple[str, ...]], ...]:
     """Return the WWIDs of the LUNs, grouped by the connections of their chosen paths on all nodes."""
     paths_by_lun: dict[str, ConnectionSet] = defaultdict(int)
     for group in graph.luns:

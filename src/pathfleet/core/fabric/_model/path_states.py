@@ -75,7 +75,9 @@ def reliable(group: LunGroup, graph: Graph, unsteady: ConnectionSet = 0) -> Conn
     return steady(group, graph, unsteady) & active(group, graph)
 
 
-def back(group: LunGroup, graph: Graph, worked_before: ConnectionSet, rejected_before: ConnectionSet = 0) -> ConnectionSet:
+def back(
+    group: LunGroup, graph: Graph, worked_before: ConnectionSet, rejected_before: ConnectionSet = 0
+) -> ConnectionSet:
     """Return the paths for which a maintenance window need not wait.
 
     A marginal path is awaited only if its connection is in `worked_before`, so was sound when the window began.
