@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, KeysView, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Protocol, runtime_checkable
+from typing import Any, Protocol, runtime_checkable
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -328,7 +328,8 @@ class Connections:
         """Add the stalls that have ended to the content, if it has room."""
         if not self._stalls.ended:
             return
-        initiators, targets, nexuses = (self._content[key] for key in ("initiators", "targets", "nexuses"))
+        content: Mapping[str, Any] = self._content
+        initiators, targets, nexuses = content["initiators"], content["targets"], content["nexuses"]
         places = {(initiators[near].name, targets[far].name): place for place, (near, far, _) in enumerate(nexuses)}
         if fits(more := {**self._content, "stalls": self._stalls.stalls(places)}, VALUE_LIMIT):
             self._content = more
