@@ -88,6 +88,9 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
         assert status.count("4/4E") == 1
         assert "(may be ongoing)" in status
         assert f"{NO_SPACE}, ongoing" in await output(fleet, "history --outages")
+        for filters in ("", "--guest 101", "--node pve1"):
+            assert f"{NO_SPACE}, ongoing" in await output(fleet, f"history --outages --since 1s {filters}")
+        assert NO_SPACE not in await output(fleet, "history --outages --since 1s --node pve2")
         assert (await output(fleet, "maps")).count("I/O errors") == 1
         assert (await output(fleet, "node pve1")).count("I/O errors") == 2  # the problem and the map
         assert "I/O errors" not in await output(fleet, "node pve2")
@@ -100,6 +103,7 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
         await asyncio.sleep(25)
         assert "4/4E" not in await output(fleet, "status")
         assert "up to the last known error" in await output(fleet, "history --outages")
+        assert NO_SPACE not in await output(fleet, "history --outages --since 1s")
         for command in ("maps", "node pve1"):
             assert "I/O errors" not in await output(fleet, command)
         assert [message.event for message in messages_about(fleet, "io-failed")] == ["begin"]

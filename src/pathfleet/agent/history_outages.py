@@ -21,7 +21,7 @@ from pathfleet.agent import history_tables as tables
 from pathfleet.core.episodes import Episode, Span
 from pathfleet.core.history import Entry
 from pathfleet.core.incidents import whole_causes
-from pathfleet.core.outages import Narrowing, Outage, Outages, Wanted, of_cause, of_episode, uncovered
+from pathfleet.core.outages import Narrowing, Outage, Outages, Wanted, as_of_now, of_cause, of_episode, uncovered
 from pathfleet.decoding import decoded
 
 _SCHEMA: Final = (
@@ -195,7 +195,7 @@ def find(db: Connection, wanted: Wanted, *, is_recording: bool, held: Iterable[E
     """Return the outages of a range, and the times of which less is known. `held`: what the file may lack."""
     since, until = wanted.since, wanted.until
     found = [*islice(_outages(db, wanted, held), wanted.limit + 1)]
-    cut = min(found.pop().shown_until or until, until) if found[wanted.limit :] else None
+    cut = max(since, min(found.pop().shown_until or until, until)) if found[wanted.limit :] else None
     covered, (first, last) = watched(db), tables.extent(db)
     first = min([first or until, *(start for start, _ in covered)])
     gaps = [(0, first), *tables.gaps(db, since), *([] if is_recording else [(last, until)])]
@@ -216,7 +216,8 @@ def _outages(db: Connection, wanted: Wanted, held: Iterable[Episode]) -> Iterato
     first = min([wanted.since, *(cause.time for cause in causes)])
     of_cause_id = defaultdict[str | None, list[_Row]](list)
     candidates: list[tuple[int, int, Entry | None, Sequence[_Row]]] = []
-    for row in _rows(db, first):
+    earliest_end = wanted.earliest_end
+    for row in _rows(db, min(first, earliest_end)):
         if row.is_cause:
             of_cause_id[row.id].append(row)
         else:
@@ -236,7 +237,7 @@ def _outages(db: Connection, wanted: Wanted, held: Iterable[Episode]) -> Iterato
     for end, start, entry, rows in candidates:
         if wanted.during and not any(start <= last and first <= end for first, last in wanted.during):
             continue
-        outage = reader.outage(entry, rows) if start <= wanted.until and end >= wanted.since else None
+        outage = reader.outage(entry, rows) if start <= wanted.until and end >= earliest_end else None
         if outage and (outage.end or _OPEN) >= wanted.since:
             yield outage
 
@@ -252,7 +253,7 @@ class _Reader:
 
     def held(self, whole: Episode) -> Outage | None:
         wanted, episode = self._wanted, self._narrowing.of(whole)
-        found = of_episode(episode, wanted.named)
+        found = as_of_now(of_episode(episode, wanted.named), wanted)
         is_in_range = found.start <= wanted.until and (found.end or _OPEN) >= wanted.since
         has_harm = episode.hits or not (wanted.guest or wanted.lun)
         fits = has_harm and wanted.node in (None, *found.nodes) and found.id in (wanted.any_of or [found.id])
@@ -273,4 +274,4 @@ class _Reader:
             may_have_lun = episode.is_damaged and not cause
             has_lun = has_lun or may_have_lun or bool(episode.hits) or wanted.lun in episode.luns
         found = of_cause(cause, found) if cause else found
-        return found if found and has_lun and wanted.node in (None, *found.nodes) else None
+        return as_of_now(found, wanted) if found and has_lun and wanted.node in (None, *found.nodes) else None

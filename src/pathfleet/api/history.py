@@ -21,13 +21,14 @@ from pathfleet.cluster.holders import Holders
 from pathfleet.cluster.live import Live
 from pathfleet.core import quantities, typed
 from pathfleet.core.answers import LastOutage
+from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.evidence import Grounds
 from pathfleet.core.fabric._answers.lookup import by_label
 from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
 from pathfleet.core.fabric._model.ids import node_id
 from pathfleet.core.history import HELD_SECONDS, REBOOT, REBOOTS, Copy, Entry, History, Query, Source
 from pathfleet.core.incidents import incidents, of_window
-from pathfleet.core.outages import Outages, Wanted, last_ended, unannounced, with_deliveries, with_ongoing_errors
+from pathfleet.core.outages import Outages, Wanted, last_ended, unannounced, with_deliveries
 from pathfleet.core.storage.storagecfg import Unfit
 from pathfleet.core.wire import Time
 from pathfleet.errors import BadRequest, Malformed, NotFound, StoreError, Unreachable
@@ -136,7 +137,9 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
     meant = _Meant(live, await call.service.history.names() if is_narrow else ())
     node, lun = meant.node(query.node) if query.node else None, await _lun(call, meant, query)
     causes = (query.id,) if query.id else meant.causes(query.cause) if query.cause else ()
-    wanted = Wanted(since, until, node, lun, query.guest, causes, query.limit, query.named)
+    wanted = Wanted(
+        since, until, node, lun, query.guest, causes, query.limit, query.named, errors_since=_errors_since(live)
+    )
     found = await call.service.history.outages(wanted)
     harms = [harm for outage in found.outages for harm in outage.harm or ()]
     if query.guest and not any(harm.guests for harm in harms) and not (await live.find_guests(query.guest)).guests:
@@ -146,7 +149,7 @@ async def outages(call: Call, query: OutagesQuery) -> Outages:
     labels, held = live.labels, found.unseen if until >= now - 2 * HELD_SECONDS else ()
     reboots = await _reboots(call, wanted) if node or not is_narrow else []
     return replace(
-        _as_of_now(await _with_alerts(call, found, now, only_theirs=is_narrow), live),
+        await _with_alerts(call, found, now, only_theirs=is_narrow),
         events=tuple(_until((*map(of_window, windows), *changes, *reboots), until)),
         names={wwid: labels[wwid] for harm in harms for wwid in harm.luns if wwid in labels},
         trouble="; ".join(filter(None, (found.trouble, trouble, live.fabric.windows_trouble))) or None,
@@ -172,14 +175,14 @@ async def last_outage(call: Call, query: LastOutageQuery) -> LastOutage | None:
     """Return what `pathfleet status` mentions of the last 24 hours. Null does not prove that there was no outage."""
     live = _recording(call)
     since, _ = _range(OutagesQuery())
-    recent = await call.service.history.outages(Wanted(since, int(time.time()), guest=query.guest))
-    return last_ended(_as_of_now(recent, live).outages, since, needs_guest=bool(query.guest))
+    wanted = Wanted(since, int(time.time()), guest=query.guest, errors_since=_errors_since(live))
+    recent = await call.service.history.outages(wanted)
+    return last_ended(recent.outages, since, needs_guest=bool(query.guest))
 
 
-def _as_of_now(recorded: Outages, live: Live) -> Outages:
-    if not live.ready or not any(outage.is_logged_failure for outage in recorded.outages):
-        return recorded
-    return with_ongoing_errors(recorded, live.view.examined(time.time()))
+def _errors_since(live: Live) -> dict[str, int]:
+    failures = marked_failures(live.columns, live.files.mutes, time.time()) if live.ready else {}
+    return {node: failure.start for node, failure in failures.items()}
 
 
 async def _with_alerts(call: Call, found: Outages, now: int, *, only_theirs: bool) -> Outages:

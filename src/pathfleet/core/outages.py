@@ -15,8 +15,7 @@ from pathfleet.core._no_alert import NoAlertReason, is_before_alert
 from pathfleet.core.alerts._own_impact import failed_io_id
 from pathfleet.core.alerts.deliveries import Deliveries, Delivery
 from pathfleet.core.answers import LastOutage
-from pathfleet.core.doctor.findings import Examined, Severity
-from pathfleet.core.doctor.rules.failed_io import failures, luns_with_errors
+from pathfleet.core.doctor.findings import Severity
 from pathfleet.core.episodes import HARMS, STORE, Episode, Span
 from pathfleet.core.guests.located import Located
 from pathfleet.core.history import SIMULATED, Entry
@@ -30,6 +29,8 @@ _APART_SECONDS: Final = 10
 _OPEN_SECONDS: Final = 3600
 #: A part that was down before can be blamed for a new failure for this time.
 _DIAGNOSIS_SECONDS: Final = 30
+#: The clock of a node can be wrong by a time zone.
+_CLOCK_AHEAD_SECONDS: Final = 14 * 3600
 
 _Told = Literal["sent", "partly", "unconfirmed", "waiting", "given-up", "none", "not-recorded"]
 _BEST_FIRST: Final[tuple[_Told, ...]] = ("sent", "partly", "unconfirmed", "waiting", "given-up")
@@ -121,7 +122,8 @@ class Outages(Struct, frozen=True, rename="kebab"):
 class Wanted(Struct, frozen=True):
     """The outages to find. `any_of`: ids of problems, parts or ports. `named`: how many LUNs and guests to list.
 
-    `during`: if given, an outage must reach into one of these times.
+    `during`: if given, an outage must reach into one of these times. `errors_since`: by node, the start of the
+    logged errors that `status` still marks.
     """
 
     since: int
@@ -133,6 +135,12 @@ class Wanted(Struct, frozen=True):
     limit: int = 1000
     named: int = 3
     during: tuple[Span, ...] = ()
+    errors_since: dict[str, int] = {}
+
+    @property
+    def earliest_end(self) -> int:
+        """The earliest recorded end of an outage that can reach into the range."""
+        return min([self.since, *(start - _CLOCK_AHEAD_SECONDS for start in self.errors_since.values())])
 
 
 def of_episode(episode: Episode, named: int = 3) -> Outage:
@@ -234,18 +242,12 @@ class Narrowing(dict[str, bool]):
         return replace(episode, hits=hits, guests_unknown=unknown)
 
 
-def with_ongoing_errors(recorded: Outages, examined: Examined) -> Outages:
-    """Return outages without an end for the logged errors that `status` still marks.
+def as_of_now(outage: Outage, wanted: Wanted) -> Outage:
+    """Return an outage, without its end if `status` still marks its logged errors.
 
     Nodes report further errors late, and a paused guest causes none.
     """
-    starts = {
-        node: failure.start
-        for node, failure in failures(examined).items()
-        if luns_with_errors(node, failure, examined.mutes, examined.now)
-    }
-    outages = (_without_end(outage) if _goes_on(outage, starts) else outage for outage in recorded.outages)
-    return replace(recorded, outages=tuple(outages))
+    return _without_end(outage) if _goes_on(outage, wanted.errors_since) else outage
 
 
 def _goes_on(outage: Outage, starts: dict[str, int]) -> bool:

@@ -15,6 +15,7 @@ from pathfleet.core._unchecked import identity, unchecked_failures, without
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
 from pathfleet.core.doctor.mutes import FOREVER, Mute
 from pathfleet.core.fabric._causes.users import by_name, summary
+from pathfleet.core.matrix.column import Column
 from pathfleet.core.problems.outputs import Concerned, concerned
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, STAND_INS, UNKNOWN_USER, FailedIo, with_one_stand_in
@@ -109,6 +110,12 @@ def luns_with_errors(node: str, failure: FailedIo | None, mutes: Iterable[Mute],
     if is_accepted(node, failure.serial, (mute for mute in mutes if now < mute.until)):
         return frozenset()
     return failure.luns
+
+
+def marked_failures(columns: Mapping[str, Column], mutes: Collection[Mute], now: float) -> dict[str, FailedIo]:
+    """Return by node the failures that have `luns_with_errors`."""
+    published = {node: column.published.failed_io for node, column in columns.items()}
+    return {node: io for node, io in published.items() if io and luns_with_errors(node, io, mutes, now)}
 
 
 def at_one_time(found: Mapping[str, FailedIo]) -> list[dict[str, FailedIo]]:
