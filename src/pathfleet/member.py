@@ -55,7 +55,7 @@ from pathfleet.core.doctor.rules.failed_io import luns_with_errors
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.leaving import Demand
-from pathfleet.core.paths.listing import Answer, with_holds, with_io_errors, with_other_luns
+from pathfleet.core.paths.listing import Answer, with_holds, with_io_errors, with_other_luns, with_stalls
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.node import NodeInfo
@@ -103,6 +103,7 @@ class Member:
         self._on_store: dict[str, Body] = {}
         self._beside: dict[str, Body] = {}
         self._failures = collector.failures
+        self._traffic = collector.traffic
         users = users or LunUsers(Path(settings.sysfs)).read
         own_report = OwnReport(
             lambda: self.agent,
@@ -344,6 +345,8 @@ class Member:
     def _examined(self, found: Answer) -> Answer:
         failed = luns_with_errors(self._settings.node, self._failures.published, self._live.files.mutes, time.time())
         found = with_io_errors(found, failed)
+        if self._traffic:
+            found = with_stalls(found, self._traffic.measured.stalled_luns)
         misled = self._examiner.misled
         return with_other_luns(found, lambda wwid: mark(wwid) in misled) if misled else found
 

@@ -79,6 +79,7 @@ def test_json_has_everything_about_a_map(saved: Path) -> None:
         "other-lun": False,
         "hold": None,
         "io-errors": False,
+        "stalled": False,
         "label": None,
         "name": None,
     }

@@ -117,6 +117,29 @@ async def test_a_full_pool_pages_once_beside_a_flapping_cable(tmp_path, array, s
 
 
 @in_simulated_time
+async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_path):
+    async with running(admin.FC, tmp_path, has_route=False) as fleet:
+        await fleet.admin.breaks("db", "full", wait=15)
+        causes = (await fleet.admin.types("causes", code=1)).out
+        assert NO_SPACE in causes
+        assert "nothing is broken" not in causes
+        assert "db (I/O errors, optimal)" in await output(fleet, "status dm-3")
+        assert "I/O errors" not in await output(fleet, "status dm-0")
+
+        await fleet.admin.breaks("array1-ct0-p0", "drop", wait=45)
+        assert NO_SPACE in (await fleet.admin.types("causes", code=2)).out
+        assert "(stalled, degraded)" in await output(fleet, "status dm-0")
+        for lun, mark in (("db", "I/O errors"), ("vm1", "stalled")):
+            wwid = fleet.admin.wwid(lun)
+            page = await output(fleet, f"maps {wwid}")
+            assert f"3/4 paths usable; {mark}\n" in page
+            assert "I/O continues" not in page
+            for command in ("maps", "node pve1"):
+                assert re.search(f"{wwid} .* fc +{mark}\n", await output(fleet, command))
+        assert "I/O continues" in await output(fleet, f"maps {fleet.admin.wwid('vm2')}")
+
+
+@in_simulated_time
 async def test_only_an_acknowledgment_with_a_date_holds_while_errors_go_on(tmp_path):
     accept = "accept io-failed:cluster --acknowledge --yes"
     async with running(admin.FC, tmp_path) as fleet:

@@ -92,7 +92,7 @@ async def fabric(call: Call, query: FabricQuery) -> FabricDocument:
 async def causes(call: Call) -> CausesDocument:
     """Return the causes of trouble, the worst first, each with its effect on LUNs and what to do."""
     ready(call.service.live)
-    return call.service.live.fabric.causes(time.time())
+    return call.service.live.view.causes(time.time())
 
 
 @operation(

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from pathfleet.api.ask import Asker
 from pathfleet.cli import render
+from pathfleet.cli.cells import io_marks
 from pathfleet.core._lookup.answer import UNKNOWN_VOLUME, NameMatch, NameMatches, NodeDevice
 from pathfleet.core._lookup.names import kernel_name, read_name
 from pathfleet.core.words import listed
@@ -142,7 +143,7 @@ def print_fact(term: str, text: str) -> None:
 
 def _facts(match: NameMatch) -> Iterator[tuple[str, str]]:
     if match.luns:
-        luns = [f"{lun.label} ({lun.state.value})" for lun in match.luns]
+        luns = [f"{lun.label} ({', '.join((*io_marks(lun), lun.state.value))})" for lun in match.luns]
         yield "LUNs" if luns[1:] else "LUN", _joined(luns, match.more_luns)
     if match.kind != "guest":
         users = [user.name if match.node else f"{user.name} on {user.node}" for user in match.users]

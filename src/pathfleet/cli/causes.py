@@ -22,13 +22,14 @@ from pathfleet.core.doctor.problems import Problem, in_turn
 from pathfleet.core.fabric._causes.actions import action_of
 from pathfleet.core.fabric._causes.document import CauseEntry, CausesDocument
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.words import listed
+from pathfleet.core.words import count, listed
 from pathfleet.errors import StoreError
 from pathfleet.settings import Settings
 from pathfleet.store import Store, open_store
 
 _EXIT = {"error": 2, "warning": 1, "info": 1}
 _EXIT_UNKNOWN = 3
+_ERRORS_SHOWN = 5
 
 
 @click.command()
@@ -40,20 +41,28 @@ def causes(ctx: click.Context, output: str) -> None:
     All nodes report the state of their ports, sessions and paths. From these, the fewest components are found that
     explain all failures. A cause is "not settled yet" while reports of a failure still arrive.
 
-    Exit code: 0 nothing is broken; 1 every LUN still has a path, also during planned work; 2 a LUN has no path on a
-    node; 3 nothing found, but a node does not report; 69 the cluster store cannot be read.
+    Exit code: 0 no component is broken; 1 every LUN still has a path, also during planned work or I/O errors on
+    working paths; 2 a LUN has no path on a node; 3 nothing found, but a node does not report; 69 the cluster store
+    cannot be read.
     """
     asker = Asker(local.settings(ctx))
     found = asker.ask("causes", CausesDocument, partial(asker.document, "causes", CausesDocument, _causes))
     render.show(
         found, output, lambda: render.print_lines([*lines(found.causes, render.terminal_width()), *_end(found)])
     )
-    worst = max((_EXIT[cause.severity] for cause in found.causes), default=0)
-    ctx.exit(worst or (_EXIT_UNKNOWN if found.unknown else 0))
+    ctx.exit(_exit_code(found))
 
 
-def _causes(view: live.Live) -> CausesDocument:
-    return _fabric(view).causes(time.time())
+def _exit_code(document: CausesDocument) -> int:
+    if document.causes:
+        return max(_EXIT[cause.severity] for cause in document.causes)
+    if document.unknown:
+        return _EXIT_UNKNOWN
+    return _EXIT["warning"] if document.io_errors else 0
+
+
+def _causes(cluster: live.Live) -> CausesDocument:
+    return _reporting(cluster).view.causes(time.time())
 
 
 async def fabric(current: Settings, *, with_guests: bool = False) -> Fabric:
@@ -67,13 +76,13 @@ async def fabric_in(store: Store, *, with_guests: bool) -> Fabric:
     found = await live.look(store)
     if with_guests:
         await found.read_guests()
-    return _fabric(found)
+    return _reporting(found).fabric
 
 
-def _fabric(found: live.Live) -> Fabric:
+def _reporting(found: live.Live) -> live.Live:
     if not found.columns:
         raise StoreError("no node has reported yet; start the service pathfleet-agent on each node")
-    return found.fabric
+    return found
 
 
 def lines(
@@ -100,10 +109,14 @@ def _as_problem(cause: CauseEntry) -> Problem:
 
 
 def _end(found: CausesDocument) -> Iterator[Line]:
-    if not found.causes:
+    if errors := found.other_errors:
+        yield [(f"`pathfleet status` has {count(len(errors), 'error')} of another kind:", STYLES["error"])]
+        for title in errors[:_ERRORS_SHOWN]:
+            yield from render.hanging([("  ", ""), (title, "")], render.terminal_width(), 4)
+    elif not found.causes:
         yield [("nothing is broken" + (" as far as is known" if found.unknown else ""), "")]
         if render.terminal_width():
-            yield [("this covers only paths; for I/O errors and other problems: `pathfleet status`", "dim")]
+            yield [("this covers only paths; for other problems: `pathfleet status`", "dim")]
     if found.unknown:
         nodes = listed(found.unknown) if found.unknown[SMALL:] else ", ".join(found.unknown)
         yield [("unknown ", "magenta"), (f"state of the paths of {nodes}", "")]

@@ -3,8 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
 
 from pathfleet.cli import render
+
+if TYPE_CHECKING:
+    from pathfleet.core._lookup.answer import MatchLun
+    from pathfleet.core.paths.listing import MapRow
+
+IO_ERRORS: Final = "I/O errors"
 
 
 def port_cell(port: str, given: str | None = None, device: str | None = None) -> str:
@@ -20,6 +27,11 @@ def flags_cell(flags: Iterable[str]) -> str:
     """Return the flags of a map. A terminal gets the meaning of `single-domain`, which reads as a domain of FC."""
     meanings = {"single-domain": "single point of failure"} if render.terminal_width() else {}
     return ", ".join(meanings.get(flag, flag) for flag in flags)
+
+
+def io_marks(lun: MapRow | MatchLun) -> list[str]:
+    """Return the words for faults of a LUN's I/O, which its paths do not show."""
+    return [word for word, applies in (("stalled", lun.stalled), (IO_ERRORS, lun.io_errors)) if applies]
 
 
 def lun_cell(wwid: str, label: str | None, *names: str | None) -> str | None:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from pathfleet.api.own_agent import OwnAgent, sources_mark
 from pathfleet.cli import local, render
-from pathfleet.cli.cells import flags_cell, lun_cell, port_cell
+from pathfleet.cli.cells import IO_ERRORS, flags_cell, io_marks, lun_cell, port_cell
 from pathfleet.core import typed
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths import glossary
@@ -52,7 +52,7 @@ _NVME_COLUMNS = {
     "MEANING": "meaning",
 }
 _STORE_SECONDS = 3
-IO_ERRORS = "I/O errors"
+_STOP_IO = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY, Flag.READ_ONLY))
 
 
 def complete_wwid(ctx: click.Context, _: click.Parameter, incomplete: str) -> list[CompletionItem]:
@@ -85,7 +85,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     Reads multipathd and the kernel now, and needs no root. Only an agent knows whether a path leads to another LUN.
 
     `below-expected` compares with the paths that this node had. `paths-expected` in the cluster configuration
-    counts only in `pathfleet status` and `pathfleet node`. Given names, labels and I/O errors need the agent.
+    counts only in `pathfleet status` and `pathfleet node`. Names, labels, stalls and I/O errors need the agent.
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
@@ -199,8 +199,7 @@ def _flags(row: MapRow) -> str:
     words = [flag.value + (countdown if flag is Flag.QUEUEING else "") for flag in row.flags]
     if row.hold and render.terminal_width():
         words = [str(row.hold), *(flag.value for flag in row.flags if flag is not Flag.QUEUEING)]
-    if row.io_errors:
-        words.append(IO_ERRORS)
+    words += io_marks(row)
     return flags_cell((_other_lun(), *words) if row.other_lun else words)
 
 
@@ -255,7 +254,7 @@ def _name(row: MapRow) -> str:
 def print_map(row: MapRow, node: str | None = None) -> None:
     """Print one map with its path groups, its paths, and what to do. `node`: another node that has it."""
     name = _name(row)
-    render.say(f"{name}: {row.health.value}, {_paths(row)} paths usable")
+    render.say("; ".join((f"{name}: {row.health.value}, {_paths(row)} paths usable", *io_marks(row))))
     facts = (
         row.name and row.alias,
         row.wwid,
@@ -304,12 +303,22 @@ def _preferred_group(row: MapRow) -> int:
     return max(priorities, key=priorities.__getitem__, default=1)
 
 
+def _health_meaning(row: MapRow) -> glossary.Meaning:
+    """Return the meaning of a map's health, without the promise that I/O continues if it does not."""
+    meaning = glossary.HEALTH[row.health]
+    if row.health is Health.DEGRADED and (io_marks(row) or _STOP_IO.intersection(row.flags)):
+        return replace(meaning, says="some paths are not usable")
+    return meaning
+
+
 def _advice(row: MapRow) -> Iterable[str]:
     if row.other_lun:
         yield f"{_other_lun()}: {glossary.OTHER_LUN}"
     if row.io_errors:
         yield f"{IO_ERRORS}: requests to this LUN failed recently; run `pathfleet doctor explain io-failed:cluster`"
-    meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, glossary.HEALTH[row.health])]
+    if row.stalled:
+        yield "stalled: requests to this LUN do not complete; run `pathfleet causes`"
+    meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, _health_meaning(row))]
     meanings += [(flag.value, glossary.FLAGS[flag]) for flag in row.flags]
     if row.nvme:
         meanings = [(word, glossary.OF_NAMESPACES.get(word, meaning)) for word, meaning in meanings]

@@ -16,10 +16,10 @@ from pathfleet.api.ask import Asker
 from pathfleet.cli import connections, local, render
 from pathfleet.cli._node_ports import ask_ports, print_ports
 from pathfleet.cli.causes import lines as cause_lines
-from pathfleet.cli.cells import flags_cell, lun_cell, port_cell
+from pathfleet.cli.cells import IO_ERRORS, flags_cell, lun_cell, port_cell
 from pathfleet.cli.client import Client
 from pathfleet.cli.grid import other_flags
-from pathfleet.cli.maps import IO_ERRORS, print_grouped_maps, print_map, print_maps, warn_unchecked
+from pathfleet.cli.maps import print_grouped_maps, print_map, print_maps, warn_unchecked
 from pathfleet.cli.problem_lines import advice_in_brief, problem_lines
 from pathfleet.cli.remarks import daemon_of, number, short
 from pathfleet.cluster.node_known import NodeKnown, ReportedMap, known_of

@@ -20,7 +20,9 @@ from pathfleet.core.doctor._impacts import impacts
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import Harm, ProblemImpact, harm
 from pathfleet.core.doctor.problems import Problem, Unchecked, in_turn, judged, problems, records, unchecked
+from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.fabric import notes, windows
+from pathfleet.core.fabric._causes.document import CausesDocument
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.forgotten import is_forgotten
 from pathfleet.core.matrix import column
@@ -36,6 +38,7 @@ from pathfleet.core.report import proxmox, report
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.report.report import MapReport, Report
 from pathfleet.core.status import Status as Status  # noqa: PLC0414 - also a name of this module
+from pathfleet.core.typed import in_order
 
 Values = Mapping[str, Mapping[str, bytes]]
 
@@ -314,6 +317,16 @@ class View:
     def findings(self, now: float) -> ProblemsChange:
         """Return the problems with their harm, the advice and what is not examined, as `status` has them."""
         return self._problems_of(self.examined(now))
+
+    def causes(self, now: float) -> CausesDocument:
+        """Return the causes, together with the errors that the states of paths do not show."""
+        critical = (problem for problem in self.findings(now).problems if problem.plugin == "CRITICAL")
+        failures = marked_failures(self.matrix.columns, self.files.mutes, now)
+        return replace(
+            self.fabric.causes(now),
+            other_errors=tuple(problem.title for problem in critical if not problem.cause),
+            io_errors=tuple(in_order(node for node, failure in failures.items() if not failure.lost_paths)),
+        )
 
     def known_luns(self) -> list[tuple[str, str | None]]:
         """Return each LUN with the names of its maps, and with its alias unless a map has that name."""

@@ -32,12 +32,14 @@ class NodeDevice(Struct, frozen=True, rename="kebab"):
     removed_seconds: int | None = None
 
 
-class MatchLun(Struct, frozen=True):
-    """A LUN with its state on the node of the match, or else in the cluster."""
+class MatchLun(Struct, frozen=True, rename="kebab"):
+    """A LUN with its state, stalls and recent I/O errors on the node of the match, or else in the cluster."""
 
     wwid: str
     label: str
     state: State
+    stalled: bool = False
+    io_errors: bool = False
 
 
 class MatchUser(Struct, frozen=True):

@@ -7,10 +7,12 @@ from typing import Final
 
 from pathfleet.core._lookup.answer import MatchLun, MatchPort, MatchUser, NameMatch
 from pathfleet.core._lookup.subjects import Subject, users_on
+from pathfleet.core.doctor.rules.failed_io import marked_failures
 from pathfleet.core.fabric._causes.users import incomplete
 from pathfleet.core.fabric._model.ids import CauseId
 from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.report import portal_of
+from pathfleet.core.matrix.cells import STALLED
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.problems.outputs import Problem
@@ -70,9 +72,17 @@ def _lun(wwid: str, node: str | None, view: View, now: float) -> MatchLun:
     lun = view.matrix.lun(wwid, int(now))
     if lun is None:
         return MatchLun(wwid, wwid, State.UNKNOWN)
-    if node is None:
-        return MatchLun(wwid, lun.label, lun.cluster_state)
-    return MatchLun(wwid, lun.label, lun.nodes[node].state if node in lun.nodes else State.UNKNOWN)
+    if node is not None and node not in lun.nodes:
+        return MatchLun(wwid, lun.label, State.UNKNOWN)
+    cells = {node: lun.nodes[node]} if node else lun.nodes
+    failures = marked_failures(view.matrix.columns, view.files.mutes, now)
+    return MatchLun(
+        wwid,
+        lun.label,
+        cells[node].state if node else lun.cluster_state,
+        stalled=any(STALLED in cell.flags for cell in cells.values()),
+        io_errors=any(wwid in failure.luns for name, failure in failures.items() if name in cells),
+    )
 
 
 def _users(subject: Subject, view: View) -> Iterator[MatchUser]:

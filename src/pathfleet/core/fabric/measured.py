@@ -34,6 +34,11 @@ class Measured(Struct, frozen=True):
     stuck: Mapping[str, frozenset[Pair]] = {}
     unanswered: frozenset[str] = frozenset()
 
+    @property
+    def stalled_luns(self) -> set[str]:
+        """The WWIDs whose I/O stands still on any connection."""
+        return set[str]().union(*self.stalled.values())
+
     def confirmed(self) -> Measured:
         """Return the verdicts for a node whose paths are known again, so that readers count each of them."""
         return replace(self, slow={pair: of for pair, of in self.slow.items() if pair not in self.unconfirmed})
@@ -42,7 +47,7 @@ class Measured(Struct, frozen=True):
         """Return the fields of a report that has its connections at these places."""
         pairs = [(near, portal_of(far)) for near, far in places]
         pauses = [self.pauses.get(pair) for pair in pairs]
-        waiting = sorted(set[str]().union(*self.stalled.values()))[:_WAITING]
+        waiting = sorted(self.stalled_luns)[:_WAITING]
         fields = {
             "impaired": [each for place, pair in enumerate(pairs) for each in self._impaired(place, pair)],
             "even": [place for place, pair in enumerate(pairs) if pair in self.even],

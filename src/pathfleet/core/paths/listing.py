@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -75,7 +75,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     namespace whose paths the kernel handles itself. `other_lun`: the node found that a path leads to another LUN.
     `name`: what an admin called the LUN. `label`: that of its row in the matrix, if known and not its WWID or alias.
     `hold`: how long its I/O is still queued without a path. `io_errors`: it has recent, unacknowledged errors in the
-    log.
+    log. `stalled`: its requests do not complete.
     """
 
     wwid: str
@@ -99,6 +99,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     label: str | None = None
     hold: Hold | None = None
     io_errors: bool = False
+    stalled: bool = False
 
 
 class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):
@@ -131,13 +132,22 @@ def with_io_errors(answer: Answer, wwids: frozenset[str]) -> Answer:
     return replace(answer, maps=[replace(row, io_errors=True) if row.wwid in wwids else row for row in answer.maps])
 
 
+def with_stalls(answer: Answer, wwids: Collection[str]) -> Answer:
+    """Return an answer in which these LUNs are stalled and not optimal, as in the matrix."""
+    if not wwids:
+        return answer
+    rows = (replace(_not_optimal(row), stalled=True) if row.wwid in wwids else row for row in answer.maps)
+    return replace(answer, maps=worst_first(rows))
+
+
+def _not_optimal(row: MapRow) -> MapRow:
+    return replace(row, health=Health.DEGRADED) if row.health is Health.OPTIMAL else row
+
+
 def with_other_luns(found: Answer, is_misled: Callable[[str], bool]) -> Answer:
     """Return an answer in which the maps with a path to another LUN, by WWID, are marked and not optimal."""
-
-    def marked(row: MapRow) -> MapRow:
-        return replace(row, other_lun=True, health=Health.DEGRADED if row.health is Health.OPTIMAL else row.health)
-
-    return replace(found, maps=worst_first(marked(row) if is_misled(row.wwid) else row for row in found.maps))
+    rows = (replace(_not_optimal(row), other_lun=True) if is_misled(row.wwid) else row for row in found.maps)
+    return replace(found, maps=worst_first(rows))
 
 
 def with_holds(found: Answer, holds: Mapping[str, Hold]) -> Answer:

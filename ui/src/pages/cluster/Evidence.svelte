@@ -10,7 +10,7 @@
   const t = texts.overview;
   const columns = $derived([...status.columns.values()]);
   const paths = (which: "usable" | "expected") => columns.reduce((sum, column) => sum + healthOf(column).paths[which], 0);
-  const optimal = $derived([...status.rows.values()].filter(({ head }) => head["cluster-state"] === "optimal").length);
+  const optimal = $derived([...status.rows.values()].filter(({ look }) => look === "optimal").length);
   const times = $derived(columns.flatMap(({ spoke }) => spoke ?? []));
   const numbers = $derived([
     [t.nodes, t.of(columns.filter(reports).length, columns.length)],

@@ -1,5 +1,6 @@
 <!-- One map with its path groups. -->
 <script lang="ts">
+  import IoMarks from "../../components/IoMarks.svelte";
   import PathGroups from "../../components/PathGroups.svelte";
   import StateWord from "../../components/StateWord.svelte";
   import type { Schema } from "../../lib/api";
@@ -14,7 +15,7 @@
   const preset = $derived(open);
   /** A click overrides the preset until that has another value. */
   let isOpen = $derived(preset);
-  const flags = $derived([...(map["other-lun"] ? ["other-lun"] : []), ...map.flags, ...(map["io-errors"] ? [texts.maps.ioErrors] : [])]);
+  const flags = $derived([...(map["other-lun"] ? ["other-lun"] : []), ...map.flags]);
 </script>
 
 <details bind:open={isOpen}>
@@ -23,7 +24,7 @@
     <StateWord state={map.health} />
     <span class="number">{map["paths-active"]}/{map["paths-expected"] ?? map["paths-total"]}</span>
     <span class="dim number size">{bytes(map.size)}</span>
-    <span class="dim about">{about.join(" · ")} <span class="flags">{flags.map(texts.cluster.flagText).join(", ")}</span></span>
+    <span class="dim about"><IoMarks lun={map} /> {about.join(" · ")} <span class="flags">{flags.map(texts.cluster.flagText).join(", ")}</span></span>
   </summary>
   {#if isOpen}
     <div class="content">

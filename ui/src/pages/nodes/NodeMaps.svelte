@@ -23,15 +23,16 @@
   let opened = $state<boolean | null>(null);
 
   /** The node's column in the matrix. When it changes, the maps are read again. */
-  const latest = $derived([...status.rows.values()].map((row) => row.cells[node]));
+  const latest = $derived([...status.rows.values()].flatMap((row) => [row.cells[node], status.ioErrors.get(row.wwid)?.has(node)]));
   const wanted = $derived(route.query.get("map"));
   const nameOf = ({ wwid, alias }: Schema["MapRow"]) => status.nameOf(wwid, alias ?? wwid);
+  const rank = (map: Schema["MapRow"]) => RANK[map.stalled || map["io-errors"] ? "failed" : map.health];
   const isFound = $derived(finder(text));
   /** The map of the address is first, so that no limit hides it. */
   const found = $derived(
     (maps ?? [])
       .filter(({ wwid, alias, device }) => isFound([wwid, alias, device, status.rows.get(wwid)?.name].join(" ")))
-      .sort((a, b) => Number(b.wwid === wanted) - Number(a.wwid === wanted) || RANK[a.health] - RANK[b.health] || byLabel(nameOf(a), nameOf(b))),
+      .sort((a, b) => Number(b.wwid === wanted) - Number(a.wwid === wanted) || rank(a) - rank(b) || byLabel(nameOf(a), nameOf(b))),
   );
   const io = $derived(new Map(traffic.found?.luns.map((lun) => [lun.wwid, lun])));
 

@@ -1,6 +1,7 @@
 <!-- An object with links to its LUNs, guests and ports. -->
 <script lang="ts">
   import Facts from "../../components/Facts.svelte";
+  import IoMarks from "../../components/IoMarks.svelte";
   import PartSign from "../../components/PartSign.svelte";
   import Section from "../../components/Section.svelte";
   import StateWord from "../../components/StateWord.svelte";
@@ -24,7 +25,7 @@
       <dt>{t.luns(match.luns.length)}</dt>
       <dd>
         {#each match.luns as lun (lun.wwid)}
-          <span class="item"><a href={link(["cluster"], { lun: lun.wwid, ...onNode })}>{lun.label}</a> <StateWord state={lun.state} /></span>
+          <span class="item"><a href={link(["cluster"], { lun: lun.wwid, ...onNode })}>{lun.label}</a> <IoMarks {lun} /> <StateWord state={lun.state} /></span>
         {:else}{t.noLun}{/each}
         {#if match["more-luns"]}<span>{t.more(match["more-luns"])}</span>{/if}
       </dd>

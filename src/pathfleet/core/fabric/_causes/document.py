@@ -107,11 +107,17 @@ class CauseEntry(Struct, frozen=True, rename="kebab"):
         return bool(self.silence) and self.maintenance is None
 
 
-class CausesDocument(Struct, frozen=True):
-    """What is broken now, the worst first. `unknown`: nodes of which nothing is known now."""
+class CausesDocument(Struct, frozen=True, rename="kebab"):
+    """What is broken now, the worst first. `unknown`: nodes of which nothing is known now.
+
+    `other-errors`: the titles of the critical problems that are no causes. `io-errors`: the nodes with recent,
+    unacknowledged I/O errors on working paths.
+    """
 
     causes: tuple[CauseEntry, ...]
     unknown: tuple[str, ...] = ()
+    other_errors: tuple[str, ...] = ()
+    io_errors: tuple[str, ...] = ()
 
 
 class Cells(Struct, frozen=True):
