@@ -7,11 +7,11 @@ import time
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
-from msgspec.structs import replace
 
 from pathfleet.api.cluster import ready
 from pathfleet.api.nodes import forwarded
 from pathfleet.api.operation import Call, operation
+from pathfleet.api.traffic import with_names
 from pathfleet.cluster.access import Role
 from pathfleet.core.traffic._history import SCALES, IoHistory, NodeIoHistory, Span, merged, port_ids
 from pathfleet.core.typed import in_order
@@ -46,7 +46,7 @@ async def history_of_cluster(call: Call, query: IoHistoryQuery) -> IoHistory:
 
     histories, silent = await _of_nodes(call, nodes, query.span)
     ports = await asyncio.to_thread(merged, histories, ids, start, scale)
-    named = (replace(port, name=fabric.names.own.get(port.id), device=fabric.port_device(port.id)) for port in ports)
+    named = (with_names(port, fabric) for port in ports)
     warnings = {node: history.warning for node, history in histories.items() if history.warning}
     is_simulated = any(history.simulated for history in histories.values())
     return IoHistory(start, scale.interval, tuple(named), silent, warnings, is_simulated)

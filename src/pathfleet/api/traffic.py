@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Annotated, Final
+from typing import Annotated, Final, TypeVar
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
@@ -15,6 +15,7 @@ from pathfleet.cluster.access import Role
 from pathfleet.core.config import effective
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.path_names import named_path
+from pathfleet.core.traffic._history import PortIoHistory
 from pathfleet.core.traffic.document import ClusterIo, NodeIo, PortIo, combined
 from pathfleet.core.typed import in_order
 from pathfleet.errors import BadRequest, CannotTell, PathfleetError
@@ -59,8 +60,17 @@ async def io_of_cluster(call: Call, query: IoQuery) -> ClusterIo:
     return replace(all_, luns=luns, ports=tuple(_described(port, live.fabric) for port in all_.ports))
 
 
+_Port = TypeVar("_Port", PortIo, PortIoHistory)
+
+
+def with_names(port: _Port, fabric: Fabric) -> _Port:
+    """Return the I/O of a port with its given name, its device and its label."""
+    name, device = fabric.names.own.get(port.id), fabric.port_device(port.id)
+    return replace(port, name=name, device=device, label=fabric.short_port_name(port.id))
+
+
 def _described(port: PortIo, fabric: Fabric) -> PortIo:
-    named = replace(port, name=fabric.names.own.get(port.id), device=fabric.port_device(port.id))
+    named = with_names(port, fabric)
     if port.pace != "not-measured" or port.id not in fabric.parts:
         return named
     state, text = fabric.state(fabric.parts[port.id])

@@ -15,8 +15,6 @@ from pathfleet.cli.cells import lun_cell, port_cell
 from pathfleet.cli.client import Client
 from pathfleet.cli.impact import complete_component, component_id
 from pathfleet.cli.render import Line
-from pathfleet.core.fabric.notes import port_name
-from pathfleet.core.fabric.report import portal_of
 from pathfleet.core.traffic.document import INTERVAL, ClusterIo, LunIo, Pace, PortIo, Series
 from pathfleet.core.traffic.rates import Rates
 from pathfleet.core.typed import in_order
@@ -103,15 +101,10 @@ def _ports(found: ClusterIo) -> list[Line]:
 
 def _port_label(port: PortIo) -> str:
     """Return a port like `pve3 host2`. A pipe gets its given name or its id."""
-    if not render.terminal_width():
+    if not render.terminal_width() or port.label is None:
         return port.name or port.id
     kind, _, address = port.id.partition(":")
-    if kind == "array-port":
-        return port_name(portal_of(address), port.name)
-    node, _, address = address.partition("/")
-    if port.name or address.startswith("0x"):
-        return f"{node} {port_name(address, port.name or port.device)}"
-    return f"{node} {port_cell(address, device=port.device)}"  # a NIC can have several addresses
+    return port.label if kind == "array-port" else f"{address.partition('/')[0]} {port.label}"
 
 
 def _name(lun: LunIo) -> str:

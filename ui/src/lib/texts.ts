@@ -305,7 +305,6 @@ export const texts = {
     silent: (nodes: string) => `The connections of ${nodes} are unknown.`,
     hint: "Or click any component below. Shift-click adds one.",
     names: {
-      hostPort: (name: string, node: string, fabric: string) => `${node} ${name}${fabric && ` (fabric ${fabric})`}`,
       adapter: (name: string, node: string) => `Adapter ${name} of ${node}`,
       fabric: (name: string) => (name === "direct" ? "Direct cables" : `Fabric ${name}`),
       switch: (name: string, fabric: string) => `Switch ${name} of fabric ${fabric}`,

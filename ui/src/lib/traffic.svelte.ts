@@ -1,6 +1,5 @@
 /** The I/O through parts of the SAN, read again and again while a component shows it. */
 import { get, type Schema } from "./api";
-import { portName } from "./names";
 
 const REFRESH_MS = 10_000;
 
@@ -46,13 +45,10 @@ export class IoHistory extends Polled<HistoryQuery, Schema["IoHistory"]> {
 type Port = Schema["PortIo"] | Schema["PortIoHistory"];
 export const sideOf = (id: string) => (id.startsWith("host-port:") ? "host" : "array");
 
-/** Return the short name of a port, such as `host2`. Several addresses can share a NIC, so it comes with the address. */
-function portLabel({ id, name, device }: Port, withNode: boolean): string {
-  if (sideOf(id) === "array") return portName(id.replace(/^array-port:(.*@)?/, ""), name);
-  const [, node, address = ""] = /^host-port:([^/]*)\/(.*)/.exec(id) ?? [];
-  const detail = name || (device && address.startsWith("0x") ? "" : portName(address));
-  const label = device && detail && device !== detail ? `${device} (${detail})` : device || detail;
-  return withNode ? `${node} ${label}` : label;
+/** Return the short name of a port, such as `host2`. An agent with release 0.5 sends no label. */
+function portLabel({ id, name, label }: Port, withNode: boolean): string {
+  const node = withNode && /^host-port:([^/]*)/.exec(id)?.[1];
+  return [node, label ?? name ?? id].filter(Boolean).join(" ");
 }
 
 /** Return ports with their short names and in the order of these, the initiators first. */

@@ -30,7 +30,7 @@ from pathfleet.core.fabric._model.graph import Connection, Graph, Part, Weakness
 from pathfleet.core.fabric._model.host import Host, silence, without_agent
 from pathfleet.core.fabric._model.ids import CauseId
 from pathfleet.core.fabric._model.last_faults import last_faults
-from pathfleet.core.fabric._model.naming import Names, part_name, ports_of
+from pathfleet.core.fabric._model.naming import Names, part_name, ports_of, short_port_name
 from pathfleet.core.fabric._model.redundancy import WeaknessFinder
 from pathfleet.core.fabric._state import following
 from pathfleet.core.fabric._state.nodes import Nodes
@@ -307,6 +307,10 @@ class Fabric:
     def luns_through(self, part: Part) -> dict[str, set[str]]:
         """Return by node the LUNs that have or had a path through a part."""
         return part_list.luns_through(self._snapshot, part)
+
+    def short_port_name(self, port_id: str) -> str:
+        """Return the name of a port within its node or array, such as `host2`."""
+        return short_port_name(port_id, self._graph, self.names)
 
     def port_device(self, part_id: str) -> str | None:
         """Return the SCSI host or the network interfaces of an initiator port, None for other parts."""

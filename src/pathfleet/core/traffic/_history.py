@@ -64,6 +64,7 @@ class PortIoHistory(Struct, frozen=True):
     """The mean rates and the worst state of a port in each interval, null where they are unknown.
 
     An admin gave the `name`. `device`: the SCSI host or the network interfaces of an initiator port.
+    `label`: its name within its node or array.
     """
 
     id: str
@@ -71,6 +72,7 @@ class PortIoHistory(Struct, frozen=True):
     states: tuple[PortState | None, ...]
     name: str | None = None
     device: str | None = None
+    label: str | None = None
 
 
 class IoHistory(Struct, frozen=True):

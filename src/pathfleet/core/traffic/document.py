@@ -73,6 +73,7 @@ class PortIo(Struct, frozen=True):
 
     `device`: the SCSI host or the network interfaces of an initiator port.
     `outage`: its state in words, if it is not measured because it is down.
+    `label`: its name within its node or array.
     """
 
     id: str
@@ -82,6 +83,7 @@ class PortIo(Struct, frozen=True):
     name: str | None = None
     device: str | None = None
     outage: str | None = None
+    label: str | None = None
 
 
 class ClusterIo(Struct, frozen=True):

@@ -25,6 +25,8 @@ export interface Part {
   place?: string;
   /** The WWPN or address of a port, whatever its name. */
   address?: string;
+  /** What texts call an initiator port. An agent with release 0.5 sends none. */
+  title?: string | null;
   joined?: string[];
   "known-as"?: string[];
 }
@@ -167,7 +169,7 @@ export function title(part: Part, parts: ReadonlyMap<string, Part>): string {
     case "node":
       return part.name;
     case "host-port":
-      return t.hostPort(shortened(part.name), part.node ?? "", part.fabric === "fabric:direct" ? "" : name(part.fabric));
+      return part.title ?? `${part.node} ${shortened(part.name)}`;
     case "adapter":
       return t.adapter(part.name, part.node ?? "");
     case "fabric":
@@ -191,11 +193,10 @@ export function shortened(name: string): string {
 
 function parts(fabric: Fabric, nodes: string[], healths: ReadonlyMap<string, Health>): ReadonlyMap<string, Part> {
   const adapters = Map.groupBy(fabric["host-ports"].filter((port) => port.adapter), (port) => port.adapter!);
-  const byDevice = Map.groupBy(fabric["host-ports"], deviceKey);
   const healthy = new Set(fabric.healthy);
   const all: Part[] = [
     ...nodes.map((name) => ({ id: `node:${name}`, kind: "node" as const, name, state: healths.get(name)?.state ?? "unknown" })),
-    ...fabric["host-ports"].map((port) => ({ ...port, kind: "host-port" as const, address: port.name, name: deviceName(port, byDevice) })),
+    ...fabric["host-ports"].map((port) => ({ ...port, kind: "host-port" as const, address: port.name, name: (port.device && port.label) || port.name })),
     ...[...adapters].flatMap(([id, ports]) => (ports.length > 1 ? [adapter(id, ports)] : [])),
     ...fabric.fabrics.map((each) => ({ ...each, kind: "fabric" as const })),
     ...fabric.switches.map((each) => ({ ...each, kind: "switch" as const, name: String(each.domain) })),
@@ -204,14 +205,6 @@ function parts(fabric: Fabric, nodes: string[], healths: ReadonlyMap<string, Hea
     ...fabric.arrays.map((each) => ({ ...each, kind: "array" as const, name: portName(each.name) })),
   ];
   return new Map(all.map((part) => [part.id, { ...part, name: fabric.names[part.id] ?? part.name, state: healthy.has(part.id) ? "up" : part.state }]));
-}
-
-const deviceKey = ({ node, device }: Schema["HostPort"]) => `${node}/${device}`;
-
-/** Return `host2` or the interface of a port. Ports that share one also get their address. */
-function deviceName(port: Schema["HostPort"], byDevice: ReadonlyMap<string, unknown[]>): string {
-  if (!port.device) return port.name;
-  return byDevice.get(deviceKey(port))!.length > 1 ? `${port.device} ${shortened(port.name)}` : port.device;
 }
 
 function adapter(id: string, ports: Fabric["host-ports"]): Part {

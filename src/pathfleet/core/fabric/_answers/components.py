@@ -17,7 +17,9 @@ from pathfleet.core.fabric._model.naming import (
     Names,
     device_of,
     id_with_array_name,
+    initiator_name,
     omitted_address,
+    part_name,
     place_of,
     port_label,
     ports_of,
@@ -81,6 +83,7 @@ class HostPort(Component, frozen=True):
     """An initiator port. `link` is null where the kernel does not report it. `interfaces` carry its address.
 
     `place`: its `hostN` or interfaces, and its slot, in words. `device`: only its `hostN` or interfaces.
+    `label`: its name within the node. `title`: its name in texts, such as `pve3 host2 (fabric B)`.
     """
 
     node: str
@@ -93,6 +96,8 @@ class HostPort(Component, frozen=True):
     interfaces: tuple[str, ...] = ()
     place: str = ""
     device: str | None = None
+    label: str | None = None
+    title: str | None = None
 
 
 class ArrayPort(Component, frozen=True):
@@ -244,7 +249,7 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
         switches=tuple(_switch_entry(part, state_of(part)) for part in by_kind["switch"]),
         arrays=tuple(_array_entry(part, state_of(part), graph, names) for part in by_kind["array"]),
         controllers=tuple(_controller_entry(part, state_of(part), controllers) for part in controllers),
-        host_ports=tuple(_host_port_entry(part, state_of(part), graph) for part in by_kind["host-port"]),
+        host_ports=tuple(_host_port_entry(part, state_of(part), graph, names) for part in by_kind["host-port"]),
         array_ports=tuple(_array_port_entry(part, state_of(part), graph) for part in by_kind["array-port"]),
         connections=tuple(_connection_entries(graph)),
         unknown=tuple(in_order(unknown)),
@@ -276,7 +281,7 @@ def _controller_entry(part: Part, state: PartState, controllers: Iterable[Part])
     return ControllerEntry(part.id, state, array=f"array:{part.of}", group=int(part.name), joined=joined)
 
 
-def _host_port_entry(part: Part, state: PartState, graph: Graph) -> HostPort:
+def _host_port_entry(part: Part, state: PartState, graph: Graph, names: Names) -> HostPort:
     node = part.of or ""
     port = graph.initiators[node, part.name]
     letter = graph.fabric_of[f"{node}/{part.name}"]
@@ -293,6 +298,8 @@ def _host_port_entry(part: Part, state: PartState, graph: Graph) -> HostPort:
         interfaces=tuple(interface.name for interface in port.physical or ()),
         place=place_of(part, graph),
         device=device_of(port),
+        label=initiator_name(node, part.name, graph, names),
+        title=part_name(part, graph, names),
     )
 
 

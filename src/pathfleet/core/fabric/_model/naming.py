@@ -195,6 +195,15 @@ def initiator_name(node: str, address: str, graph: Graph, names: Names) -> str:
     return f"{device} {port_name(address)}" if is_shared else device
 
 
+def short_port_name(port_id: str, graph: Graph, names: Names) -> str:
+    """Return the name of a port within its node or array, even if it is no longer reported."""
+    kind, _, address = port_id.partition(":")
+    if kind == "array-port":
+        return port_name(portal_of(address), names.own.get(port_id))
+    node, _, address = address.partition("/")
+    return initiator_name(node, address, graph, names)
+
+
 def device_of(port: Initiator) -> str | None:
     """Return the SCSI host or the network interfaces of a port, such as `host2` or `ens1+ens2`."""
     return port.host or "+".join(interface.name for interface in port.physical or () if interface.name) or None
