@@ -70,6 +70,33 @@ def test_one_command_asks_for_the_lun_its_name_and_its_storage(monkeypatch):
 
 
 @pytest.mark.system
+def test_a_dry_run_changes_nothing_and_json_has_each_step(monkeypatch):
+    async def work(admin):
+        skip_pauses(monkeypatch)
+        wwid = admin.wwid("spare")
+        add = f"storage add lun {wwid} --alias db --storage dbs"
+        await admin.types(f"storage retire {wwid} --force")
+        await admin.types("storage add lun --dry-run", answers="y", code=64)
+        assert "if the scan finds it" in (await admin.types(f"{add} --dry-run", answers="y")).out
+        await admin.types(f"config lun add {wwid} --dry-run", code=64)  # no scan has found it
+
+        await admin.types("storage rescan")
+        before = await admin.reads("config show"), await admin.reads("storage list")
+        dry = await admin.reads(f"{add} --dry-run", code=0)
+        assert (dry["change"]["written"], dry["planned"][-1]["what"]) == (False, "add storage dbs")
+        assert (await admin.reads("config show"), await admin.reads("storage list")) == before
+
+        done = await admin.reads(add, answers="n", code=0)
+        assert (done["wwid"], done["change"]["written"], done["error"]) == (wwid, True, None)
+        assert [node["state"] for node in done["rollout"]["nodes"]] == ["applied"] * 2
+        assert done["storage"]["group"]["name"] == "dbs"
+        assert "to rename it" in (await admin.reads("storage add lun db --alias other", code=69))["error"]
+        assert "dbs" in (await admin.reads("storage add lun db --storage other --dry-run"))["error"]
+
+    rehearse(site(hosts=2), work)
+
+
+@pytest.mark.system
 def test_a_namespace_has_times_but_no_settings_and_needs_no_map():
     async def work(admin):
         await asyncio.sleep(15)

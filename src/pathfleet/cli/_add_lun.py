@@ -2,31 +2,95 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, redirect_stdout
 from shlex import quote
 from typing import Final
 
 import click
+from msgspec import Struct
 
 from pathfleet.cli import _rollout, confirm, local, render
-from pathfleet.cli.config_change import How, carry_out, warn
+from pathfleet.cli.config_change import How, carry_out_step, warn, with_members
 from pathfleet.cli.peers import Peers
+from pathfleet.cli.storage_luns import Follower
 from pathfleet.cluster import config, discover, luns, namespaces, storage
-from pathfleet.cluster.allowlist import plan_addition
+from pathfleet.cluster.allowlist import Unseen, plan_addition
+from pathfleet.cluster.config_effects import Changed
 from pathfleet.cluster.discover import Found
-from pathfleet.cluster.drift import Standing
+from pathfleet.cluster.drift import ClusterDrift, Standing
+from pathfleet.cluster.nodes import Step
 from pathfleet.cluster.platform import platform_of
+from pathfleet.cluster.storage import Plan
 from pathfleet.core import typed
 from pathfleet.core.config.configuration import add_wwid
 from pathfleet.core.storage import storagecfg
-from pathfleet.core.storage.tasks import ActivateMap
+from pathfleet.core.storage.tasks import ActivateMap, MadeGroup
 from pathfleet.core.words import listed
-from pathfleet.errors import BadRequest, NotFound, Refused
+from pathfleet.errors import BadRequest, NotFound, PathfleetError, Refused
 from pathfleet.store import Store
 
 _BASE_STORAGE: Final = "luns"
 #: Fewer digits of a WWID could be meant as a LUN number.
 _LEAST_DIGITS: Final = 6
+
+
+class Addition(Struct):
+    """The results so far. Those of a step that was not needed or reached are null. Only a dry run has `planned`."""
+
+    wwid: str | None = None
+    planned: list[Step] = []
+    change: Changed | None = None
+    rollout: ClusterDrift | None = None
+    storage: MadeGroup | None = None
+    error: str | None = None
+
+
+@contextmanager
+def reported(output: str) -> Iterator[Addition]:
+    """Yield a record to fill in. Print it as JSON or YAML even after an error, and the progress on standard error."""
+    addition = Addition()
+    try:
+        with nullcontext() if output == "table" else redirect_stdout(sys.stderr):
+            yield addition
+    except PathfleetError as error:
+        addition.error = str(error)
+        render.show(addition, output, lambda: None)
+        raise
+    render.show(addition, output, lambda: Follower(output).plan(addition.planned))
+
+
+def plan_map(ctx: click.Context, wwid: str, alias: str | None, how: How, addition: Addition) -> bool:
+    """Record the plan up to the rollout, without a scan. Return whether the LUN needs a map. Raises PathfleetError."""
+    nodes = Peers(local.settings(ctx))
+    addition.planned += local.in_store(ctx, lambda store: discover.planned(store, nodes), writing=False)
+    if _is_namespace(ctx, wwid, alias) or _is_allowed(ctx, wwid, alias):
+        return False
+    try:
+        addition.change = _allow(ctx, wwid, alias, how)
+    except Unseen:
+        step = f"add LUN {wwid} to the allowlist if the scan finds it; no node reports it yet, so there is no preview"
+    else:
+        step = f"add LUN {wwid} to the allowlist, and wait for the rollout"
+    addition.planned.append(Step(None, step))
+    return True
+
+
+def plan_storage(ctx: click.Context, plan: Plan, without: tuple[str, ...], *, needs_map: bool) -> list[Step]:
+    """Return the steps that add the storage. Raises PathfleetError if its checks can run already, and fail."""
+    nodes = Peers(local.settings(ctx))
+    unchecked = [
+        Step(plan.node, f"create group {plan.vgname} if the LUN is blank and unused, which is not checked yet"),
+        Step(None, f"add storage {plan.name}"),
+    ]
+
+    async def steps(store: Store) -> list[Step]:
+        if await _lacks_base(store):
+            return [Step(None, f"add the multipath storage {_BASE_STORAGE}"), *unchecked]
+        return unchecked if needs_map else await storage.making(store, nodes, plan, without=without)
+
+    return local.in_store(ctx, steps, writing=False)
 
 
 def scan_and_choose(ctx: click.Context, name: str | None) -> str:
@@ -101,48 +165,73 @@ def check_storage_name(ctx: click.Context, name: str) -> None:
     storagecfg.add(local.in_store(ctx, storage.read, writing=False).text, "lvm", name, {"vgname": name})
 
 
-def give_map(ctx: click.Context, wwid: str, alias: str | None, *, yes: bool) -> None:
+def give_map(ctx: click.Context, wwid: str, alias: str | None, how: How, addition: Addition) -> None:
     """Add the LUN to the allowlist unless it is there, and wait for the rollout. Raises PathfleetError."""
-    if local.in_store(ctx, lambda store: namespaces.is_native(store, wwid), writing=False):
-        if alias:
-            raise Refused(f"LUN {wwid} is an NVMe namespace, which has no map to name; leave out --alias")
-        render.say(f"LUN {wwid} is an NVMe namespace, which needs no map")
+    if _is_namespace(ctx, wwid, alias):
         return
-    current = local.in_store(ctx, config.read, writing=False)
-    if wwid not in current.configuration.wwids:
-        _allow(ctx, wwid, alias, yes=yes)
-    elif alias and alias != current.configuration.aliases.get(wwid):
-        command = f"pathfleet config alias {quote(wwid)} {quote(alias)}"
-        raise Refused(f"LUN {wwid} is already on the allowlist; to rename it, run `{command}`")
-    else:
-        render.say(f"LUN {wwid} is already on the allowlist")
-    if current.by_proxmox:
+    if not _is_allowed(ctx, wwid, alias):
+        addition.change = _allow(ctx, wwid, alias, how)
+    if local.in_store(ctx, config.read, writing=False).by_proxmox:
         return  # the change itself has watched the nodes
-    standings = {node.state for node in _rollout.follow(ctx).nodes}
+    addition.rollout = _rollout.follow(ctx)
+    standings = {node.state for node in addition.rollout.nodes}
     if standings & {Standing.PENDING, Standing.FAILED} or standings <= {Standing.UNKNOWN}:
         raise Refused(f"the rollout is incomplete; after the repair, run this command again with the WWID {wwid}")
 
 
-def _allow(ctx: click.Context, wwid: str, alias: str | None, *, yes: bool) -> None:
-    if alias is None and confirm.asks(yes=yes):
+def _is_namespace(ctx: click.Context, wwid: str, alias: str | None) -> bool:
+    if not local.in_store(ctx, lambda store: namespaces.is_native(store, wwid), writing=False):
+        return False
+    if alias:
+        raise Refused(f"LUN {wwid} is an NVMe namespace, which has no map to name; leave out --alias")
+    render.say(f"LUN {wwid} is an NVMe namespace, which needs no map")
+    return True
+
+
+def _is_allowed(ctx: click.Context, wwid: str, alias: str | None) -> bool:
+    configuration = local.in_store(ctx, config.read, writing=False).configuration
+    if wwid not in configuration.wwids:
+        return False
+    if alias and alias != configuration.aliases.get(wwid):
+        command = f"pathfleet config alias {quote(wwid)} {quote(alias)}"
+        raise Refused(f"LUN {wwid} is already on the allowlist; to rename it, run `{command}`")
+    render.say(f"LUN {wwid} is already on the allowlist")
+    return True
+
+
+def asks(how: How) -> bool:
+    """Return whether the job asks for what the command line leaves out."""
+    return not how.dry_run and confirm.asks(yes=how.yes, output=how.output)
+
+
+def _allow(ctx: click.Context, wwid: str, alias: str | None, how: How) -> Changed:
+    if alias is None and asks(how):
         text = local.in_store(ctx, config.read, writing=False).text
         alias = ask_name("Name under /dev/mapper (Enter for none)", lambda name: add_wwid(text, wwid, {"alias": name}))
     disks, values = Peers(local.settings(ctx)).disks, {"alias": alias} if alias else {}
-    how = How(None, no_canary=False, dry_run=False, output="table", yes=yes, is_guided=True)
-    carry_out(ctx, lambda store: plan_addition(store, disks, wwid, values), how)
+    return carry_out_step(ctx, lambda store: plan_addition(store, disks, wwid, values), how)
 
 
-def prepare_storage(ctx: click.Context, wwid: str) -> str | None:
-    """Wait for this node's map, add a base storage if one is needed, and return the property `nodes` of the LUN."""
+def storage_on(ctx: click.Context, wwid: str, name: str) -> Plan:
+    """Return the plan of an lvm storage for the nodes that expect the LUN."""
+    properties = local.in_store(ctx, config.read, writing=False).configuration.wwids.get(wwid, {})
+    return Plan(name, wwid, name, local.settings(ctx).node, with_members(ctx, dict(properties)).get("nodes"))
+
+
+def prepare_storage(ctx: click.Context, wwid: str) -> None:
+    """Wait for this node's map, and add a base storage if one is needed."""
     settings = local.settings(ctx)
     nodes = Peers(settings)
 
-    async def prepare(store: Store) -> str | None:
+    async def prepare(store: Store) -> None:
         await nodes.do(settings.node, ActivateMap(wwid))
-        kinds = {known.kind for known in (await storage.read(store)).storages.storages.values()}
-        if "multipath" not in kinds and not platform_of(store).owns_storages:
+        if await _lacks_base(store):
             await storage.add(store, nodes, "multipath", _BASE_STORAGE, {"content": "none"})
             render.say(f"added the multipath storage {_BASE_STORAGE} as the base of lvm storages")
-        return (await config.read(store)).configuration.wwids.get(wwid, {}).get("nodes")
 
-    return local.in_store(ctx, prepare)
+    local.in_store(ctx, prepare)
+
+
+async def _lacks_base(store: Store) -> bool:
+    kinds = {known.kind for known in (await storage.read(store)).storages.storages.values()}
+    return "multipath" not in kinds and not platform_of(store).owns_storages

@@ -102,9 +102,20 @@ def carry_out(ctx: click.Context, prepare: Prepare, how: How, *, naming: str | N
     _follow(ctx, outcome, how)
 
 
+def carry_out_step(ctx: click.Context, prepare: Prepare, how: How) -> Changed:
+    """Carry out a change within a job, and return it for the job's own JSON. Raises what `carry_out` does."""
+    how = replace(how, is_guided=True)
+    outcome = _carried_out(ctx, prepare, how)
+    if how.dry_run:
+        print_changes(outcome)
+    else:
+        _print_outcome(outcome, how)
+    return outcome
+
+
 def _follow(ctx: click.Context, outcome: Changed, how: How) -> None:
     only_renames = outcome.review.renames and not outcome.diff
-    if outcome.written and not (only_renames or outcome.by_proxmox or how.is_guided):
+    if outcome.written and not (only_renames or outcome.by_proxmox):
         _rollout.follow_on_terminal(ctx, how.output)
 
 

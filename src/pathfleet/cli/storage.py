@@ -10,16 +10,18 @@ import click
 from msgspec import Struct
 
 from pathfleet.cli import _add_lun, confirm, local, render
-from pathfleet.cli.config_change import comment_option, heed, warn, with_members
+from pathfleet.cli.config_change import How, comment_option, heed, warn, with_members
 from pathfleet.cli.peers import Peers
 from pathfleet.cli.storage_luns import Follower, grow, rescan, retire, without_option
 from pathfleet.cli.storage_volumes import activate, allocate, content, deactivate, free, path, resize, status
+from pathfleet.cluster import luns
 from pathfleet.cluster import storage as cluster_storage
 from pathfleet.cluster.nodes import Step
 from pathfleet.cluster.storage import Current, Plan
 from pathfleet.core import typed
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
+from pathfleet.core.storage.tasks import MadeGroup
 
 
 @click.group()
@@ -149,25 +151,35 @@ def lvm(
     plan = Plan(
         name, base, name if vgname is None else vgname, current.node, nodes, content or "images,rootdir", saferemove
     )
-    peers = Peers(current)
-    if dry_run or confirm.asks(yes=yes, output=output):
+    how = How(digest, no_canary=False, dry_run=dry_run, output=output, yes=yes)
+    if made := _add_lvm(ctx, plan, how, without, force=force):
+        render.show(made, output, lambda: None)
+
+
+def _add_lvm(
+    ctx: click.Context, plan: Plan, how: How, without: tuple[str, ...], *, force: bool = False
+) -> MadeGroup | None:
+    """Show the steps, ask, and add the storage. Return None after a dry run."""
+    peers, digest, output = Peers(local.settings(ctx)), how.digest, how.output
+    if how.dry_run or confirm.asks(yes=how.yes, output=output):
         preview = partial(cluster_storage.making, nodes=peers, plan=plan, digest=digest, without=without, force=force)
         planned = local.in_store(ctx, preview, writing=False)
         render.show(planned, output, lambda: Follower(output).plan(planned))
-    if dry_run:
-        return
-    confirm.ask(f"Add storage {name}?", yes=yes, output=output)
+    if how.dry_run:
+        return None
+    confirm.ask(f"Add storage {plan.name}?", yes=how.yes, output=output)
     made = local.in_store(
         ctx, lambda store: cluster_storage.make(store, peers, plan, digest=digest, without=without, force=force)
     )
     for warning in made.warnings:
         warn(warning)
-    word = "found" if made.adopted else "created"
-    sentence = (
-        f"{word} group {made.group.name} of {render.size(made.group.size)}, added storage {name}; create a volume with"
-        f" `pathfleet storage allocate {quote(name)} SIZE`"
-    )
-    render.show(made, output, lambda: render.say(sentence))
+    if output == "table":
+        word = "found" if made.adopted else "created"
+        render.say(
+            f"{word} group {made.group.name} of {render.size(made.group.size)}, added storage {plan.name}; create a"
+            f" volume with `pathfleet storage allocate {quote(plan.name)} SIZE`"
+        )
+    return made
 
 
 @add.command("lun")
@@ -175,33 +187,53 @@ def lvm(
 @click.option("--alias", help="Name the map on all nodes.")
 @click.option("--storage", "name", metavar="ID", help="Create a shared lvm storage with this name on the LUN.")
 @without_option
+@confirm.dry_run_option
 @confirm.yes_option
 @comment_option
+@render.output_option()
 @click.pass_context
 def _lun(
-    ctx: click.Context, wwid: str | None, *, alias: str | None, name: str | None, without: tuple[str, ...], yes: bool
-) -> None:
+    ctx: click.Context, wwid: str | None, *, alias: str | None, name: str | None, without: tuple[str, ...],
+    dry_run: bool, yes: bool, output: str,
+) -> None:  # fmt: skip
     """Add a new LUN on all nodes, and optionally a storage on it.
 
     Scans all nodes, shows the effects, adds the LUN to the allowlist, and waits for the rollout. On a terminal, it
     asks for what you leave out, and for confirmation. To continue after a problem, run it again with the WWID.
 
-    Its steps are `storage rescan`, `config lun add` and `storage add lvm`, which have dry runs and JSON output.
+    Its steps are `storage rescan`, `config lun add` and `storage add lvm`. A dry run needs the WWID. It does not scan,
+    so it shows the effects only for a LUN that a node already sees.
     """
-    if wwid is None and not confirm.asks(yes=yes):
+    how = How(None, no_canary=False, dry_run=dry_run, output=output, yes=yes)
+    if wwid is None and not _add_lun.asks(how):
         raise click.UsageError("give the WWID of the LUN; `pathfleet storage rescan` lists the new ones")
     if name is not None:
         _add_lun.check_storage_name(ctx, name)
-    wwid = _add_lun.scan_and_choose(ctx, wwid)
-    _add_lun.give_map(ctx, wwid, alias, yes=yes)
-    if name is None and confirm.asks(yes=yes):
+    with _add_lun.reported(output) as addition:
+        if dry_run:
+            addition.wwid = wwid = local.in_store(ctx, partial(luns.wwid_of, name=wwid or ""), writing=False)
+            needs_map = _add_lun.plan_map(ctx, wwid, alias, how, addition)
+            if name is not None:
+                plan = _add_lun.storage_on(ctx, wwid, name)
+                addition.planned += _add_lun.plan_storage(ctx, plan, without, needs_map=needs_map)
+        else:
+            addition.wwid = wwid = _add_lun.scan_and_choose(ctx, wwid)
+            _add_lun.give_map(ctx, wwid, alias, how, addition)
+            addition.storage = _give_storage(ctx, wwid, name, how, without)
+
+
+def _give_storage(
+    ctx: click.Context, wwid: str, name: str | None, how: How, without: tuple[str, ...]
+) -> MadeGroup | None:
+    """Add an lvm storage on a new LUN if the user names one."""
+    if name is None and _add_lun.asks(how):
         check = partial(_add_lun.check_storage_name, ctx)
         name = _add_lun.ask_name("Name of a shared lvm storage on it (Enter for none)", check)
     if name is None:
         render.say(f"check its paths with `pathfleet status {quote(wwid)}`")
-        return
-    nodes = _add_lun.prepare_storage(ctx, wwid)
-    ctx.invoke(lvm, name=name, base=wwid, nodes=nodes, without=without, yes=yes, output="table")
+        return None
+    _add_lun.prepare_storage(ctx, wwid)
+    return _add_lvm(ctx, _add_lun.storage_on(ctx, wwid, name), how, without)
 
 
 @storage.command("set")
