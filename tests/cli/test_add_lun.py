@@ -91,7 +91,8 @@ def test_a_dry_run_changes_nothing_and_json_has_each_step(monkeypatch):
         assert [node["state"] for node in done["rollout"]["nodes"]] == ["applied"] * 2
         assert done["storage"]["group"]["name"] == "dbs"
         assert "to rename it" in (await admin.reads("storage add lun db --alias other", code=69))["error"]
-        assert "dbs" in (await admin.reads("storage add lun db --storage other --dry-run"))["error"]
+        checked = await admin.reads("storage add lvm other --base db --dry-run")
+        assert (await admin.reads("storage add lun db --storage other --dry-run"))["planned"][2:] == checked
 
     rehearse(site(hosts=2), work)
 

@@ -47,7 +47,7 @@ async def test_the_fabric_shows_errors_on_sound_paths_and_their_end_is_no_repair
         await expect(page.get_by_role("button", name="pve1, ")).to_contain_text("I/O errors")
         await expect(page.get_by_text("Controller 1", exact=True).first).to_have_css("white-space", "normal")
         await picture(page, "fabric-io-errors")
-        await page.get_by_role("banner").get_by_role("searchbox").fill(lun)
+        await page.get_by_role("search").get_by_role("textbox").fill(lun)
         await page.keyboard.press("Enter")
         await expect(page.get_by_role("definition").first).to_contain_text("I/O errors")
         await page.get_by_role("navigation").get_by_role("link", name="History").click()
