@@ -99,7 +99,8 @@ class Former:
     def _causes(self) -> dict[str, list[CauseEntry]]:
         """By id, the causes that it finds instead."""
         misses_cause = any(map(self._misses, self._conditions))
-        if not (misses_cause or any(map(_may_blame_array, self._conditions))):
+        may_blame_less = self._fabric.unknown and self._examined.causes_of("part-down")
+        if not (misses_cause or may_blame_less or any(map(_may_blame_array, self._conditions))):
             return {}
         graph, now = self._fabric.graph(self._fabric.stored_notes), self._examined.now
         seen = self._as_seen(graph)
@@ -126,7 +127,7 @@ class Former:
         return mode_of(condition.id) is Mode.STALLED or (self._is_first and condition.kind == LOGIN)
 
     def _as_seen(self, graph: Graph) -> Graph:
-        seen = replace(graph, stuck=(), knows_own_links=False)
+        seen = replace(graph, stuck=(), knows_own_links=False, uses_last_reports=False)
         if self.release != PREVIOUS:
             seen = replace(seen, stalled=0, silent=0, waiting={})
         if self._is_first:

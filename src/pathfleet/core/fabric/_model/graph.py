@@ -201,6 +201,8 @@ class Graph(Struct, frozen=True, dict=True):
     knows_own_links: bool = True
     #: The disks without a map whose I/O stands still, each as its node and its name.
     waiting_disks: frozenset[tuple[str, str]] = frozenset()
+    #: Releases up to 0.5 choose a cause without the last reports of silent nodes.
+    uses_last_reports: bool = True
 
     def of_node(self, node: str) -> ConnectionSet:
         """Return the connections of a node."""
@@ -263,13 +265,24 @@ class Graph(Struct, frozen=True, dict=True):
 
         A session or a link that is down counts whatever multipathd reports: path checkers need seconds to find out.
         """
+        return self._down_with(self.luns) & self.current
+
+    @cached_property
+    def last_down(self) -> ConnectionSet:
+        """The connections of silent nodes that had failed by their last report. A missing login is no failure."""
+        if self.current.bit_count() == len(self.connections):
+            return 0
+        untried = union(group.untried for group in self.last_luns) & ~self.unlinked
+        return self._down_with(self.last_luns) & ~self.current & ~untried
+
+    def _down_with(self, luns: tuple[LunGroup, ...]) -> ConnectionSet:
         down = self._with_session(DOWN, GONE) | self.unlinked
         without_session_state = self._with_session(UNTOLD)
         if without_session_state:  # only their paths show a failure
-            with_paths = union(group.paths for group in self.luns)
-            with_usable_paths = union(group.usable for group in self.luns)
+            with_paths = union(group.paths for group in luns)
+            with_usable_paths = union(group.usable for group in luns)
             down |= without_session_state & with_paths & ~with_usable_paths
-        return down & self.current
+        return down
 
     @cached_property
     def hanging(self) -> ConnectionSet:

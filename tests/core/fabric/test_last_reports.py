@@ -1,0 +1,37 @@
+"""The last reports of silent nodes decide between the parts that explain a failure."""
+
+from pathfleet.core.fabric._model.building import build
+from pathfleet.core.fabric.report import Outage
+from tests.core.fabric.failures import CONTROLLER, PORT, SWITCH, TARGET, host, ids, sessions, table
+from tests.core.fabric.reports import NOW
+
+
+def failed(name, profile, since):
+    """Return a node with an outage. Only n1 has reported after NOW."""
+    over = tuple(place for place, letter in enumerate(profile) if letter != "u")
+    return host(name, profile, current=name == "n1", outages=(Outage(over, since),) if over else ())
+
+
+@table(
+    "own, seconds, silent, expected",
+    {
+        "a switch": ("XXuu", -100, ["XXuu"], [SWITCH]),
+        "an array": ("xxxx", -100, ["xxxx"], ["array:array"]),
+        "a switch and a target port": ("XXxu", -100, ["XXxu"], ["array-port:array-b1", SWITCH]),
+        "a controller": ("xuxu", -100, ["xuxu"], [CONTROLLER]),
+        "a target port": ("xuuu", -100, ["XXuu"], [TARGET]),
+        "the other node was faster": ("XXuu", 5, ["XXuu"], [SWITCH]),
+        "a third node died first": ("XXuu", 5, ["XXuu", "uuuu"], [SWITCH]),
+        "a third node used the switch": ("XXuu", -100, ["XXuu", "uuuu"], [PORT]),
+        "the report is older": ("XXuu", 100, ["XXuu"], [PORT]),
+        "the other node had another fault": ("xxuu", -100, ["xuuu"], [PORT]),
+        "repaired": ("uuuu", 0, ["XXuu"], []),
+    },
+)
+def test_the_cause_beside_silent_nodes(own, seconds, silent, expected):
+    others = [failed(f"n{number}", profile, NOW - 100) for number, profile in enumerate(silent, 2)]
+    assert ids(build([failed("n1", own, NOW + seconds), *others])) == expected
+
+
+def test_the_logout_at_a_shutdown_widens_nothing():
+    assert ids(sessions(build([failed("n1", "xxuu", NOW - 100), failed("n2", "xxxx", NOW)]), "gone")) == [PORT]
