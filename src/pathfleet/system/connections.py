@@ -47,6 +47,7 @@ class _RemotePort(Struct, frozen=True):
     host: str
     target: Target
     state: str
+    offers_nvme: bool
 
 
 class Connections:
@@ -67,6 +68,7 @@ class Connections:
         self._read_again = 0.0
         #: These are no connections: a port can be online while its controller has failed.
         self._nvme_ports: list[_RemotePort] = []
+        self._without_nvme: list[_RemotePort] = []
         self._used_for_nvme: set[str | None] = set()
         self._slots: dict[str | None, str] = {}
         self._unmapped = UnmappedDisks(sysfs, clock)
@@ -82,6 +84,7 @@ class Connections:
         self._states = states
         flows: _Flows = defaultdict(set)
         scsi_ports, self._nvme_ports = self._remote_targets()
+        self._without_nvme = self._without_live_controller(scsi_ports)
         sessions = distinct((*self._fc(scsi_ports), *self._iscsi(flows), *self._nvme(flows)))
         ports = {each.initiator for each in sessions if each.initiator.name in flows}
         routed = {port: found for port in ports if (found := self._cables.routed(port, flows[port.name])) is not port}
@@ -97,6 +100,10 @@ class Connections:
         self._slots = {self._sysfs.text(f"bus/pci/slots/{each}/address"): each for each in slots}
         self._sysfs.forget_closed()
         self._read_again = self._clock() + _KEEP_SECONDS
+
+    def recall_nvme(self, targets: Iterable[str]) -> None:
+        """Record that the node has had NVMe controllers at these target ports."""
+        self._used_for_nvme.update(targets)
 
     def port_group(self, device: str) -> int | None:
         """Return the target port group over which a path device reaches its LUN."""
@@ -156,8 +163,8 @@ class Connections:
                 continue
             domain = _domain(self._slow("fc_remote_ports", remote, "port_id"))
             target = Target(name, self._slow("fc_remote_ports", remote, "node_name"), switch=domain)
-            port = _RemotePort(fc_host_of(remote), target, state)
-            if "FCP Target" in roles and not ("NVMe Target" in roles and self._serves_only_nvme(remote, name)):
+            port = _RemotePort(fc_host_of(remote), target, state, offers_nvme="NVMe Target" in roles)
+            if "FCP Target" in roles and not (port.offers_nvme and self._serves_only_nvme(remote, name)):
                 scsi.append(port)
             else:
                 nvme.append(port)
@@ -172,6 +179,22 @@ class Connections:
             for controller in self._io_controllers():
                 self._used_for_nvme.add(self._sysfs.nvme_ports(f"class/nvme/{controller}").target)
         return name in self._used_for_nvme
+
+    def _without_live_controller(self, ports: Iterable[_RemotePort]) -> list[_RemotePort]:
+        """Return the online ports that offer NVMe, but to which their HBA port has no working controller."""
+        offering = [port for port in ports if port.offers_nvme and port.state == UP]
+        if not offering:
+            return []
+        connected = set()
+        for controller in self._io_controllers():
+            if self._states["nvme"][controller] == LIVE:
+                ends = self._sysfs.nvme_ports(f"class/nvme/{controller}")
+                connected.add((ends.initiator, ends.target))
+        return [
+            port
+            for port in offering
+            if (self._slow("fc_host", port.host, "port_name"), port.target.name) not in connected
+        ]
 
     def _io_controllers(self) -> Iterator[str]:
         for controller in self._states["nvme"]:
@@ -209,6 +232,8 @@ class Connections:
             port = replace(port, fault=word)
         if reached := [remote.target.name for remote in self._nvme_ports if (remote.host, remote.state) == (host, UP)]:
             port = replace(port, nvme_targets=tuple(sorted(reached)[:TARGETS]))
+        if unconnected := [remote.target.name for remote in self._without_nvme if remote.host == host]:
+            port = replace(port, without_nvme=tuple(sorted(unconnected)[:TARGETS]))
         if direct:
             return port
         domain = _domain(self._slow("fc_host", host, "port_id"))

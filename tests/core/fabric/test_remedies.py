@@ -127,3 +127,21 @@ def test_a_reachable_nvme_port_gets_only_its_own_connect():
     assert cause.title.endswith("is reachable, but has no NVMe connection")
     assert f"so run `{own.command}` on n1 after" in cause.remedy
     assert cause.action == "check NVMe on the array"
+
+
+@pytest.mark.parametrize(
+    ("luns", "is_nvme", "connects"),
+    [
+        ({"36": "uu", "eui.1": "du"}, True, False),
+        ({"36": "uu", "eui.1": "gu"}, True, True),
+        ({"36": "uu", "eui.1": "ug"}, False, False),
+        ({"36": "du", "eui.1": "-u"}, False, False),
+    ],
+)
+def test_a_failed_nvme_connection_beside_scsi_is_not_blamed_on_the_mapping(luns, is_nvme, connects):
+    port = Initiator("0x1", "fc", "up", "wwn", 1, without_nvme=("0x2a",))
+    pairs = [(port, Target(name, "0x2", switch=1)) for name in ("0x2a", "0x2b")]
+    lost = Association("fc", "nqn.x", "nn-0x2:pn-0x2a", "", "nn-0x9:pn-0x1")
+    (cause,) = shown(build([node("n1", pairs, luns)]), replace(NAMES, given_up=lambda _: [lost]))
+    assert ("NVMe connections of" in cause.title, cause.action == "check NVMe on the array") == (is_nvme, is_nvme)
+    assert (lost.command in cause.remedy) == connects

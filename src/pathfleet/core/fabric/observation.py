@@ -300,7 +300,9 @@ def _known(
 
 def _without_link(port: Initiator) -> Initiator:
     physical, among = (of and tuple(replace(each, link=None) for each in of) for of in (port.physical, port.among))
-    return replace(port, link=None, physical=physical, among=among, detours=None, fault=None, nvme_targets=None)
+    return replace(
+        port, link=None, physical=physical, among=among, detours=None, fault=None, nvme_targets=None, without_nvme=None
+    )
 
 
 def _followed(now: Initiator, before: Initiator) -> Initiator:

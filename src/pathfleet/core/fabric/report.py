@@ -94,6 +94,7 @@ class Initiator(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     `among`: the node does not show which of these further interfaces the address uses; if empty, it can be any.
     `parent`: the physical port of a virtual Fibre Channel port (NPIV). `fault`: its state, if that is one of
     `PORT_FAULTS`. `nvme-targets`: the Fibre Channel ports that it reaches and that give it only NVMe.
+    `without-nvme`: those that it reaches over SCSI and that also offer NVMe, but have no live controller.
     """
 
     name: _Name
@@ -111,6 +112,7 @@ class Initiator(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     parent: _Name | None = None
     fault: _Name | None = None
     nvme_targets: Annotated[tuple[_Name, ...], Meta(max_length=TARGETS)] | None = None
+    without_nvme: Annotated[tuple[_Name, ...], Meta(max_length=TARGETS)] | None = None
 
 
 class Target(Struct, frozen=True, omit_defaults=True):

@@ -11,11 +11,10 @@ from pathfleet.core.fabric._causes.document import REMOVE_DELETED, RESCAN_EMPTY
 from pathfleet.core.fabric._causes.lun_failures import awaiting_failover
 from pathfleet.core.fabric._causes.on_demand import lacks_iscsi_session, on_demand
 from pathfleet.core.fabric._model import path_states, untried
-from pathfleet.core.fabric._model.graph import Graph, Part, members
+from pathfleet.core.fabric._model.graph import Graph, Part
 from pathfleet.core.fabric._model.ids import LOGIN, LUN_KINDS
 from pathfleet.core.fabric._model.naming import Names, omitted_address, part_name, place_of, plugged_into, port_label
-from pathfleet.core.fabric._model.parts import AT_NODE, DIRECT_CABLES, ConnectionSet
-from pathfleet.core.fabric.report import GONE
+from pathfleet.core.fabric._model.parts import AT_NODE, DIRECT_CABLES
 from pathfleet.core.pasting import argument
 from pathfleet.core.paths import nvme
 from pathfleet.core.problems.remedy import step, verbatim, worded
@@ -191,6 +190,8 @@ def _lun_remedy(cause: Cause, graph: Graph | None, names: Names | None) -> str:
     """Return the steps for LUNs that fail over working connections. If disks are gone, a rescan comes first."""
     if cause.hangs:
         return _ARRAY_HOLDS_LUN
+    if graph and signs.lacks_only_nvme(cause, graph):
+        return " ".join((_OF_NVME_ON_FC, *_reconnect_nvme(cause, graph, names)))
     if graph and names and signs.is_unanswered(cause, graph, names):
         return _UNANSWERED
     has_agents = names is None or names.has_agents
@@ -369,10 +370,11 @@ def _reconnect_iscsi(cause: Cause, graph: Graph) -> Iterator[str]:
 
 def _reconnect_nvme(cause: Cause, graph: Graph, names: Names | None) -> Iterator[str]:
     """Advise `nvme connect`, if the kernel has removed an NVMe controller and so stopped its retries."""
-    if not _lacks_nvme_controller(cause.through, graph):
+    gone = signs.without_nvme_controller(cause, graph)
+    if not gone:
         return
     nodes = signs.nodes_of(cause, graph)
-    node = next(node for node in nodes if _lacks_nvme_controller(cause.through & graph.of_node(node), graph))
+    node = next(node for node in nodes if gone & graph.of_node(node))
     commands = signs.connect_commands(cause, node, graph, names) if names else []
     quoted = " and ".join(f"`{command}`" for command in commands[:_MOST_CONNECTS])
     connect = f"{quoted} on {node}" if commands else "`nvme connect`"
@@ -385,18 +387,6 @@ def _reconnect_nvme(cause: Cause, graph: Graph, names: Names | None) -> Iterator
         yield f"{nvme.ENDED_ON_FC} If not, run {connect}."
     if commands and (len(nodes) > 1 or len(commands) > _MOST_CONNECTS):
         yield "The problem nvme-controller-gone has the commands for all nodes and controllers."
-
-
-def _lacks_nvme_controller(connections: ConnectionSet, graph: Graph) -> bool:
-    """Return whether any of these connections leads to an NVMe subsystem, and the kernel no longer lists it."""
-    for number in members(connections):
-        connection = graph.connections[number]
-        if connection.session != GONE:
-            continue
-        target_name = graph.targets[connection.target].node or ""
-        if target_name.startswith("nqn."):
-            return True
-    return False
 
 
 def _protect_other_fabric(cause: Cause, causes: Iterable[Cause]) -> Iterator[str]:

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pathfleet.core.fabric._causes.causes import Cause
-from pathfleet.core.fabric._model.graph import Connection, Graph, members
+from pathfleet.core.fabric._model.graph import Connection, Graph, members, set_of, union
 from pathfleet.core.fabric._model.ids import LUN_KINDS, Mode
 from pathfleet.core.fabric._model.naming import Names
+from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.report import GONE, PORT_FAULTS
-from pathfleet.core.paths.nvme import Association, is_plain_connect
+from pathfleet.core.paths.nvme import Association, is_namespace, is_plain_connect
 from pathfleet.core.typed import in_order
 
 
@@ -41,10 +42,31 @@ def port_faults(cause: Cause, graph: Graph) -> list[str]:
 
 def lacks_only_nvme(cause: Cause, graph: Graph) -> bool:
     """Return whether NVMe controllers have failed, although Fibre Channel reaches all their target ports."""
+    if cause.mode is Mode.DOWN and cause.luns:  # SCSI keeps the connections up, so namespaces seem to fail alone
+        return all(map(is_namespace, cause.luns)) and all(
+            _has_only_scsi(connection, graph) for connection in _connections(cause, graph)
+        )
     return _has_lost_connections(cause) and all(
         connection.target in (graph.initiators[connection.node, connection.initiator].nvme_targets or ())
         for connection in _connections(cause, graph)
     )
+
+
+def _has_only_scsi(connection: Connection, graph: Graph) -> bool:
+    return connection.target in (graph.initiators[connection.node, connection.initiator].without_nvme or ())
+
+
+def without_nvme_controller(cause: Cause, graph: Graph) -> ConnectionSet:
+    """Return the connections of a cause whose NVMe controller the kernel no longer lists."""
+    if lacks_only_nvme(cause, graph) and cause.luns:
+        luns = frozenset(cause.luns)
+        groups = (group for group in graph.groups_near(cause.through) if not luns.isdisjoint(group.luns))
+        return cause.through & union(group.gone for group in groups)
+    return set_of(number for number in members(cause.through) if _is_gone_nvme(graph.connections[number], graph))
+
+
+def _is_gone_nvme(connection: Connection, graph: Graph) -> bool:
+    return connection.session == GONE and (graph.targets[connection.target].node or "").startswith("nqn.")
 
 
 def is_unanswered(cause: Cause, graph: Graph, names: Names) -> bool:
@@ -57,7 +79,9 @@ def is_unanswered(cause: Cause, graph: Graph, names: Names) -> bool:
 
 def connect_commands(cause: Cause, node: str, graph: Graph, names: Names) -> list[str]:
     """Return the commands that create the NVMe controllers which a node has lost to a cause."""
-    gone = [link for link in _connections(cause, graph) if link.node == node and link.session == GONE]
+    gone = [
+        graph.connections[number] for number in members(without_nvme_controller(cause, graph) & graph.of_node(node))
+    ]
     commands = (lost.command for lost in names.given_up(node) if any(_is_over(lost, link) for link in gone))
     return list(filter(is_plain_connect, commands))
 

@@ -129,8 +129,10 @@ def _lun_title(cause: Cause, graph: Graph, names: Names) -> str:
     part = cause.part
     if cause.hangs:
         return f"I/O is stalled at {luns}"
+    where = f" at {part_name(part, graph, names)}" if part else ""
+    if signs.lacks_only_nvme(cause, graph):
+        return f"the NVMe connections of {luns} have failed{where}"
     if signs.is_unanswered(cause, graph, names):
-        where = f" at {part_name(part, graph, names)}" if part else ""
         return f"requests to {luns} get no answer{where}"
     if part is None:
         return f"{luns} {verb} not presented to any node"
