@@ -234,7 +234,7 @@ class Member:
             self._store,
             self._facts,
             lambda: context(self._live.files, self._live.expectations, self._live.notes),
-            KnownSessions(self._state, collector.boot[0], self._snapshot),
+            KnownSessions(self._state, collector.boot[0], self._snapshot, collector.note_logins),
             tidy,
             unasked=partial(self._facts, skip_lvm=True),
             scans=LastScan(self._state),

@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from pathfleet.agent import connections as published
 from pathfleet.core.fabric.report import DOWN, UP, Initiator
+from pathfleet.core.paths.health import Facts
 from pathfleet.lab import san_file
 from pathfleet.lab.clock import Clock
 from pathfleet.lab.connections import LabConnections, group_of, port_of
@@ -95,6 +97,39 @@ def test_an_nvme_controller_over_fibre_channel_has_the_switch_of_its_remote_port
     assert without_controller.current(found.initiator).nvme_targets == ("0x200a",)
     (tmp_path / "class/fc_remote_ports/rport-1:0-0/device/target1:0:0").mkdir(parents=True)
     assert [session.state for session in connections.read()] == ([UP] if "FCP" in roles else [])
+
+
+def port_with_both_protocols(root, word):
+    address = "traddr=nn-0x2000:pn-0x2a,host_traddr=nn-0x1000:pn-0x1"
+    for directory, files in {
+        "fc_host/host1": {"port_name": "0x1", "port_state": "Online"},
+        "fc_remote_ports/rport-1:0-0": {
+            "port_name": "0x2a",
+            "port_state": "Online",
+            "roles": "FCP Target, NVMe Target",
+        },
+        "nvme/nvme0": {"transport": "fc", "state": word, "address": address, "subsysnqn": "nqn.box"} if word else {},
+    }.items():
+        for name, text in files.items():
+            write(root, f"class/{directory}/{name}", text)
+    return Connections(Sysfs(root), interfaces=dict)
+
+
+@pytest.mark.parametrize(("word", "without"), [("live", None), ("connecting", ("0x2a",)), (None, ("0x2a",))])
+def test_scsi_does_not_hide_a_failed_nvme_controller(word, without, tmp_path):
+    (tmp_path / "class/fc_remote_ports/rport-1:0-0/device/target1:0:0").mkdir(parents=True)
+    (session,) = port_with_both_protocols(tmp_path, word).read()
+    assert (session.state, session.initiator.without_nvme) == (UP, without)
+
+
+async def test_an_nvme_port_stays_one_if_its_controller_was_gone_before_the_start(tmp_path):
+    agent = published.Connections(port_with_both_protocols(tmp_path / "before", "live"), tmp_path)
+    agent.look()
+    agent.content((), Facts(), {})
+    await agent.keep()
+    reader = port_with_both_protocols(tmp_path / "after", None)
+    published.Connections(reader, tmp_path)
+    assert reader.read() == ()
 
 
 def test_an_address_that_changes_is_read_again_after_a_minute(tmp_path: Path) -> None:

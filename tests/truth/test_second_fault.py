@@ -68,3 +68,31 @@ def test_the_guests_of_a_node_without_paths_are_still_named_after_multipathd_exi
         assert "pve2 probably cannot use LUN erp; last known there: VM 102 (mail)" in status
 
     rehearse(SAN, work)
+
+
+@pytest.mark.parametrize("part", ["switch-a", "wired"])
+def test_a_shared_outage_keeps_its_cause_and_its_alert_when_other_nodes_fall_silent(receivers, part):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.breaks(part, wait=40)
+        before = {cause["id"] for cause in await admin.problems("part-down")}
+        await admin.breaks("pve2", wait=0)
+        await admin.breaks("pve3", wait=80)
+        assert {cause["id"] for cause in await admin.problems("part-down")} == before
+        assert not any("Resolved" in message.title for message in receivers.accepted[PAGER])
+
+    rehearse(SAN, work)
+
+
+@pytest.mark.parametrize("seconds", [0, 50])
+@pytest.mark.parametrize(("fault", "blamed"), [(("break",), [["pve1"]]), (("manual", "pve1"), [])])
+def test_without_multipathd_a_portal_is_blamed_only_if_the_boot_tried_it(fault, blamed, seconds):
+    async def work(admin):
+        await admin.breaks("filer-ct0-p0", *fault, wait=20)
+        await admin.breaks("pve1", wait=5)
+        await admin.repairs("pve1", wait=seconds)
+        await admin.breaks("pve1", "hung", wait=70)
+        assert [cause["nodes"] for cause in await admin.problems("part-down")] == blamed
+        assert await admin.problems("login-without-session") == []
+
+    rehearse(SAN.replace('"pve", count = 3', '"pve1"'), work)

@@ -133,6 +133,11 @@ class Collector:
         """Return the names under which target ports are published."""
         return self._connections.portals() if self._connections else Portals()
 
+    def note_logins(self, portals: Iterable[str]) -> None:
+        """Record that this node has tried to log in to these portals since its boot."""
+        if self._connections:
+            self._connections.note_logins(portals)
+
     async def collect(self, on_demand: OnDemand | None = None) -> Snapshot:
         """Return the current snapshot. It is the same object as before if nothing changed."""
         await self._expect_usual_paths(on_demand)

@@ -22,7 +22,7 @@ from pathfleet.core.fabric.measured import UNMEASURED, Measured
 from pathfleet.core.fabric.notes import NO_NOTES
 from pathfleet.core.fabric.observation import Known, Losses, Memory, Observation, Portals, Session, Unmapped
 from pathfleet.core.fabric.outage_log import Log
-from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target, fits, numbers_text
+from pathfleet.core.fabric.report import DOWN, GONE, UNTOLD, UP, Initiator, Pair, Target, fits, numbers_text, portal_of
 from pathfleet.core.paths.health import Facts, Verdict, usable
 from pathfleet.core.paths.maps import Map, device_names
 from pathfleet.core.paths.nvme import Namespace
@@ -78,6 +78,12 @@ class _BulkReader(Protocol):
         """Return `access_state` of the devices that have one, faster than one by one."""
 
 
+@runtime_checkable
+class _NvmeReader(Protocol):
+    def recall_nvme(self, targets: Iterable[str]) -> None:
+        """Record that the node has had NVMe controllers at these target ports."""
+
+
 class _Devices(Struct, frozen=True):
     """A reading of a `DeviceReader`. `attachments`: those of the unmapped disks, which show that one was removed."""
 
@@ -106,8 +112,9 @@ class Connections:
         self.notes = NO_NOTES
         self._sessions: tuple[Session, ...] | None = None
         self._states: Mapping[Pair, str] = {}
-        #: The published connections that have had a session since the agent started.
+        #: The known connections that have had a session since the agent started.
         self._opened: set[Pair] = set()
+        self._tried_portals: frozenset[str] = frozenset()
         self._losses: Losses = {}
         self._unsteady: frozenset[Pair] = frozenset()
         #: The connections and LUNs that work, None before the maps are known, and when some of them returned.
@@ -133,6 +140,10 @@ class Connections:
         self._known, self._written = Known(), Memory()
         self._kept: object = None
         self._load()
+        if isinstance(reader, _NvmeReader):
+            reader.recall_nvme(
+                port.name for port in self._known.targets.values() if (port.node or "").startswith("nqn.")
+            )
         usable_over = {pairs: dict.fromkeys(pairs, "u") for pairs in {*self._known.luns.values()}}
         #: The last letters of each LUN. The file has only its connections, which at best are all usable.
         self._letters: Mapping[str, Mapping[Pair, str]] = {
@@ -191,6 +202,12 @@ class Connections:
                 pairs.add((near, name))
         self._known = replace(self._known, initiators=initiators, targets=targets)
         return frozenset(pairs)
+
+    def note_logins(self, portals: Iterable[str]) -> None:
+        """Record the logins that the boot has tried. A session that never came has then failed, even without maps."""
+        tried = self._tried_portals.union(portals)
+        if tried != self._tried_portals:
+            self._tried_portals = tried
 
     def assume(self, known: Known) -> None:
         """Begin with these earlier connections, where there is no state file."""
@@ -303,6 +320,7 @@ class Connections:
             facts.baseline,
             measured,
             self.notes,
+            self._tried_portals,
         )
         lost_links, self._lost_links = self._lost_links, frozenset()
         if lost_links:
@@ -374,12 +392,12 @@ class Connections:
         expected |= {wwid: expected.get(wwid, 0) - surplus for wwid, surplus in paths.surplus.items()}
         last = {} if complete else {wwid: paths for wwid, paths in self._letters.items() if wwid not in letters}
         unread = {pair for paths in last.values() for pair in paths} | for_later_luns
-        closed = self._opened & {pair for paths in last.values() for pair, letter in paths.items() if letter == "g"}
+        closed = self._closed(last.values())
         sessions = self._all_sessions(devices)
         found = observation.observe(
             sessions, letters, expected, before, read.idle, unmapped=mapless, unread=unread, closed=closed
         )
-        self._opened = self._opened.union(self._states).intersection(found.states)
+        self._opened = self._opened.union(self._states).intersection(unread.union(found.states))
         self._letters = {**last, **found.luns} if last else found.luns
         self._known = now = found.known
         if bare or not complete:  # for when the maps are known again
@@ -389,6 +407,20 @@ class Connections:
         observed = replace(found, unmapped=unmapped, unnamed=paths.unnamed, last=last)
         self._storage_ports.learn(observed, before.luns, self._clock())
         return observed
+
+    def _closed(self, unread_luns: Iterable[Mapping[Pair, str]]) -> set[Pair]:
+        """Return the connections of LUNs that cannot be read now, whose absent session counts as a failure."""
+        reached = {far for _, far in self._states}  # maybe from another address than before the boot
+        closed = set()
+        for pair, letter in {path for paths in unread_luns for path in paths.items()}:
+            was_gone = letter == "g"
+            if pair in self._opened:
+                has_failed = was_gone
+            else:
+                has_failed = portal_of(pair[1]) in self._tried_portals and (was_gone or pair[1] not in reached)
+            if has_failed:
+                closed.add(pair)
+        return closed
 
     def _all_sessions(self, devices: Mapping[Pair, tuple[str, Port]]) -> Iterator[Session]:
         """Yield the sessions and the other connections of these devices, with the port groups of their targets."""

@@ -35,9 +35,19 @@ class _Content(Struct, frozen=True):
 
 
 class KnownSessions:
-    """The sessions of one node. Its `snapshot` has the expected LUNs and paths."""
+    """The sessions of one node. Its `snapshot` has the expected LUNs and paths.
 
-    def __init__(self, directory: Path, boot_id: str, snapshot: Callable[[], Snapshot | None]) -> None:
+    `on_tried` gets portals at which the node has tried to log in since its boot.
+    """
+
+    def __init__(
+        self,
+        directory: Path,
+        boot_id: str,
+        snapshot: Callable[[], Snapshot | None],
+        on_tried: Callable[[Iterable[str]], None] = lambda _: None,
+    ) -> None:
+        self._on_tried = on_tried
         self._file: StateFile[_Content] | None = StateFile(directory, "sessions.json", _Content)
         self._boot_id, self._snapshot = boot_id, snapshot
         self._written = self._load() or _Content(boot_id)
@@ -50,6 +60,7 @@ class KnownSessions:
         """Return an examination with what the boot has left out. Without the facts for it, the last result stays."""
         if facts.boot and (snapshot := self._snapshot()):
             fate, expected = Logins(facts.boot, facts.node, cluster.storages).fate, _expected(snapshot)
+            self._on_tried(left_out.tried_portals(self._sessions, fate))
             self._sessions = left_out.followed(self._sessions, facts.boot, expected, fate)
             not_mapped = _not_mapped(facts, snapshot.gone)
             self._left_out = left_out.not_logged_in(self._sessions, fate, marks), not_mapped

@@ -90,6 +90,12 @@ def followed(
     return tuple(Had(each, tuple(sorted(luns[each])), each in awaited, awaited.get(each, ())) for each in sessions)
 
 
+def tried_portals(sessions: Sequence[Had], fate: Callable[[Session], Fate]) -> set[str]:
+    """Return the portals at which the node has tried all these sessions since its boot."""
+    untried = (had for had in sessions if had.awaited and (had.faults or not fate(had.session).returns))
+    return {had.session.portal for had in sessions} - {had.session.portal for had in untried}
+
+
 def _unbound(session: Session) -> Session:
     """Return what a login by hand has in common with the earlier session."""
     return Session(session.transport, session.target, session.address, session.port)
