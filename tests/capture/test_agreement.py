@@ -155,6 +155,18 @@ def test_the_remedy_rescans_only_the_read_only_paths_of_its_map(tmp_path):
     assert written == [tmp_path / "sys/block/sdbb/device/rescan"]
 
 
+@pytest.mark.parametrize(("disk", "attribute"), [("sda", "rescan"), ("nvme0n1", "rescan_controller")])
+def test_the_remedy_for_a_read_only_map_rescans_paths_of_both_protocols(tmp_path, disk, attribute):
+    remedy = found_in(audit_of(a=listing(UP, UP, name="erp").replace("=rw", "=ro")))["luns-read-only"].remedy
+    file = tmp_path / f"sys/block/dm-1/slaves/{disk}/device/{attribute}"
+    file.parent.mkdir(parents=True)
+    file.touch()
+    (tmp_path / "dev/mapper").mkdir(parents=True)
+    (tmp_path / "dev/mapper/erp").symlink_to("../dm-1")
+    subprocess.run(["sh", "-ec", re.sub(r" /(?=sys|dev)", " ./", remedy.split("`")[1])], cwd=tmp_path, check=True)
+    assert file.read_text() == "1\n"
+
+
 @pytest.mark.parametrize(("other", "name"), [("erp", "erp"), ("crm", "MAP")])
 @pytest.mark.parametrize("code", [GROUPS, "luns-read-only"])
 def test_a_remedy_names_the_map_if_its_nodes_agree(code, other, name):

@@ -72,6 +72,22 @@ def test_a_flag_is_one_problem_until_it_is_gone(flag, code, word, severity):
     assert told(view) == ([], "OK", {})
 
 
+@pytest.mark.parametrize(
+    ("namespaces", "steps"),
+    [("", [True, False]), ("w", [True, True]), ("vw", [False, True])],
+    ids=["maps", "both", "nvme"],
+)
+def test_read_only_maps_and_namespaces_each_get_their_step(namespaces, steps):
+    read_only = {
+        report.KEY: report.plain(dict.fromkeys("vw", MapReport("optimal", 4, 4)), NOW),
+        detail.KEY: stamp({"maps": {wwid: {"flags": ["read-only"]} for wwid in "vw"}}, NOW),
+    }
+    examined = view_of({"a": values() | read_only}, NOW).examined(NOW)
+    vars(examined)["namespaces"] = frozenset(namespaces)
+    (problem,) = problems(examined)
+    assert [command in problem.remedy for command in ("reload map", "rescan_controller")] == steps
+
+
 def test_no_flag_lacks_a_problem():
     assert [flag for flag in Flag if not told(view_of({"a": values(flag.value)}, NOW))[0]] == [Flag.QUEUEING]
 

@@ -108,7 +108,7 @@ TABLE = {
     _case("paths", "a_path_that_an_admin_has_failed"): ["multipathd reinstate path …"],
     _case("paths", "a_suspended_map"): ["dmsetup resume …"],
     _case("paths", "write_protection[map]"): [
-        f"for p in {_PATHS}/*; do echo 1 > $p/device/rescan; done", "multipathd reload map …",
+        f"for p in {_PATHS}/*; do echo 1 | tee $p/device/rescan*; done", "multipathd reload map …",
     ],
     _case("paths", "write_protection[path]"): [
         f"for ro in $(grep -lx 1 {_PATHS}/sd*/ro); do echo 1 > ${{ro%ro}}device/rescan; done",

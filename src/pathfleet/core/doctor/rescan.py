@@ -16,8 +16,9 @@ WITH_AGENT: Final = "Run `pathfleet storage rescan`."
 #: What `nvme ns-rescan` does, for each controller. The kernel skips those that are not live.
 NAMESPACES: Final = "`echo 1 | tee /sys/class/nvme/nvme*/rescan_controller`"
 #: Only this makes the kernel read the size and the write protection of known disks again.
+#: The file is `rescan` for a SCSI path, and `rescan_controller` for an NVMe path.
 PATHS_OF_MAP: Final = (
-    "`for p in /sys/block/$(basename $(realpath /dev/mapper/MAP))/slaves/*; do echo 1 > $p/device/rescan; done`"
+    "`for p in /sys/block/$(basename $(realpath /dev/mapper/MAP))/slaves/*; do echo 1 | tee $p/device/rescan*; done`"
 )
 MAPPING: Final = "If that adds no path, check that the array maps the LUN at all its ports to all ports of the node."
 

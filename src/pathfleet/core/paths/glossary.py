@@ -74,8 +74,8 @@ FLAGS = {
     Flag.READ_ONLY: Meaning(
         "the map is read-only, so writes fail",
         "if that is not intended, remove the write protection on the array, and repair failed paths; only then run "
-        "`for p in /sys/block/$(basename $(realpath /dev/mapper/NAME))/slaves/*; do echo 1 > $p/device/rescan; done` "
-        "and `multipathd reload map NAME`",
+        "`for p in /sys/block/$(basename $(realpath /dev/mapper/NAME))/slaves/*; "
+        "do echo 1 | tee $p/device/rescan*; done` and `multipathd reload map NAME`",
     ),
 }
 
@@ -142,7 +142,9 @@ OF_NAMESPACES: dict[str, Meaning] = {
     Health.UNKNOWN: Meaning("the states of its paths cannot be read or have new words", "see `nvme list-subsys`"),
     Flag.QUEUEING: Meaning(FLAGS[Flag.QUEUEING].says, "repair a path before `ctrl_loss_tmo` ends"),
     Flag.READ_ONLY: Meaning(
-        "the namespace is read-only, so writes fail", "if that is not intended, remove the write protection"
+        "the namespace is read-only, so writes fail",
+        "if that is not intended, remove the write protection on the array, and run "
+        "`echo 1 | tee /sys/class/nvme/nvme*/rescan_controller`",
     ),
 }
 _ANA = {

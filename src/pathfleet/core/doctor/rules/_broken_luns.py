@@ -416,6 +416,15 @@ def _with_writers(examined: Examined, match: Match) -> Match:
     return replace(match, title=f"{luns_read_only_in_use.titled(labels, match.nodes)}: {summary(writers)}")
 
 
+def _if_also_namespaces(rule: Rule, examined: Examined, match: Match) -> Match:
+    """Add the step for read-only namespaces, which have no map. If there are only such, `for_nvme` replaces all."""
+    if examined.namespaces.isdisjoint(cell.wwid for cell in match.broken):
+        return match
+    return replace(
+        match, steps=(step(rule.remedy), step(f"For the NVMe namespaces, run {rescan.NAMESPACES} instead."))
+    )
+
+
 luns_read_only_in_use: Rule = _lun_rule(
     READ_ONLY_IN_USE,
     "error",
@@ -424,19 +433,22 @@ luns_read_only_in_use: Rule = _lun_rule(
     f"{MAKE_WRITABLE} Then check the guests and mounts.",
     title="{luns} in use {are} read-only on {nodes}",
     action="end the write protection",
-    adjust=_with_writers,
+    adjust=lambda examined, match: _if_also_namespaces(
+        luns_read_only_in_use, examined, _with_writers(examined, match)
+    ),
     delay=20,
     for_nvme=f"Remove the write protection on the array. On NODE, run {rescan.NAMESPACES}. "
     "Then check the guests and mounts.",
 )
 
-luns_read_only = _lun_rule(
+luns_read_only: Rule = _lun_rule(
     "luns-read-only",
     "info",
     "The map is read-only, so writes fail.",
     f"If that is not intended, remove the write protection on the array, and repair failed paths. {MAKE_WRITABLE}",
     title="{luns} {are} read-only on {nodes}",
     action="check the write protection",
+    adjust=lambda examined, match: _if_also_namespaces(luns_read_only, examined, match),
     for_nvme=f"If that is not intended, remove the write protection on the array. On NODE, run {rescan.NAMESPACES}.",
 )
 
