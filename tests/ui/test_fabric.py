@@ -150,3 +150,17 @@ async def test_the_menu_of_a_phone_leads_to_maintenance(broken: Site, page: Page
     await expect(page.get_by_label("Steps")).to_be_visible()
     await expect(page.get_by_role("navigation", name="Pages")).to_be_hidden()
     await expect(page.get_by_role("main")).to_be_focused()
+
+
+async def test_a_silent_node_keeps_the_mark_of_its_last_fault(page: Page) -> None:
+    san = San(topology("demo"), [Fault("break", "pve3-hba0")])
+    memory = await published(san)
+    async with MemoryStore("pve3", memory) as store:
+        for key, value in san.values("pve3", int(time.time()) - 1000).items():
+            await store.put(key, value)
+    async with site(name="pve1", memory=memory) as served:
+        await signed_in(page, served, "#/fabric")
+        port = page.get_by_role("button", name=re.compile("pve3.*unknown, had no connection"))
+        await expect(port).to_contain_text("had no connection")
+        await page.get_by_role("link", name="Table").click()
+        await expect(page.get_by_role("row", name="pve3 Node")).to_contain_text("unknown, had failed connections")

@@ -284,6 +284,8 @@ export const texts = {
     arrays: "Target ports and arrays",
     legend: { behind: "no connection, because another component is down", down: "down", unsteady: "flapping or slow" },
     behind: "no connection",
+    hadNoConnection: "had no connection",
+    hadFailedConnections: "had failed connections",
     online: (trouble: string) => `online, ${trouble}`,
     noPath: "no path",
     moveGuests: (count: number) => `Move ${counted(count, "guest")} first`,

@@ -16,6 +16,7 @@
   const part = $derived(context.model.parts.get(ids[0]!)!);
   const look = $derived(context.model.look(part));
   const isUnknown = $derived(look === "unknown" && part.kind !== "node"); // the box of a node has a sign of its own
+  const lastFault = $derived(isUnknown && context.model.lastFault(part));
   const held = $derived(ids.some((id) => context.model.held.includes(id)));
   const planned = $derived(look === "cause" ? context.model.planned.has(part.id) : held);
   const said = $derived(
@@ -33,7 +34,7 @@
   aria-label={held ? `${said}, ${texts.maintenance.held}` : said}
 >
   {#if planned}<Glyph state="maintenance" />{:else if look === "cause" || isUnknown}<PartSign state={part.state} />{/if}
-  <span class="text">{@render children()}</span>
+  <span class="text">{@render children()}{#if lastFault}<span class="last">{lastFault}</span>{/if}</span>
 </button>
 
 <style>
@@ -61,6 +62,12 @@
     overflow: hidden;
     text-overflow: ellipsis;
     white-space: nowrap;
+  }
+  .last {
+    display: block;
+    color: var(--degraded);
+    font-size: var(--text-s);
+    white-space: normal;
   }
   .behind,
   .unknown {

@@ -102,9 +102,17 @@ export class Model {
   stateText(part: Part): string {
     const t = texts.fabric;
     if (this.look(part) === "behind") return t.behind;
+    if (this.lastFault(part)) return `${t.states.unknown}, ${this.lastFault(part)}`;
     if (part.kind !== "node" || part.state !== "down") return t.states[part.state];
     const { isCutOff, text } = this.health(part.id.replace(/^node:/, ""));
     return t.online(isCutOff ? t.noPath : text);
+  }
+
+  /** Return what had failed at a part when its silent node last reported, or nothing. */
+  lastFault(part: Part): string {
+    const state = this.fabric["last-faults"]?.[part.id]; // an older agent that holds the view has none
+    if (!state || part.state !== "unknown") return "";
+    return state === "down" ? texts.fabric.hadNoConnection : texts.fabric.hadFailedConnections;
   }
 
   health(node: string): Health {
@@ -128,7 +136,7 @@ export class Model {
       const isChosen = chosen.includes(`node:${node}`) || own.some((port) => chosen.includes(port.id));
       if (!fold || isChosen) return node;
       const { state, text } = this.health(node);
-      return JSON.stringify([state, text, own.map((port) => [port.switch ?? port.fabric, this.look(this.#part(port.id))]).sort()]);
+      return JSON.stringify([state, text, own.map((port) => this.#fate(port.id)).sort()]);
     };
     const boxes = [...Map.groupBy(this.nodes, key).values()].map((nodes) => ({
       nodes,
@@ -146,14 +154,19 @@ export class Model {
   }
 
   #rows(ports: { id: string; name: string; fabric: string; switch: string | null }[], fold: boolean): PortRow[] {
-    const key = (port: { id: string; fabric: string; switch: string | null }) =>
-      fold ? `${port.switch ?? port.fabric} ${this.look(this.#part(port.id))}` : port.id;
+    const key = ({ id }: { id: string }) => (fold ? this.#fate(id) : id);
     return [...Map.groupBy(ports, key).values()].map((alike) => ({
       ids: alike.map((port) => port.id),
       name: alike.length === 1 ? shortened(this.#part(alike[0]!.id).name) : texts.fabric.ports(alike.length),
       look: this.look(this.#part(alike[0]!.id)),
       anchor: alike[0]!.switch ?? alike[0]!.fabric,
     }));
+  }
+
+  /** Return a text that is equal for ports that can share a row. */
+  #fate(id: string): string {
+    const port = this.#part(id);
+    return `${port.switch ?? port.fabric} ${this.look(port)} ${this.lastFault(port)}`;
   }
 
   #part(id: string): Part {

@@ -134,6 +134,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
     `on-demand`: the ids of arrays whose LUNs come on demand, or `cluster`. `offers`: those that may need this.
     `healthy`: the ids of components that are `partly` only because other components have failed.
     `node-use`: by id, what must leave each node before it is taken out. It comes with `answers`.
+    `last-faults`: by id, the last reported state of `unknown` components, if it was `down` or `partly`.
     """
 
     fabrics: tuple[FabricEntry, ...]
@@ -150,6 +151,7 @@ class FabricDocument(Struct, frozen=True, rename="kebab"):
     offers: tuple[OnDemandOffer, ...] = ()
     healthy: tuple[str, ...] = ()
     node_use: Mapping[str, NodeUse] = {}
+    last_faults: Mapping[str, PartState] = {}
 
 
 class _PartStates:
@@ -256,7 +258,17 @@ def fabric(graph: Graph, causes: Iterable[Cause], names: Names, unknown: Collect
         names=names.own,
         on_demand=graph.notes.on_demand,
         healthy=tuple(part.id for part in graph.parts.values() if states.only_seems_degraded(part)),
+        last_faults=_last_faults(graph),
     )
+
+
+def _last_faults(graph: Graph) -> dict[str, PartState]:
+    """Return the last state of the parts that no node reports now, and that had failed connections."""
+    states: dict[str, PartState] = {}
+    for part in graph.parts.values():
+        if part.kind in _SIDES and part.through & graph.last_down and not part.through & graph.current:
+            states[part.id] = "partly" if part.through & ~graph.last_down else "down"
+    return states
 
 
 def _fabric_entry(part: Part, state: PartState, graph: Graph) -> FabricEntry:
