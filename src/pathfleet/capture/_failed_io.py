@@ -12,7 +12,7 @@ from pathfleet.capture.model import Capture, LunMount
 from pathfleet.core._logs.clock import scale_of
 from pathfleet.core._logs.events import Event
 from pathfleet.core._logs.failure import failure_of, users_of
-from pathfleet.core._logs.kinds import MOUNT_CHANGED, STOPPED, STOPPED_SOMEWHERE, kind_of
+from pathfleet.core._logs.kinds import MOUNT_CHANGED, RESERVED, STOPPED, STOPPED_SOMEWHERE, kind_of
 from pathfleet.core._logs.lun_errors import LunError, are_near, is_unsupported, may_be_optional, possible_errors
 from pathfleet.core.paths.health import Facts, Verdict, judge_all
 from pathfleet.core.report.failed_io import SHOWN_SECONDS, FailedIo, Unchecked
@@ -93,6 +93,10 @@ def _stops_by_state(capture: Capture, events: Iterable[Event]) -> list[Event]:
     return [Event(STOPPED, stop.device, first=time, last=time, luns=stop.luns) for stop in capture.stops]
 
 
+def _may_hit_guest(error: LunError) -> bool:
+    return error.reason != RESERVED  # a cluster of guests locks its hosts out by design
+
+
 class _Log:
     """The events of one boot that are about LUNs, or may be."""
 
@@ -139,7 +143,7 @@ class _Log:
             users = users_of(error, self._users)
             if self._counts(error, users) or (error.lun in pathless and error.fits_lost_paths):
                 continue
-            is_probe = bool(error.harm.operation) and self._shows_users(error.lun)
+            is_probe = bool(error.harm.operation) and self._shows_users(error)
             is_past = self._age(error.harm) > _RECENT_SECONDS or self._is_mounted_anew(error, users)
             if not (is_probe or is_past):
                 requests.append(error.harm)
@@ -150,12 +154,16 @@ class _Log:
             return True
         if error.is_unclear:
             return False
-        # a capture has no guests, so an unknown answer to a read may have hit one
+        if error.lun in self._capture.open_luns and _may_hit_guest(error):
+            return True
+        # a capture can miss guests, so an unknown answer to a read may have hit one
         return error.counts(users) or error.reason == "other-answer"
 
-    def _shows_users(self, lun: str) -> bool:
+    def _shows_users(self, error: LunError) -> bool:
         """Return whether a LUN without a known mount is unused. A volume on it may be the disk of a guest."""
-        places = [volume.place for volume in self._capture.volumes if lun in volume.luns]
+        if error.lun in self._capture.maybe_open_luns and _may_hit_guest(error):
+            return False
+        places = [volume.place for volume in self._capture.volumes if error.lun in volume.luns]
         return self._capture.knows_all_devices or places == [""]
 
     def failure(self, hits: Sequence[_Hit]) -> FailedIo:

@@ -1,10 +1,13 @@
-"""The users of LUNs as far as a capture shows them, which is only their mounts and suspended pools."""
+"""The users of LUNs as far as a capture shows them: mounts, suspended pools and open devices."""
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Final
+
+from msgspec.structs import replace
 
 from pathfleet.capture.model import Capture, LunMount, Stop
 from pathfleet.core.paths.maps import Map
@@ -54,6 +57,32 @@ def stops_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[Stop, .
         elif (pool := pools.of_label(layer)) in suspended:
             suspended[pool] |= wwids
     return *stops, *(Stop(name, tuple(sorted(wwids)), is_pool=True) for name, wwids in suspended.items() if wwids)
+
+
+def with_openers(capture: Capture, sysfs: Sysfs, printed: str) -> Capture:
+    """Return a capture with its open LUNs. `printed` is the output of the script's function `openers`."""
+    logged = {wwid for event in capture.log.events for wwid in event.luns} if capture.log else set()
+    counts = {f"dm-{minor}": int(count) for minor, count in re.findall(r"(?m)^ *+(\d{1,9}): *+(\d{1,9})\b", printed)}
+    guest_disks = set(printed.split())
+    stacks = Stacks(sysfs, {})
+
+    def is_open(layer: Layer) -> bool:
+        holders = sysfs.names(f"{layer.directory}/holders") or ()  # each has it open once
+        return layer.name in guest_disks or counts.get(layer.name, 0) > len(holders)
+
+    open_luns, maybe_open_luns = [], []
+    for lun in capture.luns:
+        if lun.uuid not in logged or not lun.sysfs:
+            continue
+        parts = stacks.parts(lun.sysfs)
+        above = [layer for part in parts for layer in stacks.above(part)]
+        volumes = [layer for layer in above if not (layer.uuid or "").startswith("part")]
+        suspects = (*parts, *above) if "hidden" in guest_disks else volumes
+        if any(map(is_open, (*parts, *above))):
+            open_luns.append(lun.uuid)
+        elif any(layer.name not in counts for layer in suspects):
+            maybe_open_luns.append(lun.uuid)
+    return replace(capture, open_luns=tuple(open_luns), maybe_open_luns=tuple(maybe_open_luns))
 
 
 def users_in(capture: Capture) -> Users:

@@ -47,7 +47,8 @@ _ROWS: Final[Mapping[_Rule, str]] = {
     "pv": "pv",
     "serial": "serial",
     "slot": "slot",  # a location code has the serial number of the machine
-    "_wwid": "udev_wwid wwid wwids uuid map answered non_optimized namespaces written unusable stranded luns exposed",
+    "_wwid": "udev_wwid wwid wwids uuid map answered non_optimized namespaces written unusable stranded luns exposed "
+    "open_luns maybe_open_luns",
     "_alias": "Map.name Namespace.name MapFacts.name Doubt.name",
     "_end": "host_wwpn target_wwpn host_adapter initiator target targets fabric interface portals nqn traddr "
     "host_traddr host_iface hostnqn hostid Session.source Initiator.name Target.name Target.node PhysicalPort.name "

@@ -24,7 +24,7 @@ from pathfleet.capture import (
 )
 from pathfleet.capture._fail_counts import with_fail_counts
 from pathfleet.capture._log_events import with_log
-from pathfleet.capture._users import mounts_on
+from pathfleet.capture._users import mounts_on, with_openers
 from pathfleet.capture.inputs import TIMEOUTS
 from pathfleet.capture.inputs import subject_of as subject_of  # noqa: PLC0414 - a public name of this module
 from pathfleet.capture.kernel import with_kernel
@@ -111,7 +111,10 @@ def assemble(name: str, kind: Kind, outputs: Outputs, time: int | None = None) -
         return capture
     if kind != "script":
         capture = _with_stacks(capture, outputs, tree)
-    return with_log(capture, log.events, log.as_of, tree, booted=log.booted, is_partial=log.is_partial)
+    capture = with_log(capture, log.events, log.as_of, tree, booted=log.booted, is_partial=log.is_partial)
+    if kind != "script":
+        return capture
+    return with_openers(capture, tree, f"{text('guest-disks')}\n{text('open-counts')}")
 
 
 def _with_stacks(capture: Capture, outputs: Outputs, tree: Tree) -> Capture:

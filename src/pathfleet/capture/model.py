@@ -165,6 +165,9 @@ class Capture(Struct, frozen=True, rename="kebab", omit_defaults=True):
     path_faults: dict[str, int] = {}
     volumes: tuple[Volume, ...] = ()
     stops: tuple[Stop, ...] = ()
+    #: Of the LUNs in the log: those that something has open, and those whose volumes or guests may hide that.
+    open_luns: tuple[str, ...] = ()
+    maybe_open_luns: tuple[str, ...] = ()
 
     @property
     def knows_all_devices(self) -> bool:

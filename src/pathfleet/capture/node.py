@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from pathfleet.agent.kernel import KernelPaths
 from pathfleet.capture import _script_log, ssh
 from pathfleet.capture._log_events import with_log
+from pathfleet.capture._users import with_openers
 from pathfleet.capture.facts import with_facts
 from pathfleet.capture.kernel import Reader, with_kernel
 from pathfleet.capture.model import Capture, paths
@@ -47,16 +48,22 @@ async def read(settings: Settings) -> Capture:
 
 
 async def _with_messages(capture: Capture, sysfs: Sysfs) -> Capture:
-    """Add the log as the script reads it."""
-    arguments = "-s", str(sysfs.root.absolute().parent), "messages"
-    try:
-        ended = await program.ended("sh", *arguments, given=ssh.script(), deadline_seconds=_ASK_SECONDS)
-    except program.NotDone:
-        return capture
-    log = _script_log.read(ended.out.partition(f"#pathfleet {_script_log.SECTION}")[2])
+    """Add the log and the open LUNs as the script reads them."""
+    printed = await _run_script("messages", sysfs)
+    log = _script_log.read(printed.partition(f"#pathfleet {_script_log.SECTION}")[2])
     if log is None:
         return capture
-    return with_log(capture, log.events, log.as_of, sysfs, booted=log.booted, is_partial=log.is_partial)
+    capture = with_log(capture, log.events, log.as_of, sysfs, booted=log.booted, is_partial=log.is_partial)
+    return with_openers(capture, sysfs, await _run_script("openers", sysfs))
+
+
+async def _run_script(part: str, sysfs: Sysfs) -> str:
+    """Return the output of a part of the script, which is empty if it does not finish."""
+    root = str(sysfs.root.absolute().parent)
+    try:
+        return (await program.ended("sh", "-s", root, part, given=ssh.script(), deadline_seconds=_ASK_SECONDS)).out
+    except program.NotDone:
+        return ""
 
 
 def capture_of(

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Print the state of multipathing for `pathfleet audit`. This script only reads: it starts no daemon, writes no file,
 # and sends no command to a disk. It names each file that it reads, and prints no secret and no comment of a file.
-# Usage: sh SCRIPT [ROOT] > FILE, where ROOT has sys, proc and etc. With `messages` after ROOT, it prints only those.
+# Usage: sh SCRIPT [ROOT] > FILE, where ROOT has sys, proc and etc. `messages` or `openers` after ROOT prints only those.
 
 section() { printf '\n#pathfleet %s\n' "$1"; }
 
@@ -527,12 +527,21 @@ guest_disks() {
     section guest-disks
     for process in "$root"/proc/[0-9]*; do
         read -r name <"$process/comm" || continue
-        case $name in kvm | qemu-kvm | qemu-system* | qemu:*) is_of_person "$process" || ls -ln "$process/fd" ;; esac
+        case $name in kvm | qemu-kvm | qemu-system* | qemu:*) is_of_person "$process" && continue ;; *) continue ;; esac
+        if [ -r "$process/fd" ]; then ls -ln "$process/fd"; else echo hidden; fi
     done | while read -r line; do
-        case $line in *' -> /dev/dm-'* | *' -> /dev/nvme'*) printf '%s\n' "${line##*/}" ;; esac
+        case $line in hidden | *' -> /dev/dm-'* | *' -> /dev/nvme'*) printf '%s\n' "${line##*/}" ;; esac
     done
     grep -hoE '^(ide|sata|scsi|virtio)[0-9]+: [[:alnum:]_./:=-]+(,|$)' "$root"/etc/pve/nodes/*/qemu-server/*.conf |
         grep -oE '[0-9a-f-]{16,},?$' | while read -r id; do printf '%s\n' "${id%,}"; done
+}
+
+# What has devices open. `dmsetup info` waits for no I/O, but it would load device-mapper on a host without it.
+openers() {
+    guest_disks
+    section open-counts
+    set -- "$root"/sys/block/dm-*
+    ! [ -e "$1" ] || dmsetup info --columns --noheadings --separator : -o minor,open
 }
 
 # A query would start multipathd through its socket, so look for the process first.
@@ -677,6 +686,7 @@ main() {
     root=${1-}
     export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin:/usr/local/sbin" CDPATH=
     [ "${2-}" = messages ] && { messages; return; }
+    [ "${2-}" = openers ] && { openers; return; }
     section 'script 1'
     section hostname
     read -r name <"$root/proc/sys/kernel/hostname" && printf '%s\n' "$name"
@@ -710,7 +720,7 @@ main() {
     files
     failover
     boot
-    guest_disks
+    openers
     section sysfs
     echo "$at_start"
     (cd -P "$root/sys" && sys=$PWD && sysfs)

@@ -132,8 +132,8 @@ def _with_unchecked_maps(examined: Examined) -> Match | None:
     "io-unclear",
     "warning",
     "The log has recent I/O errors, and the capture does not show whether they reached a user of a LUN.",
-    "On NODE, run `lsblk`, and audit its output in one text with the listing and the log. If guests use the device, "
-    "look for I/O errors in their logs.",
+    "On NODE, run `lsblk`, and audit its output in one text with the listing and the log. If the capture is from the "
+    "script, run that as root instead. If guests use the device, look for I/O errors in their logs.",
     action="find out what uses the device",
     plugin="UNKNOWN",
 )
