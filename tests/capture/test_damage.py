@@ -22,7 +22,13 @@ def test_cases_that_longer_runs_found(seed):
 
 @pytest.mark.parametrize(
     ("first", "second"),
-    [("<-- this", "<-- this"), ("<-- good", "<-- dead"), ("<<< here", "<<< too"), ("# why", "# why")],
+    [
+        ("<-- this", "<-- this"),
+        ("<-- good", "<-- dead"),
+        ("<<< here", "<<< too"),
+        ("# why", "# why"),
+        ("<-- thi\ns one", "<-- this\none"),
+    ],
 )
 @pytest.mark.parametrize("place", [4, 8])
 def test_notes_on_lines_of_their_own_are_no_hosts(first, second, place):

@@ -529,8 +529,10 @@ def test_controllers_after_a_prompt_are_not_dropped(between):
         f"=== web ===\n{GOOD}=== mail ===\n(nothing)\n",
         f"{GOOD}<<< web\n{LAST}<<< mail\n{GOOD}",
         f"{''.join(START)}<<< here\n{LAST}<<< web\n{GOOD}",
+        *(f"{GOOD}{heading}\n{LAST}" for heading in ("<<< web", "<-- web", "--> web", "=== n2 ===", "web:")),
+        *(f"{GOOD}{lead} web\n" for lead in ("-->", "---", "##", "***")),
     ],
-    ids=range(10),
+    ids=range(19),
 )
 def test_a_line_that_may_stand_for_another_host_is_named(text):
     found = audit_of(file=text)

@@ -40,7 +40,11 @@ _FIRST_LINE: Final = lines_like(
     r"|(?:\w{3} [0-9]++ [0-9:]{8}|[0-9.]++) \| "
 )
 #: A path follows before another map begins.
-_REST_OF_MAP: Final = re.compile(r"(?:(?!size=|dm-[0-9]).){0,200}?[|`]-\s*+[0-9]++(?::[0-9]++){3}")
+_REST_OF_MAP: Final = re.compile(r"(?:(?!size=|dm-[0-9]).){0,200}?[|`]-\s*+(?P<address>[0-9]++(?::[0-9]++){3})")
+#: The rest of a wrapped note, and the first line of a map.
+_NEXT_MAP: Final = re.compile(r"[^<]{0,80}?dm-[0-9]")
+#: Neither a signature nor a piece of a wrapped listing begins like this.
+_LEAD: Final = re.compile(r"-+>|-{3}|##|\*{3}")
 _REFUSAL: Final = re.compile(r"not found|need to be root|sudo: |denied")
 FAILED_COMMAND: Final = lines_like(
     r" *+(?:(?:[\w/-]++: (?:(?:line )?[0-9]++: )?)?(?:/\S*/)?multipathd?: "
@@ -123,7 +127,24 @@ def _stray_headings(text: str) -> Iterator[re.Match[str]]:
     titles = {_Style.of(head) for head in heads if _NO_HOST.fullmatch(_host(head))}
     names = [head for head in filter(_may_name_host, heads) if _is_numbered(head) or _Style.of(head) not in titles]
     own = _host(names[0]) if names and not shows_luns(text[: names[0].start()]) else None
-    return (head for head in names if _host(head) != own and not _is_note(head))
+    yield from (head for head in names if _host(head) != own and not _is_note(head))
+    yield from (head for head in heads if _host(head) != own and _lacks_answer(head))
+
+
+def _lacks_answer(head: re.Match[str]) -> bool:
+    """Return whether a line such as `--> web` has no listing below it."""
+    if _NO_HOST.fullmatch(_host(head)) or head["label"]:
+        return False
+    if _repeats_path(head):
+        return True
+    return bool(_LEAD.match(head["before"] or "")) and head["host"].islower() and not _below(head).strip()
+
+
+def _repeats_path(head: re.Match[str]) -> bool:
+    """Return whether the next line has a path that the map above already has, so that it is of another listing."""
+    path = _REST_OF_MAP.match(_next_line(head)[1:])
+    above = head.string[max(head.start() - 400, 0) : head.start()].rpartition("size=")[2]
+    return path is not None and f"- {path['address']} " in above
 
 
 def _may_name_host(head: re.Match[str]) -> bool:
@@ -185,10 +206,17 @@ def _are_notes(style: _Style, heads: Sequence[re.Match[str]]) -> bool:
     if style.after or not shows_luns(heads[0].string[: heads[0].start()]):
         return False
     inside = {_host(each) for each in heads if _REST_OF_MAP.match(unwrapped(_below(each)))}
-    below = (_next_line(each) for each in heads if _host(each) not in inside)
-    if not inside or not all(_FIRST_LINE.match(line) and " dm-" in line for line in below):
+    if not inside or not all(_precedes_map(head) for head in heads if _host(head) not in inside):
         return False  # without a map below it, a line can name a silent host
     return style.before.startswith("<") or len({*map(_host, heads)}) == 1
+
+
+def _precedes_map(head: re.Match[str]) -> bool:
+    line = _next_line(head)
+    if _FIRST_LINE.match(line) and " dm-" in line:
+        return True
+    is_narrow = len(line) <= len(head[0])
+    return is_narrow and _Style.of(head).before == "<-" and bool(_NEXT_MAP.match(unwrapped(_below(head))))
 
 
 def _share_a_banner(heads: Sequence[re.Match[str]]) -> bool:
