@@ -2,6 +2,7 @@
 
 import gzip
 import textwrap
+from pathlib import Path
 
 import pytest
 
@@ -206,6 +207,16 @@ def test_a_log_is_streamed_beyond_the_limit_of_a_text_up_to_its_own(packed, tmp_
     monkeypatch.setattr(blocks, "LOG_LIMIT", blocks.BLOCK)
     assert "the log has more than" in next(contents.of_path(file)).trouble
     assert "the log has more than" in str(audited("-", stdin=file.read_bytes()))
+
+
+def test_a_long_file_on_standard_input_is_refused_before_it_is_read(tmp_path, monkeypatch):
+    monkeypatch.setattr(contents, "SIZE_LIMIT", blocks.BLOCK)
+    monkeypatch.setattr(blocks, "LOG_LIMIT", 8 * blocks.BLOCK)
+    (file := tmp_path / "n1").write_text(journal(*FULL) * 4000)
+    with file.open() as stdin:
+        monkeypatch.setattr("sys.stdin", stdin)
+        assert "the log has more than" in next(contents.of_path(Path("-"))).trouble
+        assert stdin.buffer.tell() < blocks.LOG_LIMIT
 
 
 @pytest.mark.parametrize("complaint", ["sdz: path offline", "sdz: alua not supported"])

@@ -106,11 +106,17 @@ def of_path(path: Path, name: str = "") -> Iterator[Capture]:
     """Yield the captures in a file or directory. `-` is standard input. What is not read is an unknown one."""
     name = name or ("stdin" if str(path) == "-" else _stem(path.absolute().name))
     job = _Job(name, _printable(str(path)), Budget())
-    if str(path) == "-":
-        found = _of_file(Member("", "file", lambda: nullcontext(cast("io.BufferedIOBase", sys.stdin.buffer))), job)
-    else:
-        found = _of_place(path, job)
+    found = _of_file(_standard_input(), job) if str(path) == "-" else _of_place(path, job)
     return (each.capture for each in found)
+
+
+def _standard_input() -> Member:
+    """Return standard input, with a place at which a redirected file can be measured."""
+    place = None
+    with suppress(OSError):
+        link = Path(f"/proc/self/fd/{sys.stdin.fileno()}")
+        place = link if os.access(link, os.R_OK) else None
+    return Member("", "file", lambda: nullcontext(cast("io.BufferedIOBase", sys.stdin.buffer)), place=place)
 
 
 def _of_place(path: Path, job: _Job) -> Iterator[_Found]:
