@@ -30,6 +30,7 @@ _PAIRS = ((_OPTIMIZED, _NON_OPTIMIZED), (130, _NON_OPTIMIZED), (_OPTIMIZED, 90))
 #: No smaller group of different states has a mean of 10: one optimized path and four in standby.
 _FEWEST_FOR_TEN = 5
 _DISKS_NAMED = 8
+_PCI_ADDRESS = re.compile(r"[0-9a-f]{4,}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]")
 #: An unmapped LUN fails each path once. A path that has failed this often has passed its check in between.
 _RETURNS = 5
 
@@ -42,8 +43,11 @@ def _host(path: Path, capture: Capture) -> str:
 def on_one_adapter(capture: Capture) -> Iterator[str]:
     """Yield the WWIDs of the maps whose usable paths name one PCI address in place of their ports, as with SAS."""
     for map_ in capture.maps:
-        initiators = {initiator_of(path, capture.ports) or "" for path in paths(map_) if usable(path)}
-        if len(initiators) == 1 and re.fullmatch(r"[0-9a-f]{4,}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-7]", initiators.pop()):
+        first = next(filter(usable, paths(map_)), None)
+        adapter = first and initiator_of(first, capture.ports)
+        if not adapter or not _PCI_ADDRESS.fullmatch(adapter):
+            continue
+        if all(initiator_of(path, capture.ports) == adapter for path in paths(map_) if usable(path)):
             yield map_.uuid
 
 
@@ -53,7 +57,9 @@ def on_one_host(capture: Capture) -> dict[str, str]:
     for map_ in capture.maps:
         its = paths(map_)
         host = _host(its[0], capture) if its[1:] else ""
-        if host and all(_host(path, capture) == host and not initiator_of(path, capture.ports) for path in its):
+        if not host or _host(its[-1], capture) != host:
+            continue
+        if all(_host(path, capture) == host and not initiator_of(path, capture.ports) for path in its):
             found[map_.uuid] = f"host{host}"
     return found
 
@@ -71,7 +77,7 @@ def maybe_connected(capture: Capture) -> set[str]:
 
 def passing_check(capture: Capture) -> frozenset[str]:
     """Return the LUNs without a usable path whose paths pass their check, so that it is I/O that fails them."""
-    failed = [map_ for map_ in capture.maps if paths(map_) and not any(map(usable, paths(map_)))]
+    failed = [map_ for map_ in capture.maps if not any(map(usable, paths(map_))) and paths(map_)]
     if not failed:
         return frozenset()
     counts = capture.fail_counts

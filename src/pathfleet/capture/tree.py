@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import os
 from collections import defaultdict
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
@@ -71,6 +72,10 @@ class Tree(Unwatched):
         """Return the route to an IP address, if the source has it."""
         return self.routes.get((target, source, interface))
 
+    def ports(self, devices: Iterable[str]) -> dict[str, Port]:
+        """Return the port of each path device that has a link. A listing alone has none."""
+        return super().ports(devices) if self._links else {}
+
     def wwid(self, disk: str) -> str | None:
         """Return the WWID of a disk as udev names it."""
         return self.wwids.get(disk) or super().wwid(disk)
@@ -99,6 +104,8 @@ class Tree(Unwatched):
 
     def content(self, path: str) -> bytes | None:
         """Return the bytes of a file. The page with the port group is saved once for each SCSI target."""
+        if not self._files:
+            return None
         if path.endswith("/device/vpd_pg83") and path not in self._files:
             disk = self._links.get(path.removesuffix("/device/vpd_pg83"), "")
             path = disk.removeprefix("../").rsplit("/", 3)[0]

@@ -121,6 +121,8 @@ def add_stacks(outputs: Mapping[str, Sequence[Output]], capture: Capture, tree: 
 def listed_volumes(outputs: Mapping[str, Sequence[Output]], luns: Sequence[Map]) -> tuple[Volume, ...]:
     """Return the devices that the tree of lsblk places, and the LUNs themselves if the mounts are known."""
     rows = [row for output in outputs.get("lsblk", ()) for row in _rows(output) if row.number]
+    if not rows and "mounted" not in outputs:
+        return ()
     below = _luns_below(rows, luns)
     dm_majors = {row.number.partition(":")[0] for row in rows if _DM_TYPES.intersection(row.words)}
     devices = {}

@@ -18,6 +18,8 @@ def with_disagreements(facts: NodeFacts, sysfs: Sysfs, listed: Iterable[Map]) ->
     by_wwid = {map_.uuid: map_ for map_ in listed}
     empty = {disk.device for disk in facts.disks or () if disk.size == 0 and disk.device.startswith("sd")}
     idle = dict(_idle_paths(facts, by_wwid.values()))
+    if facts.disks is None and not idle:
+        return facts
 
     def compared(map_: MapFacts) -> MapFacts:
         if facts.disks is None:  # there is no sysfs, as for pasted text

@@ -198,15 +198,15 @@ def _listed(map_: Map, facts: Facts, device: MapDevice | None, shared: Container
 def _is_non_optimized(lun: Map, sysfs: Sysfs, shown: Mapping[str, Mapping[str, str]]) -> bool:
     """Return whether all paths work, and the array calls each of them non-optimized."""
     paths = _paths(lun)
-    if not paths or not all(map(usable, paths)):
-        return False
     has_alua = shown.get(lun.uuid, {}).get("hwhandler") == "1 alua"
     by_priority = has_alua and {group.pri for group in lun.path_groups} == {_NON_OPTIMIZED_PRIORITY}
-    states = (sysfs.text(f"block/{path.dev}/device/access_state") for path in paths)
-    return all(
-        state.endswith("non-optimized") if state else by_priority or path.chk_st == "non-optimized"
-        for path, state in zip(paths, states, strict=True)
-    )
+    for path in paths:
+        if not usable(path):
+            return False
+        state = sysfs.text(f"block/{path.dev}/device/access_state")
+        if not (state.endswith("non-optimized") if state else by_priority or path.chk_st == "non-optimized"):
+            return False
+    return bool(paths)
 
 
 def _initiator_names(sysfs: Sysfs) -> tuple[str, ...]:

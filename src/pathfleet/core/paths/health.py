@@ -335,8 +335,10 @@ def stale_disks(map_: Map, ports: Mapping[str, Port]) -> tuple[str, ...]:
 
 def _numbers_differ(map_: Map, ports: Mapping[str, Port], without: Collection[str] = ()) -> bool:
     numbers: dict[str, str] = {}
-    addresses = (each for each in _addresses(map_, ports) if each[0].dev not in without)
-    return any(numbers.setdefault(way, number) != number for _, way, number in addresses)
+    for path, way, number in _addresses(map_, ports):
+        if path.dev not in without and numbers.setdefault(way, number) != number:
+            return True
+    return False
 
 
 def _addresses(map_: Map, ports: Mapping[str, Port]) -> Iterator[tuple[Path, str, str]]:

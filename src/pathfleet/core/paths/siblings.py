@@ -33,12 +33,15 @@ def wider(usual: Counter[frozenset[str]]) -> dict[frozenset[str], frozenset[str]
 
 def unscanned(maps: Collection[Map], ports: Mapping[str, Port]) -> Ends:
     """Return where each LUN without failed paths lacks a way that works for other LUNs."""
+    if not ports:
+        return {}
     luns, working = defaultdict[frozenset[str], list[str]](list), set[str]()
     for map_ in maps:
         ways = {way_of(path, ports): usable(path) for group in map_.path_groups for path in group.paths}
         if (own := frozenset(ways)) in luns or (own and all(way.partition(":")[0].isdecimal() for way in own)):
             luns[own] += [map_.uuid] * all(ways.values())
-            working.update(way for way, works in ways.items() if works)
+            if not own <= working:
+                working.update(way for way, works in ways.items() if works)
     targets = {port.hctl.rpartition(":")[0]: port.target for port in ports.values() if port.hctl and port.target}
     found: Ends = {}
     for own, more in wider(Counter({ways: len(wwids) for ways, wwids in luns.items()})).items():

@@ -74,8 +74,10 @@ class Stray(Struct, frozen=True):
 
 def strays(facts: NodeFacts) -> Iterator[Stray]:
     """Yield the paths that lead to another LUN, by the disk's answer or else by sysfs. Omits disks of several maps."""
+    if not facts.disks:
+        return
     how_often = Counter(device for map_ in facts.maps or () for device in map_.slaves)
-    disks = {disk.device: disk for disk in facts.disks or ()}
+    disks = {disk.device: disk for disk in facts.disks}
     for map_ in facts.maps or ():
         for disk in (disks[device] for device in map_.slaves if device in disks and how_often[device] == 1):
             other = disk.answered or disk.wwid

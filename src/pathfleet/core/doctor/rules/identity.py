@@ -62,6 +62,8 @@ def path_of_another_lun(examined: Examined) -> Iterator[Match]:
 def disk_in_two_maps(examined: Examined) -> Iterator[Match]:
     for node, facts in examined.facts.items():
         how_often = Counter(device for map_ in facts.maps or () for device in map_.slaves)
+        if max(how_often.values(), default=0) < 2:
+            continue
         maps = defaultdict[str, set[str]](set)
         for map_ in facts.maps or ():
             for device in map_.slaves:
