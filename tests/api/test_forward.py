@@ -316,7 +316,11 @@ def dropping() -> Iterator[int]:
         (True, "127.0.0.9", "--type in --action ACCEPT --proto tcp --dport PORT --source 127.0.0.0/24 --enable 1`"),
         (True, "127.0.3.9", "--dport PORT --source 127.0.0.0/22 "),
         (True, "127.9.0.1", "--dport PORT --source NETWORK_OF_THE_NODES "),
-        (False, "127.0.0.9", "--add-port=PORT/tcp && firewall-cmd --reload` or `ufw allow PORT/tcp` there"),
+        (
+            False,
+            "127.0.0.9",
+            "=PORT/tcp && firewall-cmd --permanent --add-port=PORT/tcp` or `ufw allow PORT/tcp` there",
+        ),
     ],
 )
 async def test_a_dropped_connection_names_the_rule(other: str, rule: str, *, on_proxmox: bool) -> None:

@@ -1,4 +1,4 @@
-"""Find the commands that remedies, previews and refusals can print.
+"""Find the commands that remedies, previews, errors and help texts can print.
 
 The form of a command has `…` for each value. That of pathfleet's own commands has no arguments at all.
 """
@@ -11,10 +11,21 @@ from pathlib import Path
 import click
 
 from pathfleet import cli
+from pathfleet.capture.model import LACKS
 from pathfleet.core.boot import outlook
 
 SOURCE = Path(cli.__file__).parents[1]
-_FILES = ("core/**/*.py", "cluster/*.py", "executor/*.py", "cli/disk.py", "cli/maps.py")
+#: Texts that only look like commands, or that recognize commands in captures.
+_NOT_PRINTED = {
+    "async with",
+    "dmsetup is not installed in …; …",
+    "dmsetup status printed unknown text: …",
+    "iscsiadm --login",
+    "iscsiadm -m fw|nvme show-nbft -o json",
+    "iscsiadm -m session -P ?[123]",
+    "multipath -[tT]",
+    "pathfleet ",
+}
 #: Capitals that are no part of a udev rule or of an option.
 PLACEHOLDER = r"\b(?!ALL\b|KILL\b|CDB\b)(?<![,+])([A-Z]{3,}|ID|N)\b(?![={*,])"
 _VALUE = re.compile(rf"{PLACEHOLDER}|(?<![$A-Z])\{{\w*\}}")
@@ -28,12 +39,13 @@ _WITHOUT_ARGUMENTS = re.compile(r"dmesg|lsblk|[lp]vs|vgs|timedatectl|iscsi-iname
 #: A text that gets its backticks later.
 _BARE = re.compile(
     r"(dmsetup|echo|ha-manager|iscsiadm|[lv][vg]change|nvme|pathfleet|printf|qm|sed|systemctl|update-\w+) [^`(]*"
-    r"|multipath -[^`|]*|multipathd \w+( (map|path) \S+)"
+    r"|(firewall-cmd|pct) [^`(]*|(apt|dnf|zypper) install …|multipath -[^`|]*|multipathd \w+( (map|path) \S+)"
 )
 #: The whole commands for the pieces in the source.
 _ASSEMBLED = {
     "iscsiadm -m node … …": ("iscsiadm -m node -T … -p … -I … --login", "iscsiadm -m node -T … -p … -I … -o delete"),
     "iscsiadm -m node -T … -p … -o update": (),
+    "lvchange --setactivationskip n …/…": ("lvchange --setactivationskip n …",),
     "nvme connect": ("nvme connect", "nvme connect --transport=… --ctrl-loss-tmo=-1"),
 }
 
@@ -60,10 +72,11 @@ def name_of(line):
 def forms():
     """Return the form of each command in the source."""
     lines = [command for _, _, command in outlook._KINDS.values() if command]
-    for file in (file for pattern in _FILES for file in SOURCE.glob(pattern)):
+    lines += [command.removeprefix("sudo ") for _, command in LACKS.values() if not command.startswith("--")]
+    for file in SOURCE.rglob("*.py"):
         for text in _texts(ast.parse(file.read_text())):
             lines += [text] if _BARE.fullmatch(text) else commands_in(text)
-    pieces = {_without_values(line) for line in lines} - {"pathfleet "}
+    pieces = {_without_values(line) for line in lines} - _NOT_PRINTED
     return {form for piece in pieces for form in _ASSEMBLED.get(piece, [piece])}
 
 

@@ -35,6 +35,8 @@ class NotRun:
 
 _NAMED = "the text names the command without its arguments"
 _NO_BOOT_LOADER = "the emulator starts the kernel without a boot loader"
+_NO_CASE = "no case in a guest causes its error"
+_NO_FIREWALL = "the guest has no firewall"
 _NO_PROXMOX = "no guest runs Proxmox VE"
 _NO_ETCD = "it needs a cluster with etcd, and the guest is a single node"
 _PATHS = "/sys/block/$(basename $(realpath /dev/mapper/…))/slaves"
@@ -169,7 +171,9 @@ TABLE = {
         'multipathd show paths format "%w %d %s %z"', "pvs", "pvs -a -o pv_name,pv_uuid,pv_duplicate", "vgs",
         "systemctl status iscsid", "systemctl status multipathd", "systemctl status pathfleet-agent",
         "systemctl status pathfleet-executor", "systemctl status pathfleet-agent pathfleet-executor multipathd",
-        "timedatectl", "udevadm settle",
+        "timedatectl", "udevadm settle", "date -R", "dmsetup status", "grep . /sys/block/*/queue/max_sectors_kb",
+        "ip -d address", "journalctl --since today", "journalctl -b", "nvme list", "pvs -a",
+        "ss -xlp", "systemctl status systemd-journald", "pathfleet causes",
         *_own("alerts list", "alerts routes", "config diff", "config history", "config lint", "config lun list"),
         *_own("config properties", "config show", "config status", "doctor", "doctor mutes", "fabric list", "history"),
         *_own("maintenance list", "maps", "status", "storage list", "storage status", "store check", "token list"),
@@ -178,19 +182,30 @@ TABLE = {
         "/lib/udev/scsi_id -gud /dev/…", "cat /sys/block/…/device/state", "lsblk /dev/…", "multipath -d -v3 /dev/…",
         "udevadm info /dev/…",
     ],
+    Reads(("/dev/mapper/data",)): ["wipefs --no-act …"],
     Reads(("data",)): ["mpathpersist --in -k /dev/mapper/…", "mpathpersist --in -r /dev/mapper/…"],
     Reads(("8972", "10.77.0.1")): ["ping -M do -s … …"],
     Reads(("guest",)): _own("impact", "node"),
     Reads(("luns-failed",)): _own("doctor explain"),
     Reads(("/run/backup",)): _own("store backup"),
-    Reads(lacks="the program"): ["chronyc tracking", "fuser -vm /dev/mapper/…"],
+    Reads(lacks="the program"): [
+        "chronyc tracking", "fuser -v …", "fuser -v …/lock", "fuser -vm /dev/mapper/…", "zpool status",
+        "zpool status -L",
+    ],
+    Reads(lacks="a signature on its LUN"): ["blkid --probe …"],
+    Reads(lacks="an NVMe namespace"): ["nvme list-subsys /dev/…"],
+    Reads(lacks="a lab"): _own("lab faults", "lab show"),
     Reads(lacks="an NVMe target with reservations"): ["nvme resv-report --eds /dev/disk/by-id/nvme-…"],
-    Reads(lacks="a terminal"): _own("top"),
+    Reads(lacks="a terminal"): _own("events", "top"),
     Reads(lacks="another host"): _own("audit"),
     Reads(lacks="a cluster with etcd"): [
         "etcdctl alarm list", "etcdctl endpoint status -w fields", "etcdctl member list", "pathfleet cluster members",
+        "etcdctl get --prefix --keys-only …/", "etcdctl user get …",
     ],
-    Reads(lacks="Proxmox VE"): ["ha-manager status", "pvecm status", "pvesm path …", "systemctl status pvestatd"],
+    Reads(lacks="Proxmox VE"): [
+        "cat /etc/pve/…", "ha-manager status", "journalctl -u pve-cluster", "pvecm status", "pvesh get …",
+        "pvesm path …", "systemctl status pveproxy", "systemctl status pvestatd",
+    ],
 
     Own("truth/test_remedies.py::test_a_printed_command_ends_its_problem"): _own(
         "alerts test", "baseline accept", "config alias", "config apply", "config lun add", "config lun set",
@@ -215,16 +230,36 @@ TABLE = {
         "doctor mute", "doctor unmute",
     ),
     Own("lab/test_storage.py::test_a_volume_lives_from_allocate_to_free"): _own(
-        "storage deactivate", "storage free", "storage resize", "storage set",
+        "storage allocate", "storage deactivate", "storage free", "storage resize", "storage set",
     ),
+    Own("cli/test_alerts.py::test_the_url_of_a_new_route_comes_from_the_standard_input"): _own("alerts routes add"),
+    Own("cli/test_config.py::test_json_output_of_a_change_has_the_digests"): _own("config overrides set"),
+    Own("cli/test_demo.py::test_it_prints_commands_to_try_and_exits_after_its_time"): _own("demo"),
+    Own("cli/test_fabric.py::test_a_name_appears_in_texts_works_as_an_id_and_follows_its_fabric"): _own("name set"),
+    Own("cli/test_token.py::test_the_printed_secret_is_valid_and_not_stored"): _own("token add"),
+    Own("store/test_backup.py::test_a_damaged_file_is_reported_and_moved_aside"): _own("store show"),
     Own("vm/cluster/test_luns.py::test_a_lun_is_retired_only_after_its_last_user_stopped"): _own("storage remove"),
 
-    NotRun(_NAMED, "pathfleet --help"): _own("config"),
+    NotRun(_NAMED, "pathfleet --help"): _own("cluster", "config", "config lun"),
+    NotRun("guests run it only with --save", "pathfleet bundle --help"): _own("bundle"),
+    NotRun(_NAMED, "sudo(8)"): ["sudo -n"],
+    NotRun("only a source tree needs it", "uv sync --help"): ["uv sync"],
+    NotRun(_NO_CASE, "chmod --help"): ["chmod 600 …", "chmod go-w …"],
+    NotRun(_NO_CASE, "mount(8)"): ["mount -o remount,rw …"],
+    NotRun(_NO_CASE, "multipathd/main.c, flush_map"): ["multipathd del map …"],
+    NotRun(_NO_CASE, "systemctl --help"): [
+        "systemctl start pathfleet-executor", "systemctl try-restart pathfleet-executor",
+    ],
+    NotRun(_NO_CASE, "apt --help, dnf(8), zypper(8)"): ["apt install …", "dnf install …", "zypper install …"],
+    NotRun(_NO_FIREWALL, "ufw(8)"): ["ufw allow …/tcp"],
+    NotRun(_NO_FIREWALL, "firewall-cmd(1)"): [
+        "firewall-cmd --add-port=…/tcp && firewall-cmd --permanent --add-port=…/tcp",
+    ],
     NotRun(_NAMED, "nvme connect --help"): ["nvme connect", "nvme connect --host-iface"],
     NotRun("systemd starts it in each guest", "packaging/pathfleet-agent.service"): _own("agent"),
     NotRun("an error says that the executor ran it", "multipath -h"): ["multipath -w …"],
     NotRun("it is printed only about a second node", "pvscan --help"): ["pvscan --cache"],
-    NotRun("only RHEL has it", "mpathconf(8)"): ["mpathconf --enable", "mpathconf --enable --with_multipathd y"],
+    NotRun("only RHEL has it", "mpathconf --help"): ["mpathconf --enable", "mpathconf --enable --with_multipathd y"],
     NotRun("the guest has initramfs-tools", "dracut(8)"): ["dracut -f --regenerate-all"],
     NotRun(_NO_BOOT_LOADER, "grub-mkconfig(8)"): ["update-grub", "grub2-mkconfig -o /boot/grub2/grub.cfg"],
     NotRun(_NO_BOOT_LOADER, "grubby(8)"): [
@@ -232,12 +267,16 @@ TABLE = {
     ],
     NotRun(_NO_PROXMOX, "pve-docs, system-booting.adoc"): ["proxmox-boot-tool refresh"],
     NotRun(_NO_PROXMOX, "ha-manager(1)"): ["ha-manager crm-command node-maintenance … …"],
-    NotRun(_NO_PROXMOX, "pvecm(1)"): ["pvecm delnode …"],
+    NotRun(_NO_PROXMOX, "pvecm(1)"): ["pvecm delnode …", "pvecm updatecerts"],
+    NotRun(_NO_PROXMOX, "pct(1)"): ["pct resize"],
+    NotRun(_NO_PROXMOX, "pve-firewall, API2/Firewall/Rules.pm"): ["pvesh create /cluster/firewall/rules …"],
+    NotRun(_NO_PROXMOX, "pve-cluster.service"): ["systemctl restart pve-cluster", "systemctl start pve-cluster"],
     NotRun(_NO_PROXMOX, "pvesm(1)"): ["pvesm alloc", "pvesm free", "pvesm set … --content none"],
     NotRun(_NO_PROXMOX, "qm(1)"): ["qm delsnapshot", "qm disk resize"],
     NotRun(_NO_ETCD, "Debian's etcd-server, etcd.service"): ["systemctl restart etcd"],
     NotRun(_NO_ETCD, "etcdctl 3.4, --help of each command"): [
         "etcdctl alarm disarm", "etcdctl compact --physical …", "etcdctl defrag", "etcdctl member remove …",
+        "etcdctl role grant-permission … readwrite --prefix …/",
     ],
     NotRun("the guest for remedies has no ZFS", "zpool-clear(8)"): ["zpool clear …"],
 }

@@ -131,7 +131,8 @@ class Peers:
             rule = f"--type in --action ACCEPT --proto tcp --dport {port} --source {source} --enable 1"
             command = f"run `pvesh create /cluster/firewall/rules {rule}`"
         else:
-            firewalld = f"firewall-cmd --permanent --add-port={port}/tcp && firewall-cmd --reload"
+            # a reload would drop all rules that are not permanent
+            firewalld = f"firewall-cmd --add-port={port}/tcp && firewall-cmd --permanent --add-port={port}/tcp"
             command = f"run `{firewalld}` or `ufw allow {port}/tcp` there"
         return f"a firewall probably blocks port {port}: {command}"
 

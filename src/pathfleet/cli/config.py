@@ -110,7 +110,8 @@ def show(ctx: click.Context, output: str, name: str | None = None, node: str | N
 def _print(shown: Shown) -> None:
     if not (shown.defaults or shown.wwids or shown.overrides):
         render.say(
-            "nothing is configured, so nodes use only their own files; see `pathfleet config import` and `config set`"
+            "nothing is configured, so nodes use only their own files; "
+            "see `pathfleet config import` and `pathfleet config set`"
         )
     if shown.defaults:
         render.print_table(None, ("DEFAULT", "VALUE"), list(shown.defaults.items()))

@@ -72,7 +72,7 @@ def refuse_others(file: Path) -> None:
     try:
         owner = owner_of_path(file)
     except PermissionError as error:
-        raise SettingsError(f"{error}, so root writes no files there: `chmod go-w` it") from error
+        raise SettingsError(f"{error}, so root writes no files there: run `chmod go-w DIRECTORY`") from error
     if owner.user != 0:
         raise SettingsError(
             f"{file.parent} belongs to user {owner.user}, so root writes no files there: run this as that user, as"

@@ -250,7 +250,7 @@ async def _forget_agent(
         f"Its paths and guests are not seen. While {name} is online, "
         "`impact` cannot tell for components that it may use."
         if member.online is not False
-        else f"If it is gone for good, also run `pvecm delnode {shlex.quote(name)}`."
+        else f"If it is gone for good, keep it powered off, and run `pvecm delnode {shlex.quote(name)}`."
     )
     effect = f"{effect} {_users_text(await forgotten.last_users(opened, name), force=force)}".strip()
     if dry_run:

@@ -113,8 +113,8 @@ def refusal(address: Address, status: int, content: bytes | bytearray) -> Except
         why = f"the database is damaged ({text}); {REPAIR}"
     elif error.code == _DENIED:
         why = (
-            f"user {address.user!r} has no permission; run etcdctl role grant-permission ROLE readwrite --prefix"
-            f" {address.prefix}/"
+            f"user {address.user!r} has no permission; run `etcdctl role grant-permission ROLE readwrite --prefix"
+            f" {address.prefix}/`"
         )
     elif error.code in _FINAL:
         why = f"etcd rejected the request: {text}"

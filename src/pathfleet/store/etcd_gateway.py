@@ -55,7 +55,8 @@ _METRICS_BYTES: Final = 8 * 1024 * 1024
 #: `waits` is called after this time.
 _SILENCE_SECONDS: Final = 2.0
 _TOO_MUCH: Final = (
-    "find the keys that pathfleet did not write with `etcdctl get --prefix --keys-only`, and remove them"
+    "list the keys below the prefix of the store with `etcdctl get --prefix --keys-only PREFIX/`, "
+    "and remove those of them that pathfleet did not write"
 )
 #: An unused connection outlasts the pauses between regular requests, which then need no TLS handshake.
 _LIMITS: Final = httpx2.Limits(max_connections=None, keepalive_expiry=45)
@@ -311,7 +312,7 @@ class Gateway:
                 return  # authentication is not enabled
             raise EtcdRefused(
                 f"store {self._address.name}: etcd rejects user {self._address.user!r} with the password in {file};"
-                f" check both (etcdctl user get {self._address.user})",
+                f" check both (`etcdctl user get {self._address.user}`)",
                 UNAUTHENTICATED,
             ) from None
 

@@ -154,7 +154,8 @@ class PmxcfsStore:
     async def forget(self, node: str) -> None:  # noqa: ARG002 - refused for every node
         self._writer()
         raise Refused(
-            "Proxmox VE manages the list of nodes; to remove a node, run `pvecm delnode NODE` on a remaining node"
+            "Proxmox VE manages the list of nodes; to remove a node, power it off for good, "
+            "and run `pvecm delnode NODE` on a remaining node"
         )
 
     async def read(self, name: str) -> File | None:

@@ -33,10 +33,13 @@ _READ_BYTES = 1 << 28
 _HAS_STRICT = sqlite3.sqlite_version_info >= (3, 37)
 
 _MOVE_AWAY = "move the file and its -wal and -shm files away, then restore a backup with `pathfleet store restore`"
-_READ_ONLY = "its file system is read-only; see `dmesg` for the cause, then run `mount -o remount,rw` on it"
+_READ_ONLY = (
+    "its file system is read-only; if `dmesg` shows errors of it, unmount and check it, "
+    "or else run `mount -o remount,rw MOUNTPOINT`"
+)
 _OTHERWISE = f"the operation failed; try again, and if it fails again, {_MOVE_AWAY}"
 _NO_FILE = "no such file; start the agent with `systemctl start pathfleet-agent`, or correct the setting `store`"
-_LOCKED = "locked by another process; try again, and find the process with `fuser -v`"
+_LOCKED = "locked by another process; try again, and find the process with `fuser -v FILE`"
 _PERMISSIONS = "cannot open it; run this as root, or check the owner and mode of the file and its directory"
 #: The cause and remedy of each of SQLite's primary result codes.
 _REMEDIES = {
@@ -101,7 +104,7 @@ class SQLiteFile:
         if result != "ok":
             raise self._refusal(f"{_REMEDIES[sqlite3.SQLITE_CORRUPT]} ({result.splitlines()[-1]})")
         if mode & 0o006:
-            raise self._refusal("all users have access to it, and it can contain passwords; run `chmod 600` on it")
+            raise self._refusal("all users have access to it, and it can contain passwords; run `chmod 600 FILE`")
 
     def close(self) -> None:
         """Close the file. The next use opens it again."""
@@ -276,7 +279,7 @@ class SQLiteFile:
             except BlockingIOError:
                 if time.monotonic() >= give_up:
                     raise self._refusal(
-                        "another process locks its directory; find the process with `fuser -v`"
+                        "another process locks its directory; find the process with `fuser -v DIRECTORY`"
                     ) from None
                 time.sleep(0.01)
             else:

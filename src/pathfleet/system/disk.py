@@ -25,8 +25,8 @@ _REASONS = {
     errno.ENOTDIR: "not a directory, or a symbolic link",
 }
 _REMEDIES = {
-    errno.EROFS: "the file system is read-only for this program; see `dmesg` for the cause, then "
-    "`mount -o remount,rw` and `systemctl try-restart pathfleet-executor`",
+    errno.EROFS: "the file system is read-only for this program; if `dmesg` shows errors of it, unmount and check it, "
+    "or else run `mount -o remount,rw MOUNTPOINT`; then run `systemctl try-restart pathfleet-executor`",
     errno.ENOSPC: "the disk is full; make room",
     errno.EDQUOT: "the quota is used up; make room",
     errno.EACCES: "run it as root",

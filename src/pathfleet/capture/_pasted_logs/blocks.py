@@ -20,7 +20,9 @@ _LINE_LIMIT: Final = 1 << 20
 def refuse_long(size: int) -> None:
     """Raise CannotTell if a log of this many bytes is too long."""
     if size > LOG_LIMIT:
-        raise CannotTell(f"the log has more than {LOG_LIMIT >> 20} MiB, which is the limit; use `journalctl --since`")
+        raise CannotTell(
+            f"the log has more than {LOG_LIMIT >> 20} MiB, which is the limit; use `journalctl --since today`"
+        )
 
 
 def of_text(text: str) -> Iterator[str]:

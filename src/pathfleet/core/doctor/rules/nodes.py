@@ -177,7 +177,8 @@ def node_without_agent(examined: Examined) -> Iterator[Match]:
     "node-forgotten",
     "info",
     "The node is in the cluster, but an admin had its agent forgotten. Its paths and guests are not seen.",
-    "If NODE uses the SAN, install pathfleet there. If it is gone for good, run `pvecm delnode NODE`.",
+    "If NODE uses the SAN, install pathfleet there. If it is gone for good, keep it powered off, and run "
+    "`pvecm delnode NODE`.",
     title="pathfleet does not see {nodes}",
     action="install pathfleet there",
 )
