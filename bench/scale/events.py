@@ -80,6 +80,7 @@ async def switch_and_holder_fail(cluster: Cluster) -> AsyncIterator[Row]:
 async def switch_flaps(cluster: Cluster) -> AsyncIterator[Row]:
     """The failure before was the start of the first flap. Each change follows as soon as all nodes have reported."""
     began, before = time.monotonic(), await cluster.peers_have_written()
+    earlier = len(cluster.webhook.messages)
     for is_broken in (False, *(True, False) * (_FLAPS - 1)):
         cluster.set_switch(broken=is_broken)
         await _until_published(cluster, "degraded" if is_broken else "optimal")
@@ -89,6 +90,11 @@ async def switch_flaps(cluster: Cluster) -> AsyncIterator[Row]:
     await until(lambda: answers.is_well(cluster))
     yield Row(f"{_FLAPS} flaps of the switch", seconds, unit="s")
     yield Row("etcd's largest file until then", cluster.etcd.largest_mib, unit="MiB", at_most=1024)
+    await asyncio.sleep(DELAYS["warning"] + _REPEAT_SECONDS)  # a wrong cause of the last flap is due by then
+    begun = [alert for alerts in cluster.webhook.begun[earlier:] for alert in alerts]
+    false_alarms = [alert["title"] for alert in begun if alert["kind"] != "switch"]
+    print(*false_alarms[:20], sep="\n", file=sys.stderr)
+    yield Row("false alarms during the flaps", len(false_alarms), at_most=0)
 
 
 async def nodes_fall_silent(cluster: Cluster) -> AsyncIterator[Row]:

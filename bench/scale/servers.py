@@ -65,14 +65,17 @@ class PeerApi:
 
 
 class Webhook:
-    """Keeps the title and the text of each message."""
+    """Keeps the title and the text of each message, and the alerts that each has `begun`."""
 
     def __init__(self) -> None:
         self.messages: list[str] = []
+        self.begun: list[list[dict]] = []
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer):
-            self.messages.append("{title}\n{message}".format_map(json.loads((await _request(reader))[1])))
+            body = json.loads((await _request(reader))[1])
+            self.messages.append("{title}\n{message}".format_map(body))
+            self.begun.append(body["alerts"] if body["event"] == "begin" else [])
             _respond(writer, 200, b"")
 
 
