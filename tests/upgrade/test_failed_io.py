@@ -49,6 +49,7 @@ def test_neither_an_older_node_nor_its_upgrade_repeats_the_alert():
         await passes(cluster, 180)
         assert shown(cluster, "pve1") == [("warning", "pve2", "pve3")]
         assert (cluster.told("begin")[ALERT], cluster.told("end")[ALERT], cluster.opened) == (1, 1, set())
+        assert "] Not repeated: " in cluster.sent[-1].title
 
     run(story, FC, ("0.5", None, None))
 

@@ -1,11 +1,13 @@
 """Release 0.5 has no alert for some losses of redundancy. Beside it, each is still sent once."""
 
 import pytest
+from msgspec.structs import replace
 
+from pathfleet.core.alerts import record
 from pathfleet.core.fabric import notes
 from pathfleet.lab.faults import inflict, relieve
 from pathfleet.store import File
-from tests.truth.site import ISCSI
+from tests.truth.site import FC, ISCSI
 from tests.upgrade.mixed import ORDERS, beside, kinds, run, upgrade
 
 pytestmark = pytest.mark.system
@@ -46,3 +48,27 @@ def test_a_missing_login_is_sent_once(is_first):
         assert (kinds(cluster.opened), len(cluster.sent)) == (["login-without-session"], 1)
 
     run(story, ISCSI, beside("0.5", is_first))
+
+
+@ORDERS
+def test_an_outage_with_paths_of_size_zero_stays_an_error_without_further_writes(is_first):
+    async def story(cluster):
+        host = cluster.hosts["pve2"]
+        fabric, facts = host.live.fabric, host.facts(0)
+        ports = {connection.target for connection in fabric.connections(fabric.named("fabric:B"))}
+        empty = {disk.device for disk in facts.disks if disk.target in ports}
+        maps = tuple(replace(map_, empty_paths=tuple(sorted(empty & {*map_.slaves}))) for map_ in facts.maps)
+        host.facts = lambda now: replace(type(host).facts(host, now), maps=maps)
+        inflict(cluster.san, "break", "switch-a")
+        await cluster.after(200)
+        stored = cluster.memory.files[record.FILE]
+        await cluster.after(120)
+        assert cluster.memory.files[record.FILE] == stored
+        del host.facts
+        await cluster.after(120)
+        assert [message.severity for message in cluster.sent] == ["error", "warning"]
+        relieve(cluster.san, "break", "switch-a")
+        await cluster.after(120)
+        assert not cluster.opened
+
+    run(story, FC, beside("0.5", is_first))
