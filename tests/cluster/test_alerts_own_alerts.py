@@ -50,7 +50,8 @@ class Node(Sender):
             ask_permit=self._ask,
         )
 
-    async def _ask(self, _):
+    async def _ask(self, _, is_unused):
+        assert not is_unused
         self.asked += 1
         return self.permit
 

@@ -245,6 +245,7 @@ async def test_three_holders_report_a_failed_store_once(cluster, monkeypatch):
 
 async def test_without_the_store_a_holder_limits_the_nodes_that_send_their_outage(cluster, monkeypatch):
     monkeypatch.setattr(_permits, "BURST", 1)
+    monkeypatch.setattr(_permits, "_APART_SECONDS", 3600)
     monkeypatch.setattr(_own_alerts, "_STEP_SECONDS", 0.2)
     monkeypatch.setattr(_own_alerts, "_LARGE_SECONDS", 0.5)
     monkeypatch.setattr(_own_view, "_BRIEF_SECONDS", 0)

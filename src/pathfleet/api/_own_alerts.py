@@ -6,6 +6,8 @@ import time
 from contextlib import suppress
 from typing import Final
 
+from msgspec import Struct
+
 from pathfleet.api.exchange import Agent, Failure
 from pathfleet.api.forward import ANSWER_LIMIT, ROLE_HEADER, Peers, trusted
 from pathfleet.api.operation import Call, operation
@@ -17,6 +19,12 @@ from pathfleet.errors import PathfleetError
 
 _PERMIT_PATH: Final = ("cluster", "multipath", "alerts", "permit")
 _DEADLINE_SECONDS: Final = 5.0
+
+
+class PermitQuery(Struct, frozen=True, rename="kebab"):
+    """`unused`: no guest or mount of the node is affected."""
+
+    unused: bool = False
 
 
 @operation(
@@ -40,21 +48,22 @@ async def own_status(call: Call) -> Status | None:
     tag="internal",
     local=True,
 )
-async def permit(call: Call) -> Permit:
+async def permit(call: Call, query: PermitQuery) -> Permit:
     """Count the requesting node against the limit. Other clients use up no permit."""
     own = call.service.own_alerts
     if own is None or not call.principal.is_node:
         return Permit(granted=False)
-    return own.permits.request(call.principal.name.removeprefix(NODE), time.monotonic())
+    return own.permits.request(call.principal.name.removeprefix(NODE), time.monotonic(), is_unused=query.unused)
 
 
-async def ask_permit(holders: Holders | None, peers: Peers, own: Permits) -> Permit:
+async def ask_permit(holders: Holders | None, peers: Peers, own: Permits, is_unused: bool) -> Permit:
     """Return the answer of the first holder that responds. Without one, a flood is better than silence."""
     if holders is None:
         return Permit()
+    query = {"unused": "1"} if is_unused else {}
     for name in holders.names:
         if name == holders.node:
-            return own.request(name, time.monotonic())
+            return own.request(name, time.monotonic(), is_unused=is_unused)
         info = holders.known(name)
         if info is None or not info.api:
             continue
@@ -63,7 +72,7 @@ async def ask_permit(holders: Holders | None, peers: Peers, own: Permits) -> Per
             holder = Agent(f"node {name}", "", ANSWER_LIMIT, base, tls)
             headers = {"Authorization": peers.identity(name), ROLE_HEADER: Role.OPERATOR.value}
             _, answer = await holder.ask(
-                _PERMIT_PATH, Permit, deadline_seconds=_DEADLINE_SECONDS, content=b"", headers=headers
+                _PERMIT_PATH, Permit, deadline_seconds=_DEADLINE_SECONDS, content=b"", headers=headers, query=query
             )
             if not isinstance(answer, Failure):
                 return answer

@@ -70,7 +70,7 @@ class OwnAlerts:
         directory: Path,
         *,
         is_large: Callable[[], bool],
-        ask_permit: Callable[[Permits], Awaitable[Permit]],
+        ask_permit: Callable[[Permits, bool], Awaitable[Permit]],
     ) -> None:
         self.permits = Permits()
         self._node = store.node or ""
@@ -190,7 +190,8 @@ class OwnAlerts:
             return new
         if time.monotonic() < self._next_permit_at:
             return []
-        permit = await self._ask_permit(self.permits)
+        is_unused = not any(map(_own_impact.users_of, new))
+        permit = await self._ask_permit(self.permits, is_unused)
         if not permit.granted:
             self._next_permit_at = time.monotonic() + _LARGE_SECONDS
             return []

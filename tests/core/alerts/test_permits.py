@@ -36,7 +36,22 @@ def test_a_quiet_day_saves_no_permits_and_only_the_last_one_has_a_note():
 
 @pytest.mark.parametrize(("seconds", "granted"), [(299, False), (300, True)], ids=["too early", "in time"])
 def test_one_more_node_sends_after_five_minutes(seconds, granted):
-    assert used_up().request("late", 5000 + seconds).granted is granted
+    permits = used_up()
+    assert not any(permits.request("late", clock).granted for clock in range(5000, 5299, 75))
+    assert permits.request("late", 5000 + seconds).granted is granted
+
+
+@pytest.mark.parametrize(("seconds", "granted"), [(59, False), (60, True)], ids=["the same failure", "a further one"])
+def test_the_first_node_of_a_further_failure_passes_those_that_wait(seconds, granted):
+    permits = used_up()
+    assert not any(permits.request("waits", clock).granted for clock in (5000, 5030, 5000 + seconds))
+    assert [permits.request(node, 5000 + seconds).granted for node in "ab"] == [granted, False]
+
+
+def test_nodes_that_lose_unused_luns_do_not_delay_the_only_one_with_guests():
+    permits = Permits()
+    assert sum(permits.request(f"n{number}", 5000, is_unused=True).granted for number in range(100)) == 10
+    assert permits.request("with-guests", 5000) == Permit()
 
 
 @pytest.mark.parametrize(
@@ -49,5 +64,6 @@ def test_one_more_node_sends_after_five_minutes(seconds, granted):
 )
 def test_a_message_names_a_refused_node_while_that_waits(refused, ago, answer):
     permits = used_up()
-    permits.request(refused, 5310 - ago)
+    for clock in (5000, 5075, 5150, 5310 - ago):
+        permits.request(refused, clock)
     assert permits.request("a", 5310) == answer
