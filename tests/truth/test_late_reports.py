@@ -23,11 +23,12 @@ from tests.truth.stepped import stepped
 
 
 class Night:
-    """A cluster with one sender. It gets the values of pve3 `late` seconds late, and with times that are `ahead`."""
+    """A cluster with one sender. It gets the values of `slow` nodes `late`, and with times that are `ahead`."""
 
     def __init__(self, cluster, store):
         self.cluster, self.alerts = cluster, Alerts(store, cluster.live, self.deliver)
         self.late = self.ahead = 0
+        self.slow = ["pve3"]
         self.messages, self._written = [], []
         self._all_values, cluster.store.all_values = cluster.store.all_values, self._as_they_arrive
         cluster.users = lambda node, luns: Users(users=(User(GUEST, f"VM 10{node[-1]}", frozenset(luns)),))
@@ -37,12 +38,15 @@ class Night:
 
     async def _as_they_arrive(self):
         values = await self._all_values()
-        self._written.append((time.time(), values["pve3"]))
+        self._written.append((time.time(), values))
         *_, arrived = (old for written, old in self._written if written <= time.time() - self.late + 0.5)
+        return values | {node: self._with_offset(arrived[node]) for node in self.slow}
+
+    def _with_offset(self, arrived):
         fabric = json.loads(arrived[report.KEY])
         for entry in (fabric, *fabric.get("outages", ())):
             entry.update({key: entry[key] + self.ahead for key in ("time", "start", "end") if key in entry})
-        return values | {"pve3": arrived | {report.KEY: json.dumps(fabric).encode()}}
+        return arrived | {report.KEY: json.dumps(fabric).encode()}
 
     async def passes(self, seconds, step=5):
         for _ in range(seconds // step):
@@ -195,6 +199,29 @@ def test_a_flapping_switch_is_named_whatever_the_times_of_one_node(run, ahead, l
         await night.flaps("switch-a", max(4, 80 // seconds), seconds, seconds, step=min(seconds, 10))
         assert night.events() == [("begin", "switch")]
         assert night.messages[0].title.endswith("is flapping")
+
+    run(story)
+
+
+def test_the_only_node_that_reports_in_time_is_not_blamed_for_a_flapping_switch(run):
+    async def story(night):
+        night.slow, night.late = ["pve2", "pve3"], 30
+        await night.flaps("switch-a", 8, 5, 5)
+        assert night.events() == [("begin", "switch")]
+
+    run(story)
+
+
+@pytest.mark.parametrize("stays_down", [False, True])
+def test_a_port_is_blamed_only_after_its_late_report_of_the_repair_of_a_switch(run, stays_down):
+    async def story(night):
+        await night.passes(60, 60)
+        night.late = 80
+        night.breaks("switch-a", *["cable:pve3-hba0"] * stays_down)
+        await night.passes(260, 20)
+        night.repairs("switch-a")
+        await night.passes(180, 20)
+        assert night.events() == [("begin", "switch"), ("end", "switch"), *[("begin", "host-port")] * stays_down]
 
     run(story)
 

@@ -11,6 +11,7 @@ from pathfleet.cluster.live import Live
 from pathfleet.core.alerts import mixed
 from pathfleet.core.alerts._deadline import ImpactClock
 from pathfleet.core.alerts._impact import LastMaps
+from pathfleet.core.alerts._outliers import report_lag
 from pathfleet.core.alerts.conditions import Condition, expected_of, harm_of, of_problems
 from pathfleet.core.alerts.former import PREVIOUS, RELEASES, Former
 from pathfleet.core.alerts.record import Expected, Item, Record
@@ -40,7 +41,8 @@ class Conditions:
         examined = replace(view.examined(now), noticed=view.noticed)
         earlier = self._last_maps.follow(examined.columns)
         conditions = of_problems(view.problems(now), examined, view.for_alerts(now), earlier)
-        dated = [replace(condition, appeared=view.fabric.appeared(condition.id)) for condition in conditions]
+        lag = report_lag(examined.columns, view.fabric.clock_offsets)
+        dated = [replace(condition, appeared=view.fabric.appeared(condition.id), lag=lag) for condition in conditions]
         return self._impact_clock.timed(dated, time.monotonic())
 
     def agreed(self, known: Record) -> mixed.Agreed:

@@ -65,12 +65,19 @@ def test_a_better_cause_updates_the_incident_without_a_page(had_settled):
     assert len(night.keys()) == 1
 
 
-def test_the_second_of_two_better_causes_pages_only_if_it_outlasts_the_first():
-    night = Night()
-    night.passes(25, outage("first", settled=False))
-    night.passes(200, outage("one"), outage("two"))
+@pytest.mark.parametrize("is_dropped", [False, True], ids=["alone", "an older release drops the impact"])
+@pytest.mark.parametrize("users", [["vm"], []], ids=["in use", "unused"])
+def test_the_second_of_two_better_causes_pages_only_if_it_outlasts_the_first(users, is_dropped):
+    night, impact = Night(), Impact(frozenset([mark("a")]), frozenset(map(mark, users)))
+    first, one, two = (replace(outage(name), impact=impact) for name in ("first", "one", "two"))
+    night.passes(25, replace(first, settled=False))
+    night.passes(100, one, two)
+    if is_dropped:
+        alerts = {name: replace(alert, impact="") for name, alert in night.record.alerts.items()}
+        night.record = replace(night.record, alerts=alerts)
+    night.passes(100, one, two)
     assert night.events("pager") == ["begin"]
-    night.passes(200, outage("two"))
+    night.passes(200, two)
     assert night.events("pager") == ["begin", "begin", "end"]
 
 
@@ -146,6 +153,21 @@ def test_an_old_fault_is_sent_together_with_the_new_one_that_made_it_an_outage()
     night.passes(60, outage("old", appeared=100), outage("new", appeared=1000, settled=False))
     (message,) = night.record.messages
     assert (message.time, {item.id for item in message.alerts}) == (1020, {"old", "new"})
+
+
+def test_failed_io_pages_once_for_all_nodes_after_a_failure_that_was_acknowledged_before_its_message():
+    def failed(serial, nodes, **more):
+        condition = outage("io-failed:cluster", *nodes, delay=20, **more)
+        return replace(condition, kind="io-failed", cause=None, marks=tuple(f"{node} {serial}" for node in nodes))
+
+    night = Night()
+    night.passes(30, failed(1, "bc"))
+    night.passes(300, failed(1, "bc", muted=True))
+    night.passes(10, failed(2, "bc"))
+    night.passes(30, failed(2, "bc", muted=True))
+    night.passes(5, failed(3, "b"))
+    night.passes(400, failed(3, "bc"))
+    assert [message.time for message in night.record.messages] == [1020, 1390]
 
 
 def test_a_muted_outage_is_never_overdue():

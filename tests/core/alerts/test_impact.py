@@ -1,10 +1,14 @@
 """Which problems are outages, and whom they hit."""
 
 import pytest
+from msgspec.structs import replace
 
 from pathfleet.core.alerts._impact import LastMaps
+from pathfleet.core.doctor.mutes import FOREVER
+from pathfleet.core.doctor.problems import acceptance, problems
 from pathfleet.core.fabric._model.graph import UsedDisk
 from pathfleet.core.report.boot import Boot
+from pathfleet.core.report.failed_io import Unchecked
 from pathfleet.core.report.users import Users
 from tests.core.alerts.harmed import FAILED_IO, MOUNT, OFFLINE, OTHER_VM, VM, alerts, cause, cluster, node, report
 
@@ -84,3 +88,26 @@ def test_the_users_from_before_the_loss_of_a_map_are_kept_while_they_can_still_r
     for column in moments:
         earlier = last.follow(unchanged | ({"a": column} if column else {}))
     assert earlier == ({"a": kept} if kept else {})
+
+
+def test_a_further_guest_with_failed_io_is_news_although_its_name_has_no_room():
+    before, after = (impact(node(VM, failed_io=replace(FAILED_IO, cut=cut))) for cut in (5, 6))
+    assert after.users - before.users
+
+
+def test_a_page_about_another_node_does_not_cover_guests_whose_failed_io_was_acknowledged():
+    first, second = (node(VM, name=name, failed_io=FAILED_IO) for name in "ab")
+    mute = acceptance(*problems(cluster(first)), cluster(first), FOREVER, "checked")
+    assert alerts(cluster(first, second, mutes=(mute,)))["io-failed:cluster"].impact == impact(second)
+
+
+@pytest.mark.parametrize("offset", [-3600, 3600])
+def test_a_page_about_failed_io_covers_the_guests_that_it_names_on_a_node_with_a_wrong_clock(offset):
+    def condition(until):
+        failure = replace(FAILED_IO, users=(OTHER_VM,), until=until)
+        other = node(OTHER_VM, name="b", failed_io=replace(failure, unchecked=Unchecked("1", (failure,))))
+        return alerts(cluster(node(VM, failed_io=FAILED_IO), other))["io-failed:cluster"]
+
+    right, wrong = condition(FAILED_IO.until), condition(FAILED_IO.until + offset)
+    assert (wrong.impact, wrong.marks) == (right.impact, right.marks)
+    assert OTHER_VM.name in wrong.effect

@@ -138,7 +138,7 @@ def test_the_pager_keeps_an_incident_while_the_second_cause_of_an_unused_lun_las
     story.at(0, first)
     story.at(5, port, path)
     story.at(5, path)
-    story.at(60, path)
+    story.at(60, outage("path", users=[], overdue=["a"]))
     paged = (message for message in story.messages if "pager" in message.to)
     last = {item.key: (message.event, item.id) for message in paged for item in message.alerts}
     assert [*last.values()] == [("end", "port"), ("begin", "path")]

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.conditions import Condition, is_of_paths
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
 from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, state_of
+from pathfleet.core.alerts.wording import message_id
 from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric._model.ids import LOGIN, Mode, mode_of
@@ -23,6 +24,8 @@ _TAKEOVER_SECONDS: Final = 40
 _RETURN_SECONDS: Final = 60
 #: Nodes see the same change within this time.
 _APART_SECONDS: Final = 10
+#: The `message` of an error that only an update has named. Releases up to 0.5 keep this field.
+UNPAGED: Final = message_id("unpaged")
 
 
 class ImpactClock:
@@ -92,7 +95,7 @@ def _is_just_acknowledged(alert: Alert, now: int) -> bool:
 
 
 def _is_open_error(alert: Alert, now: int) -> bool:
-    if not alert.message or alert.severity != "error" or alert.muted:
+    if not alert.message or alert.message == UNPAGED or alert.severity != "error" or alert.muted:
         return False
     return state_of(alert) is State.OPEN or now < entered(alert) + OVER_SECONDS
 
@@ -147,7 +150,9 @@ def _not_before(condition: Condition, paged: Paged) -> int:
     if condition.severity == "error":
         may_return = condition.kind != LOGIN  # no repair elsewhere makes up for a missing login
         return condition.appeared + _RETURN_SECONDS if may_return and paged.covers(condition) else 0
-    return condition.appeared + min(condition.delay, _RETURN_SECONDS)
+    # until the late reports are in, the failure or repair of a switch looks like faults of single nodes
+    lag = condition.lag if len(condition.nodes) == 1 else 0
+    return condition.appeared + min(condition.delay, _RETURN_SECONDS) + lag
 
 
 def undelivered_outages(record: Record, routes: Collection[str]) -> list[Message]:

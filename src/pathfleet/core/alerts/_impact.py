@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
 from msgspec import Struct
@@ -13,7 +13,7 @@ from pathfleet.core._logs.kinds import is_answer
 from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems import Problem
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, off_clock_failures, unaccepted
 from pathfleet.core.guests import last_known
 from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.examination import mark
@@ -80,7 +80,7 @@ class Impacts:
         if problem.severity != "error":
             return None
         if problem.code == IO_FAILED:
-            return self._of_failed_io(problem.nodes)
+            return self._of_failed_io()
         places, users = set[str](), set[str]()
         for effect in (_NO_PATH, _STALLED):
             lost = self._lost(problem, luns, effect)
@@ -129,12 +129,15 @@ class Impacts:
         disks = [disk for cause in self._examined.causes if cause.id == problem.cause for disk in cause.disks]
         return {mark(f"{disk.node} {user}") for disk in disks for user in disk.users}
 
-    def _of_failed_io(self, nodes: Iterable[str]) -> Impact:
-        failed = failures(self._examined)
+    def _of_failed_io(self) -> Impact:
+        """Return the users that a message names. Acknowledged ones are news again when their I/O fails again."""
+        recent = unaccepted(self._examined)
         news = []
-        for node in failed.keys() & nodes:
-            news += [f"{IO_FAILED} {node} {steady_name(user)}" for user in failed[node].users]
+        for node, failure in (off_clock_failures(self._examined) | recent).items():
+            news += [f"{IO_FAILED} {node} {steady_name(user)}" for user in failure.users]
+            if failure.cut:
+                news.append(f"{IO_FAILED} {node} {len(failure.users) + failure.cut} users")
+        for node, failure in recent.items():
             # a further reason needs another repair, so it is as urgent as a further user
-            answers = (event for event in failed[node].events if is_answer(event))
-            news += [f"{answer.kind} {node}" for answer in answers]
+            news += [f"{event.kind} {node}" for event in failure.events if is_answer(event)]
         return Impact(frozenset(), frozenset(map(mark, news)))

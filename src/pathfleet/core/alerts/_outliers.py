@@ -1,4 +1,4 @@
-"""Find out whether a node's clock is too far off for it to share the record of alerts."""
+"""What the clock offsets of nodes mean for alerts: which node must not send, and how late reports can be."""
 
 from __future__ import annotations
 
@@ -27,3 +27,9 @@ def is_outlier(own: str, peers: Iterable[Column], offsets: Mapping[str, int], no
 
     reference = max(sorted(running), key=lambda node: agreeing(running[node]))
     return abs(running[reference] - running[own]) > _TOLERATED_SECONDS
+
+
+def report_lag(columns: Mapping[str, Column], offsets: Mapping[str, int]) -> int:
+    """Return how many seconds late the slowest report that still counts has arrived. It looks like a clock behind."""
+    lags = [-offset for node, offset in offsets.items() if node in columns and not columns[node].doubt]
+    return max([0, *lags])

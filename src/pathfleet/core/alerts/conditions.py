@@ -19,7 +19,14 @@ from pathfleet.core.doctor.harm import Harm, harm
 from pathfleet.core.doctor.problems import Concerned, Problem, in_use, records, title
 from pathfleet.core.doctor.rules import BY_CODE, OF_STORE, RULES
 from pathfleet.core.doctor.rules._last_report import lost_by_last_report
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures, marks_of, to_check, unaccepted
+from pathfleet.core.doctor.rules.failed_io import (
+    IO_FAILED,
+    failures,
+    marks_of,
+    off_clock_failures,
+    to_check,
+    unaccepted,
+)
 from pathfleet.core.fabric._causes.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric._causes.users import LISTED, affected_users
 from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
@@ -63,6 +70,7 @@ class Condition(Struct, frozen=True):
     are None from programs for earlier releases. `is_slow`: it is about latency. `check`: the users of failed I/O.
 
     `impact`: only an outage has one. `appeared`: since when its cause is visible, which a larger one may have hidden.
+    `lag`: the seconds by which the reports of some node arrive late.
     `_deadline.scheduled` sets the rest. `is_overdue`: it is sent now, whatever its delay. `is_provisional`: its cause
     has not settled by then. `not_before`: the earliest time for its message.
     """
@@ -94,6 +102,7 @@ class Condition(Struct, frozen=True):
     check: str = ""
     impact: Impact | None = None
     appeared: int | None = None
+    lag: int = 0
     is_overdue: bool = False
     is_provisional: bool = False
     not_before: int = 0
@@ -284,7 +293,8 @@ def _of_failed_io(whole: Condition, meaning: str, examined: Examined) -> Conditi
     if whole.severity == "warning":
         return replace(whole, effect=text, evidence=text, check=text)
     check = f"{to_check(unaccepted(examined))} {meaning}"
-    return replace(whole, effect=text, evidence=text, marks=marks_of(failures(examined)), check=check)
+    marks = marks_of(failures(examined) | off_clock_failures(examined))
+    return replace(whole, effect=text, evidence=text, marks=marks, check=check)
 
 
 def _is_by_proxmox(problem: Problem, cause: CauseEntry | None, examined: Examined) -> bool:

@@ -32,6 +32,16 @@ def waiting(condition: Condition, alert: Alert, now: int) -> Alert:
     return replace(alert, waits=None if {*alert.marks}.issuperset(condition.marks) else alert.waits or now)
 
 
+def acknowledged(alert: Alert, now: int) -> Alert:
+    """Return a muted alert without the failure that waited for its message.
+
+    The next failure needs its own delay, or it would be sent before all nodes have reported it, and then again.
+    """
+    if alert.kind != IO_FAILED or alert.waits is None:
+        return alert
+    return replace(alert, waits=None, muted=now)
+
+
 def due_at(condition: Condition, alert: Alert) -> int:
     """Return when the news of any condition is due."""
     if alert.waits is None:

@@ -96,6 +96,7 @@ def _current(condition: Condition, alert: Alert | None, now: Now) -> Alert | Non
     if alert is None or (state_of(alert) is State.HIDDEN and entered(alert) < condition.first_loss):
         alert = Alert("", condition.kind, condition.severity, min(now.time, condition.since or now.time))
     if condition.muted:
+        alert = failed_io.acknowledged(alert, now.time)
         # an acknowledged warning that was an outage for a while must end for the pager
         was_paged = bool(alert.message) and alert.kind != IO_FAILED and not now.is_mixed
         return moved(
@@ -200,15 +201,12 @@ def _diagnosed(
         taken_over = [after.pop(former) for former in explained if former in after]
         if taken_over:
             after[name] = _provisional.continued(alerts[name], taken_over, now.time)
-        elif not condition.impact.users:  # it needs its own page, because no user brings one after the first has ended
-            continue
         if condition.is_overdue or paged.lacks(condition) & condition.impact.users:
             after[name] = replace(after[name], waits=now.time, marked=None)
             continue
         after[name] = _as_sent(condition, after, now)
-        if not taken_over:  # a second cause of the outage, which pages if its users outlast the first one's alert
-            places = _deadline.packed(condition.impact.places)
-            after[name] = replace(after[name], message=outdated[explained[0]].message, impact=places)
+        if not taken_over:  # a second cause of the outage, which pages if it outlasts the first one's alert
+            after[name] = replace(after[name], message=_deadline.UNPAGED)
         after[name] = replace(after[name], to=tuple(dict.fromkeys((*after[name].to, *readers))))
         updated[name] = readers
     return after, [wording.update(shared, to, now) for shared, to in _shared(updated, after, now)]
@@ -280,7 +278,8 @@ def _announced(
     sent = {item.id: each.id for each in reversed(messages) for item in each.alerts}
     for name in due:
         to = tuple(dict.fromkeys((*after[name].to, *wanted[name])))
-        message = after[name].message or sent.get(name) or message_id("begin", name)
+        first_page = None if after[name].message == _deadline.UNPAGED else after[name].message
+        message = first_page or sent.get(name) or message_id("begin", name)
         after[name] = replace(after[name], message=message, to=to, muted=None, unshown=None)
     if now.is_mixed:  # an older release announces a replaced alert again if it still sees it, so it does the replacing
         return after, messages

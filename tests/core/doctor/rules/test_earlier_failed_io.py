@@ -2,8 +2,9 @@
 
 import pytest
 
+from pathfleet.core import wire
 from pathfleet.core.doctor.rules.failed_io import open_failures
-from pathfleet.core.report.failed_io import FailedIo, Unchecked
+from pathfleet.core.report.failed_io import FailedIo, Unchecked, content, decode
 from pathfleet.core.report.users import GUEST, User
 from tests.core.examined import NOW, OTHER, WWID, column, healthy
 
@@ -18,3 +19,15 @@ def test_the_earlier_guest_stays_named_whenever_the_new_failure_began(seconds):
     failures = open_failures(healthy(columns={"a": column(failed_io=value)}))
 
     assert [(failure.io.users, failure.is_recent) for failure in failures] == [((WEB,), True), ((MAIL,), False)]
+
+
+@pytest.mark.parametrize("count", [6, 600, 1500])
+def test_guests_are_counted_once_although_their_names_have_no_room(count):
+    guests = tuple(User(GUEST, f"VM {number} (web-server-{number})", frozenset([WWID])) for number in range(count))
+    expired = FailedIo(NOW - 2000, NOW - 1960, 1, guests[:2])
+    first, second = FailedIo(NOW - 200, NOW - 160, 1, guests[2:-1]), FailedIo(NOW - 60, NOW, 1, guests[-1:])
+    value = FailedIo(first.start, NOW, 2, guests[2:], NOW + 900, unchecked=Unchecked("1", (expired, first, second)))
+
+    failures = open_failures(healthy(columns={"a": column(failed_io=decode(wire.stamp(content(value), 0)))}))
+
+    assert [len(failure.io.users) + failure.io.cut for failure in failures] == [count - 2, 2]

@@ -72,11 +72,29 @@ def open_failures(examined: Examined) -> list[NodeFailure]:
     return result
 
 
+def off_clock_failures(examined: Examined) -> dict[str, FailedIo]:
+    """Return by node the failures that are recent only by the node's own clock. The error lists them as earlier."""
+    recent = failures(examined)
+    by_node = {}
+    for failure in open_failures(examined):
+        value = examined.columns[failure.node].published.failed_io
+        if value and value.users and failure.node not in recent and not failure.is_accepted:
+            by_node[failure.node] = replace(value, unchecked=None)
+    return by_node
+
+
 def _before(recent: FailedIo, unchecked: Iterable[FailedIo]) -> tuple[FailedIo, ...]:
     named = {identity(user) for user in recent.users}
-    # a short failure can begin and end during a long one
-    earlier = (io for io in unchecked if io.start < recent.start or io.end < recent.end)
+    earlier = (io for io in unchecked if not _is_counted_in(recent, io))
     return without(earlier, lambda user: identity(user) in named)
+
+
+def _is_counted_in(recent: FailedIo, unchecked: FailedIo) -> bool:
+    if unchecked.start < recent.start:
+        return False
+    if recent.times > 1 and (recent.cut or unchecked.cut):  # names cannot show which users both have
+        return True
+    return unchecked.end >= recent.end  # a short failure can begin and end during a long one
 
 
 def _marks(examined: Examined) -> dict[str, str]:
