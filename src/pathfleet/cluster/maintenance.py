@@ -23,6 +23,7 @@ from pathfleet.core.fabric._maintenance.window_status import STEADY_SECONDS, Mai
 from pathfleet.core.fabric._model.ids import PartId, nodes_among
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.fabric.windows import Window
+from pathfleet.core.matrix.column import judge
 from pathfleet.core.wire import STALE
 from pathfleet.core.words import listed
 from pathfleet.errors import BadRequest, BadValue, Busy, NotFound, PathfleetError
@@ -126,7 +127,11 @@ async def start(
     await live.read_guests()
 
     def opened(san: Fabric, now: int) -> list[Window]:
-        found = preview(san.with_offline(silent, now) if silent else san, components, seconds)
+        offline = {
+            node: judge(node, online=False, published=live.columns[node].published, now=now)
+            for node in live.columns.keys() & silent
+        }
+        found = preview(san.with_columns(offline, now) if offline else san, components, seconds)
         impact = found.impact
         for other in san.planned.windows:
             if same := [san.names.labeled(name) for name in impact.components if name in other.components]:

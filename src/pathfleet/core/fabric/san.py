@@ -37,11 +37,11 @@ from pathfleet.core.fabric._state.nodes import Nodes
 from pathfleet.core.fabric._state.snapshot import Snapshot
 from pathfleet.core.fabric.notes import NO_NOTES, Notes
 from pathfleet.core.fabric.windows import Window
-from pathfleet.core.matrix.column import Column, judge
 from pathfleet.errors import Malformed
 
 if TYPE_CHECKING:
     from pathfleet.core.guests.stopped import Stopped
+    from pathfleet.core.matrix.column import Column
     from pathfleet.core.matrix.expectation import Expectations
 
 _T = TypeVar("_T")
@@ -200,13 +200,10 @@ class Fabric:
         other.follow(self._followed.nodes.columns, now, is_store_lost=self.is_store_lost)
         return other
 
-    def with_offline(self, nodes: Collection[str], now: int) -> Fabric:
-        """Return a copy of this SAN in which the reports of these nodes are not current."""
-        columns = dict(self._followed.nodes.columns)
-        for node in columns.keys() & nodes:
-            columns[node] = judge(node, online=False, published=columns[node].published, now=now)
+    def with_columns(self, columns: Mapping[str, Column], now: int) -> Fabric:
+        """Return a copy of this SAN in which some nodes have other columns."""
         other = copy(self)
-        other.follow(columns, now, is_store_lost=self.is_store_lost)
+        other.follow({**self._followed.nodes.columns, **columns}, now, is_store_lost=self.is_store_lost)
         return other
 
     # The store and the nodes
