@@ -218,3 +218,13 @@ async def test_a_journal_that_the_executor_cannot_read_is_a_fault(sysfs):
         node.replies.put_nowait(NewEvents("", unread="journalctl hangs"))
         await asyncio.sleep(25)
         assert node.log.fault_since
+
+
+@in_simulated_time
+async def test_an_old_executor_is_no_fault_during_an_upgrade(sysfs):
+    async with Node(sysfs).running() as node:
+        node.error = Malformed("")
+        await asyncio.sleep(120)
+        assert node.log.fault_since is None
+        await asyncio.sleep(120)
+        assert node.log.fault_since

@@ -99,6 +99,21 @@ async def test_each_message_counts_once(journald, open_place):
         assert counts == {f"dm-{number}": 1 for number in range(1, 6)}
 
 
+async def test_a_journal_whose_kernel_messages_were_deleted_is_read(journald, open_place):
+    async with journald.running(), executor(open_place, journald.journalctl) as client:
+        journald.kernel_says(failed("dm-1"))
+        _, deleted = await until(client, "dm-1")
+    for file in [*open_place.rglob("*.journal")]:
+        file.unlink()
+    async with journald.running(), executor(open_place, journald.journalctl) as client:
+        await journald.has_stored("Journal started")
+        for cursor in "", deleted:
+            news = await client.do(ReadLog(cursor))
+            assert (news.unread, news.events) == (None, ())
+        journald.kernel_says(failed("dm-2"))
+        assert (await until(client, "dm-2", deleted))[0] == {"dm-2": 1}
+
+
 async def test_logger_raises_nothing(journald, open_place):
     async with journald.running(), executor(open_place, journald.journalctl) as client:
         for tag, text in ("kernel", failed("dm-1")), ("multipathd", "mpatha: Disable queueing"):

@@ -34,6 +34,8 @@ log = logging.getLogger(__name__)
 
 #: A start or restart of a service is over after this time. Until then, an unread journal is not reported.
 _GRACE_SECONDS: Final = 20.0
+#: An upgrade restarts the agent first, and the old executor finishes its work before it stops.
+_UPGRADE_SECONDS: Final = 180.0
 _SPACING_SECONDS: Final = 0.5
 #: In a storm, the pause is this many times as long as the work, so that reports do not compete with it.
 _REST: Final = 10
@@ -87,11 +89,13 @@ class LogWatch:
     async def follow(self) -> None:
         """Ask for new events until cancelled. The journal keeps those from before the first snapshot."""
         await self._has_snapshot.wait()
+        clock = asyncio.get_running_loop().time
+        upgrade_end = clock() + _UPGRADE_SECONDS
         while True:
             try:
                 news = await self._ask(ReadLog(self._cursor))
             except PathfleetError as error:
-                await self._note_failed_task(error)
+                await self._note_failed_task(error, may_be_upgrade=clock() < upgrade_end)
                 await self._hear(())
                 await asyncio.sleep(_RETRY_SECONDS)
                 continue
@@ -101,9 +105,9 @@ class LogWatch:
             await self._hear([event for event in news.events if event.kind not in selection.IN_REPORT])
             await asyncio.sleep(min(_SPACING_SECONDS + _REST * (time.monotonic() - began), _STORM_SPACING_SECONDS))
 
-    async def _note_failed_task(self, error: PathfleetError) -> None:
+    async def _note_failed_task(self, error: PathfleetError, *, may_be_upgrade: bool) -> None:
         if isinstance(error, Malformed):
-            self._note_unread(_OLD_EXECUTOR)
+            self._note_unread(_OLD_EXECUTOR, is_fault=not may_be_upgrade)
             return
         is_enabled = await waiting.begun(partial(executor.is_enabled, self._collector.sysfs.root.parent))
         self._note_unread(_NO_EXECUTOR, lacks_executor=True, is_fault=is_enabled)
