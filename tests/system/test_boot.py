@@ -23,8 +23,10 @@ from pathfleet.core.boot.outlook import NextBoot
 from pathfleet.core.doctor import local
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems import advice
+from pathfleet.core.fabric._model.untried import changes
 from pathfleet.core.fabric.notes import CLUSTER, Notes
 from pathfleet.core.facts import Lvm, LvmDevice, LvmGroup
+from pathfleet.core.storage import storagecfg
 from pathfleet.executor.private_files import watching
 from pathfleet.system import boot_files, boot_logins
 from pathfleet.system.boot_initramfs import with_initramfs
@@ -282,6 +284,15 @@ def test_proxmox_ve_logs_in_to_its_storages(host, storage, paths):
     host.record(A, "manual")
     host.record(B, "manual")
     assert host.paths(f"dir: local\n\tpath /var/lib/vz\n\n{storage}") == paths
+
+
+@pytest.mark.parametrize(("more", "is_reset"), [("", True), ("\tdisable\n", False)])
+def test_a_remedy_outlasts_the_discovery_for_another_target(host, more, is_reset):
+    host.record(B, "manual")
+    storages = storagecfg.parse(f"iscsi: san\n\tportal {A}\n\ttarget {IQN}2\n{more}")
+    (finding,) = host.advice(storages=storages).values()
+    for remedy in finding.remedy, changes(forecast(host.facts(), storages).faults):
+        assert ("set the same in /etc/iscsi/iscsid.conf" in remedy) is is_reset
 
 
 def test_proxmox_ve_connects_to_the_portals_of_its_storages(host):

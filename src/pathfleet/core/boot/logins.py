@@ -27,7 +27,7 @@ from pathfleet.core.boot.facts import (
     Session,
     ip_of,
 )
-from pathfleet.core.boot.outlook import Fate, Fault
+from pathfleet.core.boot.outlook import ISCSID_CONF, Fate, Fault
 from pathfleet.core.storage.storagecfg import KINDS, Storage, Storages
 
 _RETURNS: Final = Fate(True)
@@ -44,6 +44,8 @@ class Logins:
         every = storages.storages.values() if storages else ()
         active = [each for each in every if not each.disabled and (each.nodes is None or node in each.nodes)]
         self._stored = [each for each in active if each.kind in (ISCSI, "nvmeof")]
+        # each login to a storage begins with a discovery, which also finds the array's other targets
+        self._record_source = ISCSID_CONF if any(storage.kind == ISCSI for storage in active) else ""
         plugins = (Owner(f"the plug-in of storage {each.id}") for each in active if each.is_plugin)
         # pathfleet's own file has only its own types
         has_theirs = any(each.kind not in KINDS for each in every)
@@ -85,7 +87,7 @@ class Logins:
         scanners = [owner.name for owner in self._owners if owner.may_open(session) or SCANS in owner.transports]
         if scanners or login.returns is None or any(record.scans for record in records):
             return login & Fate(None, doubt=f"node.session.scan is manual, but {(*scanners, 'a login')[0]} may scan")
-        return login & Fate(False, (Fault("manual-scan", session=records[0].to),))
+        return login & Fate(False, (self._fault("manual-scan", records[0]),))
 
     def is_early(self, session: Session) -> bool:
         """Return whether a session may exist before the root file system is mounted."""
@@ -113,17 +115,20 @@ class Logins:
         if record.startup not in ("automatic", "manual"):
             why = "node.startup is onboot, so it depends on the initramfs"
             return Fate(None, doubt=why if record.startup else f"the node record {record.file} is not understood")
-        faults = [Fault("manual", session=record.to)] if record.startup == "manual" else []
+        faults = [self._fault("manual", record)] if record.startup == "manual" else []
         # which of the portals gets the one session depends on the order of the directory
         started = (each for each in self._records[session.target] if each.startup == "automatic")
         first = min(started, key=lambda each: (each.leading, each.file), default=record)
         if record.leading and first.to != record.to:
-            faults.append(Fault("leading", session=record.to))
+            faults.append(self._fault("leading", record))
         if session.iface and session.rank >= record.count:
             equal = sum(replace(each, rank=session.rank) == session for each in self._boot.sessions)
             needed = max(equal, session.rank + 1)  # after a boot, the session itself is missing
-            faults.append(Fault("sessions", session=record.to, value=str(needed)))
+            faults.append(self._fault("sessions", record, str(needed)))
         return Fate(not faults, tuple(faults))
+
+    def _fault(self, kind: str, record: Login, value: str = "") -> Fault:
+        return Fault(kind, session=record.to, value=value, source=self._record_source)
 
     def _of_entry(self, session: Session) -> Fate:
         entries = [each.to for each in self._records[""] if each.to.transport == session.transport]

@@ -23,6 +23,10 @@ INACTIVE: Final = "volume-not-at-boot"
 #: A node publishes no more faults of one code.
 MOST_FAULTS: Final = 16
 
+#: A discovery writes the records of all targets that it finds again, from this file.
+ISCSID_CONF: Final = "/etc/iscsi/iscsid.conf"
+ALSO_IN_ISCSID_CONF: Final = f"set the same in {ISCSID_CONF}, because Proxmox VE can reset node records to that file"
+
 _UPDATE: Final = "iscsiadm -m node -T {target} -p {portal}{iface} -o update"
 #: Code, evidence and command by the kind of a fault.
 _KINDS: Final = {
@@ -88,6 +92,7 @@ class Fault(Struct, frozen=True, omit_defaults=True):
     """A setting that keeps something from returning. `name` is a unit, file, WWID, volume or mount point.
 
     `value` is what its remedy sets, or a volume group. `source` is the device in fstab, the initramfs, or a line.
+    It is `ISCSID_CONF` for a node record that Proxmox VE can reset.
     """
 
     kind: Text
@@ -105,6 +110,11 @@ class Fault(Struct, frozen=True, omit_defaults=True):
     def is_of_multipathd(self) -> bool:
         """Whether it keeps multipathd from starting."""
         return self.kind == "nompath" or (self.code == UNIT_OFF and self.name.startswith("multipathd."))
+
+    @property
+    def can_be_reset(self) -> bool:
+        """Whether a discovery of Proxmox VE can undo its command."""
+        return self.source == ISCSID_CONF
 
     @property
     def text(self) -> str:

@@ -34,6 +34,8 @@ def _matches(examined: Examined, code: str, by_hand: str, afterward: str = "", f
         changes = [f"run {' and '.join(commands)}."] if commands else []
         nompath = f"{remove_nompath(examined.distribution(nodes))}."
         changes += dict.fromkeys(nompath if one.kind == "nompath" else by_hand for one in faults if not one.command)
+        if any(fault.can_be_reset for fault in faults):
+            changes.append(f"{outlook.ALSO_IN_ISCSID_CONF}.")
         where = step("On each of these nodes," if nodes[1:] else "On NODE,")
         steps = [*(part for change in changes for part in (where, verbatim(change))), step(afterward)]
         steps[:0] = [step(first)] if first else []

@@ -17,8 +17,9 @@ from pathfleet.core.problems.remedy import step
 from pathfleet.core.typed import in_order
 
 _OTHER_TIMERS = (
-    "For iSCSI, also set `node.conn[0].timeo.noop_out_interval` and `noop_out_timeout` to 5 in the node records, and "
-    "log in again, one session at a time while all paths work. For NVMe, connect with `--keep-alive-tmo=5`. Or raise "
+    "For iSCSI, also set `node.conn[0].timeo.noop_out_interval` and `noop_out_timeout` to 5 in the node records and "
+    "in /etc/iscsi/iscsid.conf, and log in again, one session at a time while all paths work. "
+    "For NVMe, connect with `--keep-alive-tmo=5`. Or raise "
     "sanlock's `io_timeout` to SECONDS on all nodes, and restart the lockspaces. oVirt takes it from the section "
     "`sanlock` in /etc/vdsm/vdsm.conf.d."
 )

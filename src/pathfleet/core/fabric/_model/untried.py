@@ -14,7 +14,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from pathfleet.core.boot.left_out import NotLoggedIn
-from pathfleet.core.boot.outlook import Fault
+from pathfleet.core.boot.outlook import ALSO_IN_ISCSID_CONF, Fault
 from pathfleet.core.fabric._model.graph import set_of
 from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.report import NO_PATH, RETURNING, FabricReport, portal_of, profiles_of
@@ -126,15 +126,16 @@ def reasons(faults: Sequence[Fault], more: int = 0) -> str:
     return f"{shown}; and {omitted:,} more" if omitted else shown
 
 
-def changes(faults: Iterable[Fault], *, is_managed: bool = False) -> str:
+def changes(faults: Sequence[Fault], *, is_managed: bool = False) -> str:
     """Return how to repair these faults for good, as a clause that begins with a verb. Not each has a command."""
     commands = dict.fromkeys(fault.command_if_managed if is_managed else fault.command for fault in faults)
     quoted = " and ".join(f"`{command}`" for command in commands if command)
+    lasting = f"; {ALSO_IN_ISCSID_CONF}" if any(fault.can_be_reset for fault in faults) else ""
     if all(commands):
-        return f"run {quoted}"
+        return f"run {quoted}{lasting}"
     if any(commands):
-        return f"run {quoted}, and change the other settings"
-    return "change that setting"
+        return f"run {quoted}, and change the other settings{lasting}"
+    return f"change that setting{lasting}"
 
 
 def remedy(node: str, left_out: NotLoggedIn) -> str:
