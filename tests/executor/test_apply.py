@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.config.render import Wanted
 from pathfleet.errors import Refused
+from pathfleet.executor import naming
 from pathfleet.executor.apply import NOT_RUNNING, Applier, Outcome
 from pathfleet.system.disk import Disk
 from pathfleet.system.dropins import Attempt, Files
@@ -645,3 +646,21 @@ async def test_without_multipathd_and_dmsetup_a_map_without_disks_keeps_its_queu
     host.lose_disks("vm1")
     host.node.daemon.stop()
     assert (await host.applier.apply(GOOD)).digest == QUEUE.digest
+
+
+@simulated
+async def test_nothing_reconfigures_while_a_path_holds_requests(host, monkeypatch, tmp_path):
+    await host.applier.apply(GOOD)
+    sysfs, count = host.node.sysfs, host.reconfigurations()
+    read, counters = sysfs.content, {"stat": b"1 0 8 0 0 0 0 0 1 0 0", "inflight": b"       0        1\n"}
+    monkeypatch.setattr(sysfs, "content", lambda path: counters.get(Path(path).name) or read(path))
+    monkeypatch.setattr("pathfleet.system._stalls._STEPS", 1)
+    outcome = await host.applier.apply(QUEUE)
+    (of_retire,) = await host.applier.retired.add("3600b", forget=False)
+    for reason in outcome.error, of_retire, await host.applier.why_wait(is_rollback=True):
+        assert "can hang multipathd" in reason
+    assert (outcome.stops, host.reconfigurations()) == (False, count)
+    files, wwids = Files(host.etc, host.state), Wwids(host.etc, host.state)
+    assert set((await naming.read_setup(host.multipathd, files, wwids, sysfs, tmp_path)).stalled) == await host.names()
+    counters["inflight"] = b"       0        0\n"  # the map queues them now
+    assert (await host.applier.apply(QUEUE)).error is None

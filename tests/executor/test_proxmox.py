@@ -254,3 +254,20 @@ async def test_the_end_of_a_trial_waits_for_io_that_it_queues(node):
     assert (node.trial.exists(), host.reconfigurations()) == (False, count)
     await host.multipathd.ask("disablequeueing maps")
     await until(lambda: host.reconfigurations() == count + 1)
+
+
+async def test_nothing_reconfigures_before_the_postponed_end_of_a_trial(node):
+    host = node.host
+    async with (work := node.work()).running():
+        await work.do(TrySettings("defaults {\n\tno_path_retry queue\n}\n"))
+        host.fail_paths("vm1")
+        count = host.reconfigurations()
+    (warning,) = await host.applier.retired.add("3600b", forget=False)
+    assert "the previous settings can fail it" in warning
+    with pytest.raises(Refused, match="the previous settings can fail it"):
+        await node.work().do(TrySettings("defaults {\n\tfailback manual\n}\n"))
+    assert host.reconfigurations() == count
+    await host.multipathd.ask("disablequeueing maps")
+    async with node.work().running():
+        await until(lambda: Files(host.etc, host.state).undone_trial() is None)
+    assert host.reconfigurations() == count + 1

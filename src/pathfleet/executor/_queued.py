@@ -1,4 +1,4 @@
-"""Check whether new settings would fail I/O that waits on this node. The preview makes the same decision.
+"""Check whether new settings would fail waiting I/O or hang multipathd. The preview makes the same decision.
 
 multipathd applies `no_path_retry` to all maps at a reconfigure and at its start (set_no_path_retry).
 """
@@ -46,6 +46,8 @@ async def why_wait(
 
     The LUNs that are `leaving` the allowlist lose their queueing. Raises NotRunning, CannotTell, DiskTrouble.
     """
+    if why := map_changes.why_not_reload(await _waiting_io.blocking_a_reload(maps, sysfs)):
+        return why
     stalled = await _waiting_io.about_to_queue(maps, sysfs)
     if names := [map_.name for map_ in maps if map_.uuid in stalled and map_.uuid in leaving]:
         return map_changes.waiting_io_at_risk(names, "this change")
@@ -101,7 +103,10 @@ async def why_not_reread(
     if why := await stranded.why_wait(multipathd, sysfs, is_rollback=is_rollback):
         return why
     try:
-        names = await _endangered_by_rollback(multipathd, files, sysfs, undone)
+        maps = await multipathd.maps()
+        if why := map_changes.why_not_reload(await _waiting_io.blocking_a_reload(maps, sysfs)):
+            return why
+        names = await _endangered_by_rollback(multipathd, files, sysfs, maps, undone)
     except NotRunning:
         return None
     except (CannotTell, DiskTrouble) as error:
@@ -109,13 +114,14 @@ async def why_not_reread(
     return map_changes.waiting_io_at_risk(names, "the previous settings") if names else None
 
 
-async def _endangered_by_rollback(multipathd: Multipathd, files: Files, sysfs: Sysfs, undone: str | None) -> list[str]:
+async def _endangered_by_rollback(
+    multipathd: Multipathd, files: Files, sysfs: Sysfs, maps: Collection[Map], undone: str | None
+) -> list[str]:
     if undone is None:
         attempt = (await asyncio.to_thread(files.journal)).attempt
-        undone = attempt.undone if attempt else None
+        undone = attempt.undone if attempt else await asyncio.to_thread(files.undone_trial)
     if undone is None:
         return []
-    maps = await multipathd.maps()
     waiting = {*map_changes.queued(maps), *await _waiting_io.about_to_queue(maps, sysfs)}
     if not waiting:
         return []

@@ -1,4 +1,4 @@
-"""Find the maps whose I/O depends on queueing now. Sends no command to a disk."""
+"""Find the maps whose I/O waits now. Sends no command to a disk."""
 
 from __future__ import annotations
 
@@ -28,6 +28,26 @@ async def standing_still(maps: Mapping[str, MapDevice], sysfs: Sysfs) -> tuple[s
     )
     others = {wwid: (map_.dm, *(map_.slaves or ())) for wwid, map_ in maps.items() if wwid not in blocked}
     return (*sorted(blocked), *await stalled_luns(sysfs, others))
+
+
+async def blocking_a_reload(maps: Collection[Map], sysfs: Sysfs) -> tuple[str, ...]:
+    """Return the names of the maps with requests that a path has taken, and does not end.
+
+    A reload waits for these (dm_wait_for_completion), and multipathd checks no path of any map meanwhile.
+    """
+    devices = {}
+    busy = await asyncio.to_thread(lambda: [map_ for map_ in maps if _has_sent_requests(map_, sysfs)])
+    for map_ in busy:
+        # on a failed path, the open request can be that of the checker directio
+        paths = (path.dev for group in map_.path_groups for path in group.paths if usable(path))
+        devices[map_.uuid] = (map_.sysfs, *paths)
+    stalled = await stalled_luns(sysfs, devices)
+    return tuple(sorted(map_.name for map_ in maps if map_.uuid in stalled))
+
+
+def _has_sent_requests(map_: Map, sysfs: Sysfs) -> bool:
+    """Return whether paths have requests of a map. Unlike `stat`, `inflight` omits those that wait for a path."""
+    return any(count != "0" for count in (sysfs.text(f"block/{map_.sysfs}/inflight") or "").split())
 
 
 def has_running_disk(disks: Collection[str], sysfs: Sysfs) -> bool:

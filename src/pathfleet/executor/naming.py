@@ -190,6 +190,7 @@ async def read_setup(
         {wwid: bare.candidates(wwid) for wwid in bare.luns},
         await asyncio.to_thread(lambda: {map_.uuid: _timers(map_, read_timers) for map_ in maps}),
         (*queued(maps), *await _waiting_io.about_to_queue(maps, sysfs)),
+        await _waiting_io.blocking_a_reload(maps, sysfs),
     )
 
 

@@ -33,7 +33,7 @@ from pathfleet.core.storage.proxmox_tasks import (
 )
 from pathfleet.core.storage.tasks import Done
 from pathfleet.errors import Busy, CannotTell, NotRunning, Refused, StoreError
-from pathfleet.executor import _queued, stranded
+from pathfleet.executor import _queued
 from pathfleet.executor.naming import why_not_reconfigure
 from pathfleet.executor.verify import Failed, Unit, Watch
 from pathfleet.store import PROXMOX_REPORTER
@@ -121,6 +121,9 @@ class ProxmoxWork:
 
         The package may be removed then, and no other program would end the trial.
         """
+        with contextlib.suppress(DiskTrouble):
+            if (undone := await asyncio.to_thread(self._files.undone_trial)) is not None:
+                self._postponed = asyncio.create_task(self._reconfigure_later(undone))
         await self.remove_leftover()
         try:
             yield
@@ -232,11 +235,13 @@ class ProxmoxWork:
         try:
             async with self._watch.looking():
                 version = await self._multipathd.version()
-                why = await asyncio.to_thread(why_not_reconfigure, self._files, then, version)
-                if why := why or await stranded.why_wait(self._multipathd, self._sysfs):
+                if why := await asyncio.to_thread(why_not_reconfigure, self._files, then, version):
                     raise Refused(f"nothing was changed: {why}")
                 pid, maps = await self._watch.pid(), await self._multipathd.maps()
-            why = await _queued.why_wait(self._multipathd, self._files, self._sysfs, maps, then, is_trial=is_trial)
+            why = await _queued.why_not_reread(self._multipathd, self._files, self._sysfs)
+            why = why or await _queued.why_wait(
+                self._multipathd, self._files, self._sysfs, maps, then, is_trial=is_trial
+            )
             if why:
                 raise Refused(f"nothing was changed: {why}")
             return pid, map_changes.verdicts(maps)
@@ -315,20 +320,30 @@ class ProxmoxWork:
     async def _postpone(self, undone: str) -> str | None:
         """Return why multipathd must keep the `undone` settings, and then reconfigure it as soon as it can."""
         why = await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone, is_rollback=True)
-        if why and (self._postponed is None or self._postponed.done()):
+        if self._postponed is not None:
+            self._postponed.cancel()
+        await self._note_undone(undone if why else None)
+        if why:
             log.warning("not-reconfigured reason=%s next=trying-again", why)
             self._postponed = asyncio.create_task(self._reconfigure_later(undone))
         return why
 
+    async def _note_undone(self, undone: str | None) -> None:
+        """Record a postponed reconfigure for other tasks, and for the next executor."""
+        with contextlib.suppress(DiskTrouble):  # a full disk must not prevent the rollback
+            await asyncio.to_thread(self._files.note_undone_trial, undone)
+
     async def _reconfigure_later(self, undone: str) -> None:
-        with contextlib.suppress(NotRunning):  # it reads the files when it starts
-            while True:
-                await asyncio.sleep(self._applied_seconds)
-                with contextlib.suppress(CannotTell):
-                    async with self._verifying:
-                        if not await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone):
-                            await self._multipathd.reconfigure()
-                            return
+        while True:
+            await asyncio.sleep(self._applied_seconds)
+            with contextlib.suppress(CannotTell):
+                async with self._verifying:
+                    if await _queued.why_not_reread(self._multipathd, self._files, self._sysfs, undone=undone):
+                        continue
+                    with contextlib.suppress(NotRunning):  # it reads the files when it starts
+                        await self._multipathd.reconfigure()
+                    await self._note_undone(None)
+                    return
 
     async def remove_leftover(self, why: str = "the executor stopped during it") -> None:
         """Remove a trial that no caller ends. If that fails, try again later."""

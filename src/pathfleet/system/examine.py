@@ -59,8 +59,8 @@ _WATCHED: Final = (
 )
 #: Guests and containers come and go with these devices, and no fact is about them.
 _UNWATCHED: Final = ("loop", "nbd", "rbd", "zd")
+_MOST_POLLED: Final = 128
 #: The sources of mounts that can be single paths.
-_MOST_POLLED = 128
 _DISKS: Final = ("/dev/sd", "/dev/nvme", "/dev/dasd", "/dev/disk/")
 #: States of SCSI devices and NVMe controllers.
 _WORKING: Final = ("running", "live")

@@ -14,7 +14,7 @@ from pathfleet.core.config._times import MapSettings
 from pathfleet.core.config.choice import WWIDS, Candidate
 from pathfleet.core.config.effective import Model, Resolver, Settings, layered, merged, model_of, of_node
 from pathfleet.core.config.hiding import Hiding, Paths
-from pathfleet.core.config.map_changes import UNTIL_RELOAD, some, waiting_io_at_risk, why_wait
+from pathfleet.core.config.map_changes import UNTIL_RELOAD, some, waiting_io_at_risk, why_not_reload, why_wait
 from pathfleet.core.config.names import Kept, Names, Renames, Seen
 from pathfleet.core.config.outranking import Layers, MappedLun, Outranked
 from pathfleet.core.config.properties import STRICT
@@ -48,6 +48,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     `paths` are those of the maps. `stranded` names the maps that queue I/O and have no disk left.
     `bare` has the disks of each LUN without a map. `timers` has those of each map's paths, null for one that is off.
     `queued` has the WWIDs of all maps that queue I/O now, or will when their stalled paths fail.
+    `stalled` names the maps whose reload would hang.
     """
 
     names: Seen
@@ -63,6 +64,7 @@ class Setup(Struct, frozen=True, rename="kebab"):
     bare: dict[str, list[Candidate]] = {}
     timers: dict[str, list[dict[str, float | None]]] = {}
     queued: tuple[str, ...] = ()
+    stalled: tuple[str, ...] = ()
 
     def model(self, wwid: str) -> Model:
         """Return the model of a LUN that has a map."""
@@ -179,7 +181,7 @@ def _dangers(
     if stopping := fatal.lines(setup.names, after.drop_ins, setup.version):
         # an older executor sends no paths, and reconfigures nevertheless
         yield f"{some(stopping)}; {if_fatal if setup.names.paths else 'correct this first'}"
-    if why := why_wait(setup.stranded) or why_keep_queueing(setup, before, after):
+    if why := why_wait(setup.stranded) or why_not_reload(setup.stalled) or why_keep_queueing(setup, before, after):
         yield f"{why}; {if_fatal}"
     for cause in dict.fromkeys(hidden.values()):
         if cause.is_local:

@@ -58,6 +58,16 @@ def why_wait(stranded: Collection[str]) -> str | None:
     return f"{risk}; {_ways_out(stranded)}"
 
 
+def why_not_reload(stalled: Collection[str]) -> str | None:
+    """Return why these stalled maps forbid a reconfigure, which can reload any map. None without maps."""
+    if not stalled:
+        return None
+    return (
+        f"I/O is stalled for {some(stalled)}, and a reconfigure can hang multipathd;"
+        " if the stall lasts, find its cause with `pathfleet status`, and repair it"
+    )
+
+
 def waiting_io_at_risk(maps: Collection[str], cause: str) -> str:
     """Return that `cause` can fail the queued or stalled I/O of some maps, and both ways out."""
     return f"I/O is queued or stalled for {some(maps)}, and {cause} can fail it; {_ways_out(maps)}"
