@@ -1,8 +1,10 @@
 """The report of an agent that was just killed allows no work. A blocked API alone forbids none."""
 
 import asyncio
+import errno
 import socket
 import time
+from types import SimpleNamespace
 
 import pytest
 
@@ -21,11 +23,11 @@ pytestmark = pytest.mark.quick
 @pytest.mark.parametrize(("runs", "answer"), [(True, "without-spare"), (False, "cannot-tell")])
 def test_the_store_decides_about_an_agent_that_does_not_respond(tmp_path, monkeypatch, *, is_proxmox, runs, answer):
     async def blocked(_agents):  # sockets do not work in simulated time
-        return {"pve2"}
+        return {"pve2": "suspect", "pve3": "unchecked"}
 
     async def start(store, live):
-        silent = await _roll_call.silent_agents(store, live)
-        return await maintenance.start(store, live, ["fabric:A"], 60, "work", silent=silent)
+        agents = await _roll_call.roll_call(store, live)
+        return await maintenance.start(store, live, ["fabric:A"], 60, "work", agents=agents)
 
     async def work():
         async with stepped(topology(), tmp_path) as cluster, MemoryStore("pve2", cluster.store.memory) as store:
@@ -39,23 +41,51 @@ def test_the_store_decides_about_an_agent_that_does_not_respond(tmp_path, monkey
                 await cluster.after(7)
             return starting.result()
 
-    monkeypatch.setattr(_roll_call, "_without_response", blocked)
+    monkeypatch.setattr(_roll_call, "_ask_all", blocked)
     started = timelapse.run(work())
     assert (started.impact.answer, started.window is not None) == (answer, runs)
+    assert "could not check that the agent on pve3 still runs" in started.warnings[-1]
 
 
-async def test_only_an_agent_with_an_api_can_fail_to_respond():
+def agent(port):
+    api = port and f"http://127.0.0.1:{port}"
+    return PublishedNodeInfo("running", 7, Versions("0.5.0", None), time=int(time.time()), api=api)
+
+
+@pytest.mark.parametrize("is_rejected", [False, True])
+def test_a_firewall_in_a_large_cluster_causes_no_wait(monkeypatch, *, is_rejected):
+    async def blocked(*_address):
+        if is_rejected:
+            raise OSError(errno.EHOSTUNREACH, "No route to host")
+        await asyncio.Event().wait()
+
+    async def call():
+        async with asyncio.timeout(4):
+            return await _roll_call.roll_call(None, SimpleNamespace(columns=columns))
+
+    column = SimpleNamespace(published=SimpleNamespace(info=agent(1)), doubt=None, by_proxmox=False)
+    columns = {f"n{number}": column for number in range(1000)}
+    monkeypatch.setattr(asyncio, "open_connection", blocked)
+    assert timelapse.run(call()) == maintenance.RollCall(unchecked=frozenset(columns))
+
+
+@pytest.mark.parametrize("status", [200, 401])
+async def test_any_response_is_a_sign_of_life(status):
     async def respond(reader, writer):
-        await reader.readuntil(b"\r\n\r\n")
-        writer.write(b'HTTP/1.1 200 OK\r\nContent-Length: 11\r\n\r\n{"data":{}}')
+        if await reader.read(4096):
+            writer.write(b'HTTP/1.1 %d X\r\nContent-Length: 11\r\n\r\n{"data":{}}' % status)
         writer.close()
 
-    def agent(listener):
-        api = listener and f"http://127.0.0.1:{listener.getsockname()[1]}"
-        return PublishedNodeInfo("running", 7, Versions("0.5.0", None), time=int(time.time()), api=api)
-
     async with await asyncio.start_server(respond, "127.0.0.1") as server:
-        with socket.socket() as refusing:
-            refusing.bind(("127.0.0.1", 0))
-            agents = {"runs": agent(server.sockets[0]), "killed": agent(refusing), "no-api": agent(None)}
-            assert await _roll_call._without_response(agents) == {"killed"}
+        agents = {"a": agent(server.sockets[0].getsockname()[1]), "no-api": agent(None)}
+        assert await _roll_call._ask_all(agents) == {"a": "runs"}
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+async def test_a_refused_or_unanswered_connection_is_evidence(monkeypatch, *, hangs):
+    monkeypatch.setattr(_roll_call, "_RESPONSE_SECONDS", 0)
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        if hangs:
+            port.listen()
+        assert await _roll_call._ask_all({"a": agent(port.getsockname()[1])}) == {"a": "suspect"}

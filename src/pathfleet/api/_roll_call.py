@@ -5,34 +5,49 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Collection, Mapping
-from contextlib import suppress
-from typing import Final
+from typing import Final, Literal
 
-from pathfleet.api.exchange import Agent
+from pathfleet.api.exchange import Agent, NoAnswerInTime
 from pathfleet.api.forward import trusted
 from pathfleet.cluster.live import Live
+from pathfleet.cluster.maintenance import RollCall
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import REFRESH
 from pathfleet.core.words import listed
 from pathfleet.errors import PathfleetError
+from pathfleet.settings import Endpoint
 from pathfleet.store import ONLINE_SECONDS, Store
 
-#: The time for the responses of all agents, and the number of requests at once.
-_ASK_SECONDS: Final = 3.0
+#: Linux repeats a lost SYN after 1 s.
+_CONNECT_SECONDS: Final = 1.5
+_RESPONSE_SECONDS: Final = 3.0
+#: No further agent is asked after this time.
+_START_SECONDS: Final = 1.5
 _AT_ONCE: Final = 64
 _RESPONSE_BYTES: Final = 4096
 #: An agent repeats its report with the first reading after `REFRESH`.
 _REPORT_SECONDS: Final = REFRESH + 20
 _PAUSE_SECONDS: Final = 2.0
 
+_Result = Literal["runs", "suspect", "unchecked"]
 
-async def silent_agents(store: Store, live: Live, on_wait: Callable[[str], None] = lambda _: None) -> frozenset[str]:
-    """Return the nodes whose agents are gone, although the next reading will not show that. Raises StoreError.
 
-    A firewall can block the API of a healthy agent, so without a response this waits for evidence in the store.
+async def roll_call(store: Store, live: Live, on_wait: Callable[[str], None] = lambda _: None) -> RollCall:
+    """Check the agents. This takes long only if there is evidence against one. Raises StoreError."""
+    results = await _ask_all(_trusted_agents(live))
+    suspects = {node for node, result in results.items() if result == "suspect"}
+    unchecked = frozenset(node for node, result in results.items() if result == "unchecked")
+    return RollCall(await _silent_among(suspects, store, live, on_wait), unchecked)
+
+
+async def _silent_among(
+    suspects: Collection[str], store: Store, live: Live, on_wait: Callable[[str], None]
+) -> frozenset[str]:
+    """Return the nodes whose agents are gone, although the next reading will not show that.
+
+    A firewall can also refuse connections, so the store decides.
     """
-    suspects = await _without_response(_trusted_agents(live))
     if not suspects:
         return frozenset()
     seconds = _REPORT_SECONDS if store.is_proxmox else ONLINE_SECONDS + _PAUSE_SECONDS
@@ -52,24 +67,40 @@ def _trusted_agents(live: Live) -> dict[str, PublishedNodeInfo]:
     return agents
 
 
-async def _without_response(agents: Mapping[str, PublishedNodeInfo]) -> set[str]:
-    """Return the nodes that publish the address of an API, and do not respond there."""
+async def _ask_all(agents: Mapping[str, PublishedNodeInfo]) -> dict[str, _Result]:
+    """Return the result for each node that publishes an address. One that listens only on loopback does not."""
     addresses = {node: info.api for node, info in agents.items() if info.api}
-    unanswered = set(addresses)
     slots = asyncio.Semaphore(_AT_ONCE)
+    last_start = time.monotonic() + _START_SECONDS
 
-    async def ask(node: str) -> None:
+    async def in_turn(node: str) -> _Result:
         async with slots:
-            with suppress(PathfleetError):
-                base, tls = trusted(node, agents[node], addresses[node])
-                agent = Agent(f"node {node}", "", _RESPONSE_BYTES, base, tls)
-                await agent.ask(("version",), object, deadline_seconds=_ASK_SECONDS)
-                unanswered.remove(node)
+            if time.monotonic() >= last_start:
+                return "unchecked"
+            return await _ask(node, agents[node], addresses[node])
 
-    with suppress(TimeoutError):
-        async with asyncio.timeout(_ASK_SECONDS):
-            await asyncio.gather(*map(ask, addresses))
-    return unanswered
+    return dict(zip(addresses, await asyncio.gather(*map(in_turn, addresses)), strict=True))
+
+
+async def _ask(node: str, info: PublishedNodeInfo, api: str) -> _Result:
+    """Ask one agent. Any response of it is a sign of life, even an error."""
+    try:
+        base, tls = trusted(node, info, api)
+        await _try_connection(Endpoint.parse(base.partition("://")[2]))
+        agent = Agent(f"node {node}", "", _RESPONSE_BYTES, base, tls)
+        await agent.ask(("version",), object, deadline_seconds=_RESPONSE_SECONDS)
+    except (ConnectionRefusedError, NoAnswerInTime):
+        return "suspect"
+    except (OSError, UnicodeError, PathfleetError):  # dropped packets, no route, a bad name or another certificate
+        return "unchecked"
+    return "runs"
+
+
+async def _try_connection(endpoint: Endpoint) -> None:
+    """Raise OSError unless the port accepts a connection. The kernel does that even for an agent that hangs."""
+    async with asyncio.timeout(_CONNECT_SECONDS):
+        _, writer = await asyncio.open_connection(endpoint.host, endpoint.port)
+    writer.close()
 
 
 async def _without_new_report(live: Live, nodes: Collection[str], seconds: float) -> frozenset[str]:

@@ -7,7 +7,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from pathfleet.api._roll_call import silent_agents
+from pathfleet.api._roll_call import roll_call
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
@@ -90,7 +90,7 @@ async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
     if body.no_guests and (machines := await in_use.machines(impact, Executors(call))):
         raise Busy(f"cannot start the maintenance: {'; '.join(machines)}; move or stop the guests")
     is_checked = body.no_guests or not body.force
-    silent = await silent_agents(service.store, service.live) if is_checked else ()
+    agents = await roll_call(service.store, service.live) if is_checked else maintenance.NO_ROLL_CALL
     found = await maintenance.start(
         service.store,
         service.live,
@@ -99,7 +99,7 @@ async def start_maintenance(call: Call, body: NewWindow) -> MaintenanceWindow:
         reason,
         force=body.force,
         no_guests=body.no_guests,
-        silent=silent,
+        agents=agents,
     )
     if found.window is None:
         raise Busy(f"cannot start the maintenance: {found.refusal(force=body.force, no_guests=body.no_guests)}")

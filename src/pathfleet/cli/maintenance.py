@@ -11,7 +11,7 @@ import click
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.api._roll_call import silent_agents
+from pathfleet.api._roll_call import roll_call
 from pathfleet.api.ask import Asker
 from pathfleet.api.own_agent import CURRENT_SECONDS
 from pathfleet.cli import causes, confirm, impact, local, maintenance_ha, render
@@ -71,10 +71,10 @@ class _Opening(Struct, frozen=True):
     async def run(self, store: Store) -> Started:
         """Open the window unless there is a refusal."""
         view = Live(store, node=store.node)
-        silent = frozenset[str]()
+        agents = windows.NO_ROLL_CALL
         if self.no_guests or not self.force:
             await view.read()
-            silent = await silent_agents(store, view, lambda text: render.say(f"waiting: {text}", err=True))
+            agents = await roll_call(store, view, lambda text: render.say(f"waiting: {text}", err=True))
         return await windows.start(
             store,
             view,
@@ -83,7 +83,7 @@ class _Opening(Struct, frozen=True):
             self.reason,
             force=self.force,
             no_guests=self.no_guests,
-            silent=silent,
+            agents=agents,
         )
 
 
@@ -240,6 +240,7 @@ def _start_alone(ctx: click.Context, asked: _Opening, told: Started, output: str
     if not (asked.refusal(found) or dry_run):
         confirm.ask("Start the maintenance?", yes=yes, output=output)
         found = local.in_store(ctx, asked.run)
+        _warn(*(text for text in found.warnings if text not in told.warnings))
     found, refusal = replace(found, warnings=(*found.warnings, *warnings)), asked.refusal(found)
     if new := found.window:
         _warn(*(text for text in found.guests if text not in told.guests))

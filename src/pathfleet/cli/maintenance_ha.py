@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from pathfleet.api._roll_call import silent_agents
+from pathfleet.api._roll_call import roll_call
 from pathfleet.cli import render
 from pathfleet.cluster import ha, in_use, progress
 from pathfleet.cluster import maintenance as windows
@@ -92,21 +92,22 @@ class Emptying(Struct, frozen=True, kw_only=True):
         """Open the window, request the mode, and wait for HA's guests to leave. Raises Refused, StoreError."""
         seen = Live(store, node=store.node)
         await seen.read()
-        silent = () if self.force else await silent_agents(store, seen, _waits)
+        agents = windows.NO_ROLL_CALL if self.force else await roll_call(store, seen, _waits)
         async with ha.locked(store, _waits):
             if (found := await self.check(store)).obstacles:
                 return found
             if (window := found.window) is None:
                 with progress.step("opened the window", (Refused,)):
-                    is_excused = not found.impact.is_safe and not silent  # `check` has accepted that answer
+                    is_excused = not found.impact.is_safe and not agents.silent  # `check` has accepted that answer
                     force = self.force or is_excused
                     new = await windows.start(
-                        store, seen, self._parts, self.seconds, self.reason, force=force, silent=silent
+                        store, seen, self._parts, self.seconds, self.reason, force=force, agents=agents
                     )
                 if (window := new.window) is None:
                     obstacle = Obstacle("no" if new.impact.answer == "no" else "cannot-tell", new.impact.reason)
                     return replace(found, impact=new.impact, obstacles=(obstacle,))
-            found, claim = replace(found, window=window), ha.Claim(self.node, window.id, window.start)
+            found = replace(found, window=window, warnings=(*found.warnings, *agents.warnings))
+            claim = ha.Claim(self.node, window.id, window.start)
             render.say(f"window {window.id} is open; `pathfleet maintenance end {window.id}` cancels it", err=True)
             try:
                 with _going_on(claim), progress.step("requested HA's maintenance mode", (Refused,), self.node):

@@ -64,6 +64,24 @@ class Started(Struct, frozen=True):
         return "; ".join((self.impact.reason, *why, *ends))
 
 
+class RollCall(Struct, frozen=True):
+    """The nodes whose agents are `silent` although the store does not show that yet, and the `unchecked` ones."""
+
+    silent: frozenset[str] = frozenset()
+    unchecked: frozenset[str] = frozenset()
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """What to know about the unchecked agents."""
+        if not self.unchecked:
+            return ()
+        nodes = listed(typed.in_order(self.unchecked))
+        return (f"could not check that the agent on {nodes} still runs; the answer relies on the last reports",)
+
+
+NO_ROLL_CALL: Final = RollCall()
+
+
 class WindowProgress(Struct, frozen=True, rename="kebab"):
     """A window, and `why` its work is not done, which is null if it is. `is_final`: no waiting changes that.
 
@@ -117,21 +135,19 @@ async def start(
     *,
     force: bool = False,
     no_guests: bool = False,
-    silent: Collection[str] = (),
+    agents: RollCall = NO_ROLL_CALL,
 ) -> Started:
-    """Open a window unless there is a `refusal`. Raises Busy if a part has one, NotFound, StoreError, Malformed.
-
-    `silent`: nodes whose agents are gone, although the store does not show that yet.
-    """
+    """Open a window unless there is a `refusal`. Raises Busy if a part has one, NotFound, StoreError, Malformed."""
     results: list[Started] = []
     await live.read_guests()
 
     def opened(san: Fabric, now: int) -> list[Window]:
         offline = {
             node: judge(node, online=False, published=live.columns[node].published, now=now)
-            for node in live.columns.keys() & silent
+            for node in live.columns.keys() & agents.silent
         }
         found = preview(san.with_columns(offline, now) if offline else san, components, seconds)
+        found = replace(found, warnings=(*found.warnings, *agents.warnings))
         impact = found.impact
         for other in san.planned.windows:
             if same := [san.names.labeled(name) for name in impact.components if name in other.components]:

@@ -4,6 +4,7 @@
 -->
 <script lang="ts">
   import { untrack } from "svelte";
+  import Commands from "../components/Commands.svelte";
   import Notice from "../components/Notice.svelte";
   import Page from "../components/Page.svelte";
   import { get } from "../lib/api";
@@ -28,7 +29,7 @@
   const t = texts.fabric;
   const parts = new Question(() => get("/cluster/multipath/fabric"));
   const work = new Question(() => get("/cluster/multipath/maintenance", { query: { all: true } }));
-  let started = $state(0);
+  let started = $state.raw<Work>();
   let dismissed = $state(Number(sessionStorage.getItem(DISMISSED)));
 
   const { found: fabric } = $derived(parts);
@@ -54,8 +55,8 @@
   const tab = (title: string, view: string) => ({ title, href: link(route.parts, { ...Object.fromEntries(route.query), view }), current: asTable === (view === "table") });
   const read = () => void Promise.all([parts.renew(), work.renew()]);
 
-  function onstarted({ id }: Work) {
-    started = id;
+  function onstarted(opened: Work) {
+    started = opened;
     route.set({ part: undefined });
     read();
   }
@@ -89,7 +90,10 @@
   {#if model}
     {#if model.fabric.connections.length === 0}<Notice>{t.empty}</Notice>{/if}
     {#each shown as work (work.id)}
-      <Window {work} {windows} {model} {unread} {isGuided} isNew={work.id === started} ondone={read} ondismiss={() => sessionStorage.setItem(DISMISSED, String((dismissed = work.id)))} />
+      {#if work.id === started?.id && work.ended === null}
+        {#each started.warnings as text (text)}<Notice kind="warning"><Commands {text} /></Notice>{/each}
+      {/if}
+      <Window {work} {windows} {model} {unread} {isGuided} isNew={work.id === started?.id} ondone={read} ondismiss={() => sessionStorage.setItem(DISMISSED, String((dismissed = work.id)))} />
     {:else}
       {#if isGuided}<Plan {model} {chosen} />{/if}
     {/each}

@@ -21,8 +21,19 @@
   /** A text, so that a new answer for the same parts needs no new preview. */
   const ids = $derived(impact.components.join("|"));
   const body = $derived({ components: ids.split("|"), seconds: Math.round((hours || 1) * 3600), force: false, "no-guests": noGuests, "dry-run": false });
-  const send = async () => onstarted(await post("/cluster/multipath/maintenance", { body: { ...body, reason, force: force && !safe } }));
-  const preview = () => post("/cluster/multipath/maintenance", { body: { ...body, reason: "preview", "dry-run": true } });
+  let previewed: readonly string[] = [];
+
+  async function preview() {
+    const work = await post("/cluster/multipath/maintenance", { body: { ...body, reason: "preview", "dry-run": true } });
+    previewed = work.warnings;
+    return work;
+  }
+
+  /** Start the window, and pass it on with the warnings that the preview lacked. */
+  async function send() {
+    const work = await post("/cluster/multipath/maintenance", { body: { ...body, reason, force: force && !safe } });
+    onstarted({ ...work, warnings: work.warnings.filter((text) => !previewed.includes(text)) });
+  }
 </script>
 
 <FormDialog verb={t.start} kind={safe ? "primary" : "plain"} onopen={() => ([force, reason] = [false, reason || (before?.reason ?? "")])} {send}>
