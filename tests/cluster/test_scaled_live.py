@@ -8,7 +8,7 @@ import pytest
 from pathfleet.cluster.scaled_live import READ_SECONDS, Pace, ScaledLive
 from pathfleet.core import wire
 from pathfleet.core.cluster_size import SMALL
-from pathfleet.core.report import node, report
+from pathfleet.core.report import detail, node, report
 from pathfleet.store import Change
 from tests.cluster.reports import FAILED, OPTIMAL
 from tests.fakes import Memory, MemoryStore
@@ -72,3 +72,30 @@ def test_a_view_catches_up_with_a_failure_although_its_watch_lags(pace):
             return live.columns["node0"].maps
 
     assert timelapse.run(shown_maps()) == FAILED
+
+
+def test_a_view_catches_up_although_some_node_is_always_writing():
+    async def write_in_turn(live, memory):
+        for name in NODES:
+            async with MemoryStore(name, memory) as store:
+                await store.put(detail.KEY, wire.stamp({"maps": {}, "report": "another"}, int(time.time())))
+                await store.put(report.KEY, report.plain(FAILED, int(time.time())))
+                await live._gather(Change(frozenset(NODES)))
+                await asyncio.sleep(2.5)
+                await store.clear(detail.KEY)
+
+    async def shown_maps():
+        async with MemoryStore(None, Memory()) as store:
+            store.wait_for_changed_values = lambda: asyncio.sleep(0.1)
+            live = ScaledLive(store)
+            live.pace = Pace.BATCHES
+            await publish(store.memory)
+            await live.read()
+            async with asyncio.timeout(12), asyncio.TaskGroup() as group:
+                tasks = [group.create_task(live.keep_judging()), group.create_task(write_in_turn(live, store.memory))]
+                await live.catch_up()
+                for task in tasks:
+                    task.cancel()
+            return live.columns["node0"].maps, list(live._torn)
+
+    assert timelapse.run(shown_maps()) == (FAILED, ["node1"])

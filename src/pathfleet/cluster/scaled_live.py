@@ -52,7 +52,7 @@ class ScaledLive(Live):
         self._has_all = False
         self._burst_until = 0.0
         self._updating = asyncio.Lock()
-        #: The view has all that was read before this monotonic time.
+        #: The view has all that was read before this monotonic time, except for incomplete values.
         self._shown_until = 0.0
 
     async def run_at(self, pace: Pace | None) -> None:
@@ -108,6 +108,10 @@ class ScaledLive(Live):
             read_at = time.monotonic()
         # the view must choose the time of its update, because half of a failure has hundreds of wrong causes
         while self._shown_until <= read_at:  # noqa: ASYNC110 - an update may have no event
+            await asyncio.sleep(READ_SECONDS / 10)
+        # among many nodes one is always writing, so only those count that do it now
+        writing = set(self._torn.items())
+        while not writing.isdisjoint(self._torn.items()):  # noqa: ASYNC110
             await asyncio.sleep(READ_SECONDS / 10)
 
     async def keep_judging(self) -> None:
@@ -187,8 +191,7 @@ class ScaledLive(Live):
                 node: each for node, each in self._values.items() if node in self._torn or each is not values.get(node)
             }
             self._view, self._files = view, None if self._files is files else self._files
-            if not self._torn:  # the view lacks the news of a node that is still writing
-                self._shown_until = began
+            self._shown_until = began
             self._tell(changes)
             self.ready = self.ready or has_all
 
