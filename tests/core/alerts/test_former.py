@@ -9,12 +9,12 @@ from pathfleet.core.boot import left_out
 from pathfleet.core.boot.facts import Session
 from pathfleet.core.boot.outlook import Fate, Fault
 from pathfleet.core.doctor.mutes import Affected, Mute
-from pathfleet.core.fabric.report import digest
+from pathfleet.core.fabric.report import Outage, digest
 from pathfleet.core.fabric.san import Fabric
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.examination import Examination, marks
-from tests.core.alerts.harmed import cluster, node, report
+from tests.core.alerts.harmed import OFFLINE, cluster, node, report
 from tests.core.examined import NOW
 from tests.core.fabric import reports
 
@@ -144,3 +144,26 @@ def test_a_dead_port_keeps_its_id_and_its_mute_beside_one_that_hangs():
     column = connected(reports.fc(), ("duud", "duud"), silent=(0,), down=(3,))
     found = twins_of_causes(4, column, Mute("part-down", NOW + 9, "", B2))
     assert found == {B2: {B2: True}, f"stalled:{A1}": {f"lun:w@{A1}": False}}
+
+
+def with_port(name, link, **more):
+    """Return a node whose first port has this link since long before its report."""
+    down = (0, 1) if link == "down" else ()
+    luns = dict.fromkeys("wx", "dduu" if down else "uuuu")
+    outages = (Outage(down, NOW - 100),) if down else ()
+    testimony = reports.node(name, reports.fc(link), luns, down=down, of=digest(("w", "x")), outages=outages)
+    return node(name=name, fabric=replace(testimony.report, time=NOW, watched=NOW - 900), **more)
+
+
+@pytest.mark.parametrize(
+    ("reporting", "last_link", "ours", "theirs"),
+    [("a", "down", ["switch:A/1"], "host-port:a/a"), ("ab", "up", ["host-port:a/a", "host-port:b/a"], "switch:A/1")],
+)
+def test_0_5_chooses_a_cause_without_the_last_reports(reporting, last_link, ours, theirs):
+    columns = [*(with_port(name, "down") for name in reporting), with_port("c", last_link, **OFFLINE)]
+    fabric = Fabric()
+    fabric.follow({column.node: column for column in columns}, NOW)
+    causes = [cause for cause in fabric.causes(NOW).causes if cause.id in ours]
+    conditions = [replace(finding(cause.id), kind=cause.kind, cause=cause.id) for cause in causes]
+    former = Former((0, 5), conditions, cluster(*columns, *causes), fabric)
+    assert [twin.id for condition in conditions for twin in former.twins(condition)] == [theirs] * len(ours)

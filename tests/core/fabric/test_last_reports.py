@@ -1,5 +1,7 @@
 """The last reports of silent nodes decide between the parts that explain a failure."""
 
+from msgspec.structs import replace
+
 from pathfleet.core.fabric._model.building import build
 from pathfleet.core.fabric.report import Outage
 from tests.core.fabric.failures import CONTROLLER, PORT, SWITCH, TARGET, host, ids, sessions, table
@@ -35,3 +37,17 @@ def test_the_cause_beside_silent_nodes(own, seconds, silent, expected):
 
 def test_the_logout_at_a_shutdown_widens_nothing():
     assert ids(sessions(build([failed("n1", "xxuu", NOW - 100), failed("n2", "xxxx", NOW)]), "gone")) == [PORT]
+
+
+@table(
+    "since, expected",
+    {
+        "it used the switch afterward": (NOW - 100, [PORT, "host-port:n2/a"]),
+        "it may not have noticed yet": (NOW - 30, [SWITCH]),
+        "the second port failed later": (NOW + 100, [SWITCH]),
+        "the second failure has no time": (None, [SWITCH]),
+    },
+)
+def test_two_failed_ports_when_the_only_healthy_node_is_silent(since, expected):
+    second = replace(failed("n2", "XXuu", since), current=True) if since else host("n2", "XXuu")
+    assert ids(build([failed("n1", "XXuu", NOW - 100), second, failed("n3", "uuuu", 0)])) == expected

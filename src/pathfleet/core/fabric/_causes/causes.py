@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from pathfleet.core.fabric._causes.cover import explained, suspect
 from pathfleet.core.fabric._causes.document import Slowness
 from pathfleet.core.fabric._causes.flapping import Flapping, flapping
-from pathfleet.core.fabric._causes.last_reports import widened
+from pathfleet.core.fabric._causes.last_reports import is_cleared, widened
 from pathfleet.core.fabric._causes.lun_failures import LunFailure, alua_states, failing_alone, lun_failures
 from pathfleet.core.fabric._causes.slow import slow_parts
 from pathfleet.core.fabric._causes.stuck_luns import stuck_luns
@@ -112,7 +112,8 @@ def _down_causes(graph: Graph) -> Iterator[Cause]:
     if not down:
         return
     evidence = Evidence(down, works=graph.current & ~graph.down, linked=graph.linked, unlinked=graph.unlinked)
-    candidates = list(suspects(graph, graph.parts.values(), evidence))
+    possible = suspects(graph, graph.parts.values(), evidence)
+    candidates = [candidate for candidate in possible if not is_cleared(graph, candidate)]
     by_current_reports = culprits(graph, down, candidates, evidence)
     for culprit, alternatives in widened(graph, by_current_reports, candidates, evidence):
         state: State = "isolated" if culprit.isolated else "down"

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -17,6 +18,24 @@ from pathfleet.core.fabric._causes.suspects import Evidence, suspects
 from pathfleet.core.fabric._model.graph import Graph, members, set_of, union
 from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.report import GONE
+
+#: A report proves that a part outlasted a failure only after this time, because detection and clocks differ.
+_OUTLASTED_SECONDS: Final = 60
+
+
+def is_cleared(graph: Graph, candidate: Suspect) -> bool:
+    """Return whether a node that is silent now still used a part well after all failures that it would explain."""
+    unreported = candidate.part.through & ~graph.current & ~graph.last_down
+    if not graph.uses_last_reports or not unreported:
+        return False
+    lasting = [outage for outage in graph.outages if outage.end == math.inf and outage.over & candidate.covers]
+    undated = candidate.covers & ~union(outage.over for outage in lasting)
+    if undated:
+        return False
+    began = max(outage.start for outage in lasting)
+    users = {group.node for group in graph.last_luns if group.usable & unreported}
+    spans = (graph.watched[node] for node in users if node in graph.watched)
+    return any(reported_at >= began + _OUTLASTED_SECONDS for _, reported_at in spans)
 
 
 def widened(
