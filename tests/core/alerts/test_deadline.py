@@ -78,6 +78,8 @@ def test_the_second_of_two_better_causes_pages_only_if_it_outlasts_the_first(use
     night.passes(100, one, two)
     assert night.events("pager") == ["begin"]
     night.passes(200, two)
+    messages = night.record.messages
+    assert {message.about for message in messages} <= {None, *(message.id for message in messages)}
     assert night.events("pager") == ["begin", "begin", "end"]
 
 

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts.conditions import Condition, is_of_paths
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
 from pathfleet.core.alerts.state import OVER_SECONDS, State, entered, state_of
-from pathfleet.core.alerts.wording import message_id
+from pathfleet.core.alerts.wording import UNPAGED
 from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED
 from pathfleet.core.fabric._model.ids import LOGIN, Mode, mode_of
@@ -24,8 +24,6 @@ _TAKEOVER_SECONDS: Final = 40
 _RETURN_SECONDS: Final = 60
 #: Nodes see the same change within this time.
 _APART_SECONDS: Final = 10
-#: The `message` of an error that only an update has named. Releases up to 0.5 keep this field.
-UNPAGED: Final = message_id("unpaged")
 
 
 class ImpactClock:

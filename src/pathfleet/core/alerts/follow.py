@@ -206,7 +206,7 @@ def _diagnosed(
             continue
         after[name] = _as_sent(condition, after, now)
         if not taken_over:  # a second cause of the outage, which pages if it outlasts the first one's alert
-            after[name] = replace(after[name], message=_deadline.UNPAGED)
+            after[name] = replace(after[name], message=wording.UNPAGED)
         after[name] = replace(after[name], to=tuple(dict.fromkeys((*after[name].to, *readers))))
         updated[name] = readers
     return after, [wording.update(shared, to, now) for shared, to in _shared(updated, after, now)]
@@ -278,7 +278,7 @@ def _announced(
     sent = {item.id: each.id for each in reversed(messages) for item in each.alerts}
     for name in due:
         to = tuple(dict.fromkeys((*after[name].to, *wanted[name])))
-        first_page = None if after[name].message == _deadline.UNPAGED else after[name].message
+        first_page = None if after[name].message == wording.UNPAGED else after[name].message
         message = first_page or sent.get(name) or message_id("begin", name)
         after[name] = replace(after[name], message=message, to=to, muted=None, unshown=None)
     if now.is_mixed:  # an older release announces a replaced alert again if it still sees it, so it does the replacing

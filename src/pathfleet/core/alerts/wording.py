@@ -128,6 +128,10 @@ def message_id(event: str, *about: str) -> str:
     return f"<{digest[:40]}@alerts.pathfleet>"
 
 
+#: The `message` of an error that only an update has named. Releases up to 0.5 keep this field.
+UNPAGED: Final = message_id("unpaged")
+
+
 def _about(event: Event, alerts: Mapping[str, Alert], *occasion: str) -> Iterator[str]:
     """Yield what tells a message from others about the same alerts. All releases must agree on it."""
     yield from (f"{name} {alert.since}" for name, alert in sorted(alerts.items()))
@@ -154,7 +158,7 @@ def _message(event: Event, alerts: Mapping[str, Alert], title: str, parts: list[
         _clean(tag) + topic,
         "\n".join(map(_clean, "\n\n".join(parts).split("\n"))) + "\n",
         (),
-        first.message,
+        None if first.message == UNPAGED else first.message,  # unrelated mails must not share a thread
         items[0].key,
         now.cluster,
         items,
