@@ -17,7 +17,7 @@ from pathfleet.api.ask import Asker
 from pathfleet.api.client import Client
 from pathfleet.api.own_agent import AGENT_SECONDS
 from pathfleet.core.matrix.column import UNREAD_STATE
-from pathfleet.core.paths.listing import Answer, with_other_luns
+from pathfleet.core.paths.listing import Answer, with_io_errors, with_other_luns, with_stalls
 from pathfleet.core.view import Status
 from pathfleet.errors import BadRequest, PathfleetError
 from pathfleet.settings import Settings, load
@@ -78,6 +78,8 @@ class _Examined(Struct, frozen=True, rename="kebab"):
 
     wwid: str
     other_lun: bool = False
+    io_errors: bool = False
+    stalled: bool = False
 
 
 async def maps_of(current: Settings, paths_expected: Mapping[str, int] | None = None) -> Answer:
@@ -89,8 +91,10 @@ async def maps_of(current: Settings, paths_expected: Mapping[str, int] | None = 
         try:
             rows = await client.get(("nodes", current.node, "disks", "multipath"), list[_Examined])
             found = with_other_luns(found, {row.wwid for row in rows if row.other_lun}.__contains__)
+            found = with_io_errors(found, frozenset(row.wwid for row in rows if row.io_errors))
+            found = with_stalls(found, {row.wwid for row in rows if row.stalled})
         except PathfleetError as error:
-            unchecked.append(f"paths to another LUN may not be shown: {error}")
+            unchecked.append(f"stalls, I/O errors and paths to another LUN may not be shown: {error}")
     return replace(found, unchecked=tuple(unchecked))
 
 

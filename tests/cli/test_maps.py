@@ -57,6 +57,14 @@ async def test_a_map_is_shown_with_its_paths_and_remedies(tmp_path: Path) -> Non
     assert any(line.startswith("  - pfd: ") for line in advice)
 
 
+async def test_without_the_agent_nothing_is_promised_about_io(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (note,) = json.loads((await ask(tmp_path, "maps", "-o", "json")).out)["unchecked"]
+    assert note.startswith("stalls and I/O errors are not checked")
+    assert "I/O continues" not in (await ask(tmp_path, "maps", "data")).out
+    monkeypatch.setattr("pathfleet.cli.render.terminal_width", lambda **_: 120)
+    assert note in (await ask(tmp_path, "maps")).err
+
+
 async def test_an_unknown_map_is_an_error(tmp_path: Path) -> None:
     ran = await ask(tmp_path, "maps", "nothing")
     assert (ran.code, ran.out) == (69, "")

@@ -275,7 +275,9 @@ async def same(demo, command, *, reads_maps=False):
         quick = await run_beside(*command.split())
         is_quick = len(demo.direct) == reads_maps
         found[:] = is_quick, quick, await run_beside(*command.split(), api_socket="/nowhere")
-        if command.startswith("maps"):  # only an agent knows the labels
+        if command.startswith("maps"):  # only an agent knows the labels, and whether I/O continues
+            quick.out = quick.out.replace("; I/O continues on the others", "")
+            found[2].out = re.sub(r',\s*"unchecked": \[\s*"stalls and I/O errors[^"]*"\s*]', "", found[2].out)
             quick.out = re.sub(r'"label": ".*"', '"label": null', quick.out)
         if command.startswith("node"):  # only an agent has samples of the error counters
             quick.out = re.sub(r'"recent-errors": {[^}]*}', '"recent-errors": null', quick.out)

@@ -15,6 +15,8 @@ from pathfleet.core.history import Copy
 from pathfleet.core.outages import Wanted
 from pathfleet.lab import san_file
 from pathfleet.lab.faults import inflict
+from pathfleet.library import maps_of
+from pathfleet.settings import load
 from tests.agent.outages import empty
 from tests.truth import admin
 from tests.truth.deadlines.fleet import Fleet
@@ -130,6 +132,8 @@ async def test_no_command_reassures_about_a_lun_whose_io_fails_or_stalls(tmp_pat
         await fleet.admin.breaks("array1-ct0-p0", "drop", wait=45)
         assert NO_SPACE in (await fleet.admin.types("causes", code=2)).out
         assert "(stalled, degraded)" in await output(fleet, "status dm-0")
+        rows = {row.wwid: row for row in (await maps_of(load(fleet.settings_file("pve1")))).maps}
+        assert (rows[fleet.admin.wwid("db")].io_errors, rows[fleet.admin.wwid("vm1")].stalled) == (True, True)
         for lun, mark in (("db", "I/O errors"), ("vm1", "stalled")):
             wwid = fleet.admin.wwid(lun)
             page = await output(fleet, f"maps {wwid}")

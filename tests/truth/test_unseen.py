@@ -45,7 +45,8 @@ async def test_a_map_with_a_path_to_another_lun_is_not_optimal_in_any_list(clust
     await cluster.after()
     assert await healths(cluster, "node", "pve1") == marked
     load(cluster.demo.settings_file("pve1")).api_socket_file.touch()  # as a killed agent leaves it
-    assert "paths to another LUN may not be shown: cannot reach the agent" in (await cluster.command("maps")).err
+    warning = (await cluster.command("maps")).err
+    assert "stalls, I/O errors and paths to another LUN may not be shown: cannot reach the agent" in warning
 
 
 @in_demo(LUNS)

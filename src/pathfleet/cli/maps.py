@@ -6,6 +6,7 @@ The maps of an agent need no collector, so it is imported late.
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable
 from contextlib import suppress
@@ -52,6 +53,7 @@ _NVME_COLUMNS = {
     "MEANING": "meaning",
 }
 _STORE_SECONDS = 3
+_NO_AGENT = "stalls and I/O errors are not checked, because no agent was found"
 _STOP_IO = frozenset((Flag.SUSPENDED, Flag.STANDBY_ONLY, Flag.READ_ONLY))
 
 
@@ -96,7 +98,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
         render.show(found, output, lambda: print_maps(found))
     else:
         row = _map_of(found, wwid, local.settings(ctx))
-        render.show(row, output, lambda: print_map(row))
+        render.show(row, output, lambda: print_map(row, knows_io=not found.unchecked))
     warn_unchecked(found)
     if found.answer != "maps" and (wwid is None or not found.maps):
         ctx.exit(exit_code(found))
@@ -121,13 +123,17 @@ def _current(current: Settings) -> Answer:
 
     from pathfleet import library
 
-    return asyncio.run(library.maps_of(current))
+    answer = asyncio.run(library.maps_of(current))
+    if not answer.maps or os.path.exists(current.api_socket_file):  # noqa: PTH110 - Path raises without access
+        return answer
+    return replace(answer, unchecked=(*answer.unchecked, _NO_AGENT))
 
 
 def warn_unchecked(found: Answer) -> None:
     """Print what can be wrong although no map shows it."""
     for text in found.unchecked:
-        render.say(f"pathfleet: {text}", err=True)
+        if text != _NO_AGENT or render.terminal_width():  # on a host without an agent, cron would mail it each time
+            render.say(f"pathfleet: {text}", err=True)
 
 
 def _map_of(found: Answer, name: str, current: Settings) -> MapRow:
@@ -251,7 +257,7 @@ def _name(row: MapRow) -> str:
     return lun_cell(row.wwid, row.label, row.name, row.alias) or row.wwid
 
 
-def print_map(row: MapRow, node: str | None = None) -> None:
+def print_map(row: MapRow, node: str | None = None, *, knows_io: bool = True) -> None:
     """Print one map with its path groups, its paths, and what to do. `node`: another node that has it."""
     name = _name(row)
     render.say("; ".join((f"{name}: {row.health.value}, {_paths(row)} paths usable", *io_marks(row))))
@@ -276,7 +282,7 @@ def print_map(row: MapRow, node: str | None = None) -> None:
             ("", *columns),
             [(" ", *(_cell(path, field) for field in columns.values())) for path in group.paths],
         )
-    if advice := list(_advice(row)):
+    if advice := list(_advice(row, knows_io=knows_io)):
         render.put("")
         render.say(f"what to do on {node}:" if node else "what to do:")
         for line in advice:
@@ -303,22 +309,23 @@ def _preferred_group(row: MapRow) -> int:
     return max(priorities, key=priorities.__getitem__, default=1)
 
 
-def _health_meaning(row: MapRow) -> glossary.Meaning:
-    """Return the meaning of a map's health, without the promise that I/O continues if it does not."""
+def _health_meaning(row: MapRow, *, knows_io: bool) -> glossary.Meaning:
+    """Return the meaning of a map's health, without the promise that I/O continues unless that is known."""
     meaning = glossary.HEALTH[row.health]
-    if row.health is Health.DEGRADED and (io_marks(row) or _STOP_IO.intersection(row.flags)):
+    if row.health is Health.DEGRADED and (not knows_io or io_marks(row) or _STOP_IO.intersection(row.flags)):
         return replace(meaning, says="some paths are not usable")
     return meaning
 
 
-def _advice(row: MapRow) -> Iterable[str]:
+def _advice(row: MapRow, *, knows_io: bool) -> Iterable[str]:
     if row.other_lun:
         yield f"{_other_lun()}: {glossary.OTHER_LUN}"
     if row.io_errors:
         yield f"{IO_ERRORS}: requests to this LUN failed recently; run `pathfleet doctor explain io-failed:cluster`"
     if row.stalled:
         yield "stalled: requests to this LUN do not complete; run `pathfleet causes`"
-    meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, _health_meaning(row))]
+    health = _health_meaning(row, knows_io=knows_io)
+    meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, health)]
     meanings += [(flag.value, glossary.FLAGS[flag]) for flag in row.flags]
     if row.nvme:
         meanings = [(word, glossary.OF_NAMESPACES.get(word, meaning)) for word, meaning in meanings]
