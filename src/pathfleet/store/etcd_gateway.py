@@ -55,8 +55,8 @@ _METRICS_BYTES: Final = 8 * 1024 * 1024
 #: `waits` is called after this time.
 _SILENCE_SECONDS: Final = 2.0
 _TOO_MUCH: Final = (
-    "list the keys below the prefix of the store with `etcdctl get --prefix --keys-only PREFIX/`, "
-    "and remove those of them that pathfleet did not write"
+    "list the keys below the prefix of the cluster store with `etcdctl get --prefix --keys-only PREFIX/`, "
+    "and remove those that pathfleet did not write"
 )
 #: An unused connection outlasts the pauses between regular requests, which then need no TLS handshake.
 _LIMITS: Final = httpx2.Limits(max_connections=None, keepalive_expiry=45)
