@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import time
+import tracemalloc
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -420,3 +421,37 @@ async def test_replies_of_one_length_are_told_apart(tmp_path: Path) -> None:
         address.unlink(missing_ok=True)
         async with FakeDaemon(str(address), text):
             assert [each.name for each in await client.maps()] == names
+
+
+def large_reply(odd: int = -1, name: str = "b") -> bytes:
+    return reply(*(map_(WWID, group(path("sda")), name=name if number == odd else "a") for number in range(300)))
+
+
+@pytest.mark.parametrize(("odd", "name"), [(0, "b"), (150, "b"), (299, "b"), (150, "longer")])
+async def test_the_first_reading_shows_a_change_after_a_quiet_time(tmp_path: Path, odd: int, name: str) -> None:
+    address = str(tmp_path / "multipathd.socket")
+    client = Multipathd(address)
+    async with FakeDaemon(address, large_reply()) as daemon:
+        before = await client.maps()
+        for _ in range(8):
+            assert await client.maps() is before
+        assert await client.ask("show maps json") == large_reply()
+        daemon.replies["show maps json"] = large_reply(odd, name)
+        after = await client.maps()
+        daemon.replies["show maps json"] = large_reply()
+        assert await client.maps() == before
+    assert [(number, new.name) for number, new in enumerate(after) if new is not before[number]] == [(odd, name)]
+
+
+async def test_a_large_reply_that_stays_the_same_is_freed(tmp_path: Path) -> None:
+    address, text = str(tmp_path / "multipathd.socket"), large_reply()
+    client = Multipathd(address)
+    async with FakeDaemon(address, text):
+        tracemalloc.start()
+        try:
+            for _ in range(8):
+                await client.maps()
+            kept = tracemalloc.take_snapshot().filter_traces([tracemalloc.Filter(True, "*/pathfleet/system/*")])
+        finally:
+            tracemalloc.stop()
+    assert sum(trace.size for trace in kept.traces) < len(text) / 4

@@ -20,6 +20,7 @@ import struct
 import weakref
 from collections.abc import AsyncIterator
 from contextlib import ExitStack, asynccontextmanager, suppress
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -30,6 +31,7 @@ from pathfleet._released import names_of
 from pathfleet.core.paths import maps
 from pathfleet.core.paths.maps import Map
 from pathfleet.errors import CannotTell, NeedsRoot, NotInstalled, NotRunning
+from pathfleet.system._packed_reply import PackedReply
 from pathfleet.system.unix_socket import peer_user
 
 #: The abstract socket exists in all versions, the other one since 0.12.0 (libmpathcmd of multipath-tools).
@@ -54,6 +56,10 @@ _SIGTERM = 1 << (signal.SIGTERM - 1)
 _REPLY_LIMIT = 32 * 1024 * 1024
 _LENGTH = struct.Struct("@N")
 _PID_LIMIT = 1 << 22
+_SHOW_MAPS = "show maps json"
+#: A reply of this size is packed after so many repeats, because further changes often follow the first.
+_LARGE_BYTES = 1 << 17
+_QUIET_REPEATS = 5
 
 #: `pid 120 idle`, since 0.10.0 also `pid 120 configure (pending reconfigure)`.
 _STATE = re.compile(r"pid (\d+) (\w+)( \(pending reconfigure\))?")
@@ -90,6 +96,9 @@ class Multipathd:
         self.deadline_seconds = deadline_seconds
         self._address = address
         self._replies = maps.Replies()
+        self._repeats = 0
+        #: While there is one, it replaces `_replies.last`.
+        self._packed: PackedReply | None = None
         self._pid_file = pid_file
         self._proc = proc
         self._search_path = search_path
@@ -102,16 +111,34 @@ class Multipathd:
         for tries_left in reversed(range(_TRIES)):
             left = end - asyncio.get_running_loop().time()
             try:
-                return self._replies.decode(await self.ask("show maps json", deadline_seconds=left))
+                return await self._read_maps(left)
             except CannotTell as error:
                 if not error.passing or not tries_left or left < 2 * _PAUSE_SECONDS:
                     raise
             await asyncio.sleep(_PAUSE_SECONDS)
         raise AssertionError
 
+    async def _read_maps(self, seconds: float) -> tuple[Map, ...]:
+        packed = self._packed
+        if packed is None:
+            return self._decode(await self.ask(_SHOW_MAPS, deadline_seconds=seconds))
+        async with self._request(_SHOW_MAPS, seconds) as (connection, reached):
+            changed = await packed.read_if_changed(partial(_read, connection, reached=reached), reached.announced)
+        return packed.maps if changed is None else self._decode(changed.removesuffix(b"\0"))
+
+    def _decode(self, reply: bytes) -> tuple[Map, ...]:
+        """Return the maps of a reply, and pack it if it has stopped changing."""
+        if self._packed:
+            self._replies.last, self._packed = self._packed.unpack(), None
+        self._repeats = self._repeats + 1 if reply == self._replies.last else 0
+        listed = self._replies.decode(reply)
+        if self._repeats >= _QUIET_REPEATS and len(reply) >= _LARGE_BYTES:
+            self._replies.last, self._packed = b"", PackedReply(reply, listed)
+        return listed
+
     def forget(self) -> None:
         """Free the last reply with maps, which takes megabytes. The next one is decoded whole."""
-        self._replies = maps.Replies()
+        self._replies, self._packed = maps.Replies(), None
 
     async def version(self, *, deadline_seconds: float | None = None) -> str | None:
         """Return the version of multipath-tools, None if the reply has none."""
@@ -156,12 +183,20 @@ class Multipathd:
 
     async def ask(self, command: str, *, deadline_seconds: float | None = None) -> bytes:
         """Return the reply to a command, without its NUL."""
-        reached, seconds = _Progress(), self._seconds(deadline_seconds)
+        async with self._request(command, self._seconds(deadline_seconds)) as (connection, reached):
+            reply = await _read(connection, reached.announced - 1, reached, self._replies.last)
+            return reply + (await _read(connection, 1, reached)).removesuffix(b"\0")
+
+    @asynccontextmanager
+    async def _request(self, command: str, seconds: float) -> AsyncIterator[tuple[socket.socket, _Progress]]:
+        """Send a command. The body must read the announced bytes within the same deadline."""
+        reached = _Progress()
         try:
             async with asyncio.timeout(max(seconds, 0.001)):
                 async with self._connection(reached) as connection:
                     reached.connected = True
-                    return await _exchange(connection, command, reached, self._replies.last)
+                    reached.announced = await _send(connection, command)
+                    yield connection, reached
         except TimeoutError:
             raise CannotTell(reached.hung(seconds), passing=False) from None
         except OSError as error:
@@ -297,7 +332,8 @@ async def _connect(name: str) -> socket.socket:
         raise
 
 
-async def _exchange(connection: socket.socket, command: str, reached: _Progress, likely: bytes) -> bytes:
+async def _send(connection: socket.socket, command: str) -> int:
+    """Send a command, and return the length of the reply with its NUL."""
     question = command.encode() + b"\0"
     await asyncio.get_running_loop().sock_sendall(connection, _LENGTH.pack(len(question)) + question)
     (length,) = _LENGTH.unpack(await _read(connection, _LENGTH.size, None))
@@ -306,9 +342,7 @@ async def _exchange(connection: socket.socket, command: str, reached: _Progress,
             f"multipathd announced a reply of {length} bytes, but 1 to {_REPLY_LIMIT} are possible; "
             "does another program listen on its socket?"
         )
-    reached.announced = length
-    reply = await _read(connection, length - 1, reached, likely)
-    return reply + (await _read(connection, 1, reached)).removesuffix(b"\0")
+    return int(length)
 
 
 async def _read(connection: socket.socket, length: int, reached: _Progress | None, likely: bytes = b"") -> bytes:

@@ -111,7 +111,7 @@ class Map(_Revised, _Worded, frozen=True, gc=False):
 def device_names(maps: Collection[Map]) -> frozenset[str]:
     """Return the block devices of these maps and of their paths."""
     paths = [path.dev for map_ in maps for group in map_.path_groups for path in group.paths]
-    return frozenset([*paths, *(map_.sysfs for map_ in maps)])
+    return frozenset({*paths, *(map_.sysfs for map_ in maps)})  # the copy of a set has less spare room
 
 
 def _word(padded: str) -> str | None:
