@@ -201,3 +201,13 @@ def test_gfs2_ocfs2_and_zfs_show_that_they_have_stopped_on_a_lun(tmp_path, files
     reading = host(tmp_path, (*LIBVIRT, "-drive", "file=/data/a.raw"), files).read(LUNS)
     stopped = [(system.name, system.luns, system.users[1:]) for system in reading.file_systems if system.is_stopped]
     assert stopped == [(name, (MAP,), (("guest", "VM a,b"),)) for name in names]
+
+
+def test_a_new_volume_is_found_in_the_first_reading_after_its_uevent(tmp_path):
+    reader = host(tmp_path, LIBVIRT, {"sys/kernel/uevent_seqnum": "1\n"})
+    volume = tmp_path / "sys/block/dm-1"
+    absent = volume.rename(tmp_path / "absent")
+    assert found(reader) == found(reader) < ALWAYS
+    absent.rename(volume)
+    (tmp_path / "sys/kernel/uevent_seqnum").write_text("2\n")
+    assert found(reader) == ALWAYS

@@ -67,6 +67,9 @@ class LunUsers:
         self._sbd_disks: list[str] = []
         self._calls = 0
         self._made_of: object = None
+        #: The names of all block devices, and the number of the last uevent before they were listed.
+        self._listing = ""
+        self._listed_at: str | None = None
         self._found: tuple[User, ...] = ()
         self._is_unsure = False
         #: The kernel's name of the device of each mount point on a LUN.
@@ -93,10 +96,11 @@ class LunUsers:
         self._zfs = Pools(self._sysfs)
         self._sbd_disks = used_by_sbd(self._proc.parent)
         # a service has mounts of its own, so those of process 1 come first
-        of_host, block = mounts_of(self._proc / "1"), self._sysfs.names("block") or ()
+        of_host = mounts_of(self._proc / "1")
         mounts = of_host or mounts_of(self._proc / "self") or []
-        made_of = luns, self._running, self._zfs.guids, self._sbd_disks, mounts, "/".join(block), self._calls // _CALLS
-        if made_of != self._made_of:
+        made_of = luns, self._running, self._zfs.guids, self._sbd_disks, mounts, self._calls // _CALLS
+        if self._have_devices_changed() or made_of != self._made_of:
+            self._made_of, block = None, self._sysfs.names("block") or ()
             there = {*block}
             lost = {w: name for w, name in luns.items() if name not in there and name[:4] in ("", "nvme")}
             dead = {each.device: each for each in dead_disks(self._sysfs, there, by_device(mounts))} if lost else {}
@@ -123,6 +127,15 @@ class LunUsers:
             unseen=unseen or (UNTRUSTED if skipped else None),
             file_systems=(*self._file_systems(mounts), *self._suspended_pools()),
         )
+
+    def _have_devices_changed(self) -> bool:
+        """Return whether block devices came or went. Listing thousands takes long, and each raises a uevent."""
+        latest = self._sysfs.text("kernel/uevent_seqnum")
+        if latest is not None and latest == self._listed_at:
+            return False
+        before, self._listing = self._listing, "/".join(self._sysfs.names("block") or ())
+        self._listed_at = latest if self._listing else None
+        return self._listing != before
 
     def _services(self, devices: Iterable[_Device]) -> Iterator[User]:
         luns = set[str]()
