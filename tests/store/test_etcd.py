@@ -470,7 +470,7 @@ class TestSizes:
         monkeypatch.setattr(etcd_gateway, "_ANSWER_BYTES", 40_000)
         async with store(one, prefix) as a:
             await a.put("multipath", b"v" * (VALUE_LIMIT - 1))
-            with pytest.raises(StoreUnavailable, match=r"exceeds 40000 bytes.*find the keys"):
+            with pytest.raises(StoreUnavailable, match=r"exceeds 40000 bytes.*list the keys"):
                 await a.all_values()
 
 
