@@ -81,7 +81,6 @@ async def test_commands_on_a_node_without_the_view_get_the_answers_of_the_holder
     await until(lambda: not holder.role.live.fabric.unknown)
     settings = {"node": "real2", "store": cluster.url, "api_socket": f"{cluster.directory}/real2.api"}
     monkeypatch.setattr(live, "look", None)  # no command reads the store
-    monkeypatch.setattr("pathfleet.api.answers.READ_SECONDS", 2)  # on a busy machine, reports take longer to arrive
     assert " online=33;" in (await run_beside("status", "--one-line", **settings)).out
     assert (await run_beside("impact", "fabric:B", **settings)).code == 1
     await cluster.peers.report(Fault("break", "switch-a"))
