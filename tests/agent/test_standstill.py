@@ -218,6 +218,17 @@ def timeouts_in_turn(now):
     return namespace(first, counters(is_open=now % 60 >= 30, ended=now // 60))
 
 
+def beside_reads(files, now, *, is_open=False):
+    """Add reads that succeed on the first path."""
+    fields = files["sdc"]["stat"].split()
+    fields[0], fields[2], fields[8] = str(now), str(now * 8), str(int(fields[8]) + is_open)
+    return files | {"sdc": {"stat": " ".join(fields), "inflight": f"{is_open:d}{files['sdc']['inflight'][1:]}"}}
+
+
+def reads_after_a_failed_write(now):
+    return beside_reads(namespace(counters(is_open=now < 20, ended=int(now >= 20))), now, is_open=True)
+
+
 def timeouts_together(now, until=200):
     now = min(now, until)
     is_live = now % 40 < 30
@@ -227,6 +238,8 @@ def timeouts_together(now, until=200):
 
 @pytest.mark.parametrize(("files", "stall"), [
     pytest.param(timeouts_in_turn, (30, 100, {A1, A2}), id="timeouts on one path after another"),
+    pytest.param(lambda now: beside_reads(timeouts_in_turn(now), now), (30, 100, {A1, A2}), id="reads work meanwhile"),
+    pytest.param(reads_after_a_failed_write, None, id="only reads are left"),
     pytest.param(timeouts_together, (50, 120, {A1, A2}), id="all controllers reconnect at once"),
     pytest.param(lambda now: timeouts_together(now, 70), (50, 90, {A1, A2}), id="then they stay down"),
     pytest.param(lambda now: timeouts_together(now, 30), None, id="they are only down"),

@@ -33,6 +33,8 @@ class SampledPath(Struct, gc=False):
     session: str
     content: bytes | None = None
     rates: Rates | None = None
+    #: The I/O between the last two readings.
+    grown: Stat | None = None
 
 
 class SampledLun(Struct, gc=False):
@@ -105,7 +107,7 @@ class PathSamples:
             lun.at, lun.is_busy = now, seconds == math.inf
             for each in lun.paths:
                 before, each.content = each.content, self._stat(each.path.dev)
-                grown = growth(before, each.content)
+                grown = each.grown = growth(before, each.content)
                 if grown is None or grown is NOTHING:
                     each.rates = None if grown is None else IDLE
                     continue

@@ -54,7 +54,7 @@ class Standstill:
         #: By WWID and connection, the start of each wait that has lasted too long.
         self._overdue: dict[tuple[str, Pair], float] = {}
         self._hangs: dict[str, Hang] = {}
-        self._namespaces = NamespaceStalls()
+        self._namespaces = NamespaceStalls(file)
         self._disk_waits: dict[tuple[str, Pair], Wait] = {}
         #: The last `stat` of the maps that can be held by the error recovery of an initiator port.
         self._map_stats: dict[str, bytes | None] = {}
