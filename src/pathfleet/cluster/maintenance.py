@@ -257,11 +257,7 @@ async def end(
         if not force and (why := awaited(san, found, steady_seconds, expect_outage=expect_outage)):
             raise Busy(f"cannot end the maintenance of {found.subject}: {found.progress if found.missing else why}")
         last_looks.append(found)
-        own = (
-            replace(records.with_outages(each, found), subject=found.subject)
-            for each in san.windows
-            if each.id == number
-        )
+        own = (_renamed(records.with_outages(each, found), found, san) for each in san.windows if each.id == number)
         return [records.closed(each, now, author().name, abandoned=bool(found.missing)) for each in own]
 
     await _change(store, live, ended)
@@ -269,6 +265,11 @@ async def end(
     if not last_looks:
         return window
     return replace(window, unverified=last_looks[-1].unverified, warnings=last_looks[-1].warnings)
+
+
+def _renamed(window: Window, present: MaintenanceWindow, san: Fabric) -> Window:
+    """Return a window with the present names of its parts, unless the file with the names is damaged."""
+    return window if san.trouble else replace(window, subject=present.subject)
 
 
 def find(san: Fabric, text: str | None) -> MaintenanceWindow:
@@ -323,7 +324,7 @@ class _Keeper:
             is_done = awaited(san, found, STEADY_SECONDS, expect_outage=True) is None
             if ticks >= self._deadlines[found.id, found.until]:
                 if is_done:
-                    new = records.closed(replace(new, subject=found.subject), now, None)
+                    new = records.closed(_renamed(new, found, san), now, None)
                 elif old.until > now + STALE:
                     new = _lasting(new, now, 0)
             if new != replace(old, down=old.down or ()):
