@@ -131,7 +131,9 @@ class History:
             while True:
                 status = san.api("status")
                 matrix = readers.of_matrix("API", status, [*self._true])
-                passing |= dict.fromkeys(map(str, judge.at_once(self._before, self._true, matrix, self._names)))
+                for lie in judge.at_once(self._before, self._true, matrix, self._names):
+                    passing[str(lie)] = None
+                    print(lie, [lun["nodes"] for lun in status["luns"]], san.run("dmesg | tail -n 20"), sep="\n")
                 wrong = [*self._of_status(status, matrix)]
                 if time.monotonic() > earliest:
                     wrong = wrong or [*self._of_parts(status)] or [*self._of_commands(status, matrix)]
