@@ -72,6 +72,7 @@ STEPS = {
     "Map it there again on the array, or check its ALUA": (san("dudu"), san("dddd")),
     "Map them to the nodes again on the array, or check their ALUA": (san("dddd/dddd"), san("dddd")),
     "Take no path out": (san("uuuu", stalled=(0,)), san("uuuu", stalled=(0,), silent=(0,))),
+    "check the MTU": (san("uu", pairs=iscsi("nqn.x"), stalled=(0,)), san("uuuu", stalled=(0,))),
     "failover of the array can also help": (san("xbxb"), san("xuxu")),
     "It can also be controller 1": (
         san("xuxx", pairs=fc()[:2] + with_ports(fc()[2:], link="down")),

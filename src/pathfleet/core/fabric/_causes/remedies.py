@@ -259,6 +259,8 @@ def _hanging_remedy(cause: Cause, graph: Graph | None) -> str:
     if graph is None:
         return _HANGING
     unanswered = cause.through & graph.silent
+    if not unanswered and _medium(cause, graph) == "ip":
+        return f"{_ARRAY_HOLDS_REQUESTS} Also check the MTU: a wrong one lets only small packets through."
     if not unanswered:
         return _ARRAY_HOLDS_REQUESTS
     if any(connection & cause.through for _, connection in graph.disks):
