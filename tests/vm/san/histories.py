@@ -92,6 +92,8 @@ class History:
         self._true = self._before = truth(san.topology, ())
         self._paths = serving(san.topology, (), HOST)
         self._losses, self._gains = 0, False
+        #: By the cell of a LUN that goes to standby in this step, the last failure of a path before that.
+        self._going_to_standby: dict[str, str] = {}
 
     def run(self, seed: int, count: int) -> None:
         self._san.forget_outages()
@@ -107,6 +109,8 @@ class History:
         had, self._paths = self._paths, serving(self._topology, faults, HOST)
         self._losses += bool(had - self._paths)
         self._gains = bool(self._paths - had) and all(each.works for each in self._true.values())
+        standby = (new.component for new in faults if new not in san.faults and new.value.endswith("standby"))
+        self._going_to_standby = {f"{lun} on {HOST}": self._last_path_failure() for lun in standby}
         san.have(faults)
         wrong, status = self._watch(earliest)
         self.violations += [f"{name}: {each}" for each in wrong]
@@ -132,6 +136,8 @@ class History:
                 status = san.api("status")
                 matrix = readers.of_matrix("API", status, [*self._true])
                 for lie in judge.at_once(self._before, self._true, matrix, self._names):
+                    if self._is_failover(lie):
+                        continue
                     passing[str(lie)] = None
                     print(lie, [lun["nodes"] for lun in status["luns"]], san.run("dmesg | tail -n 20"), sep="\n")
                 wrong = [*self._of_status(status, matrix)]
@@ -143,6 +149,15 @@ class History:
             # while SCSI resets a host port, its healthy paths do not answer either
             if not wrong or san.readable() == self._paths:
                 return [*passing, *wrong], status
+
+    def _last_path_failure(self) -> str:
+        return self._san.run("dmesg | grep 'Failing path' | tail -n 1")
+
+    def _is_failover(self, lie: judge.Lie) -> bool:
+        """Whether the kernel has really failed a path that refused a read in standby. The next check reinstates it."""
+        if lie.shown != "degraded" or lie.where not in self._going_to_standby:
+            return False
+        return self._last_path_failure() != self._going_to_standby[lie.where]
 
     def _of_status(self, status: dict, matrix: readers.Reading) -> Iterator[str]:
         yield from map(str, judge.lies(self._true, [matrix], self._names, is_repaired=False))
