@@ -155,6 +155,8 @@ class RealSan(Node):
         """Return the status once both LUNs are like `degraded 2/4`, and the settled causes have these kinds."""
 
         def is_so(status: Any) -> bool:
+            if status is None:  # a restarted agent has not read its store yet
+                return False
             found = [each["settled"] and each["kind"] for each in status["causes"]]
             return {*cells_of(status)} == {cells} and found == [*causes]
 
