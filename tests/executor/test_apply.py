@@ -664,3 +664,20 @@ async def test_nothing_reconfigures_while_a_path_holds_requests(host, monkeypatc
     assert set((await naming.read_setup(host.multipathd, files, wwids, sysfs, tmp_path)).stalled) == await host.names()
     counters["inflight"] = b"       0        0\n"  # the map queues them now
     assert (await host.applier.apply(QUEUE)).error is None
+
+
+@simulated
+@pytest.mark.parametrize(("sent", "waits"), [(b"0 1", True), (b"2 0", True), (b"1 0", False), (b"0 0", False)])
+async def test_a_failed_path_with_requests_holds_a_reconfigure(host, monkeypatch, sent, waits):
+    host.fail_paths("vm1")
+    (map_,) = (map_ for map_ in await host.multipathd.maps() if map_.uuid == wwid(host, "vm1"))
+    disk, sysfs = map_.path_groups[0].paths[0].dev, host.node.sysfs
+    counters = {
+        f"block/{map_.sysfs}/inflight": b"2 1",
+        f"block/{disk}/inflight": sent,
+        f"block/{disk}/stat": b"1 0 8 0 0 0 0 0 1 0 0",
+    }
+    read = sysfs.content
+    monkeypatch.setattr(sysfs, "content", lambda path: counters.get(path) or read(path))
+    monkeypatch.setattr("pathfleet.system._stalls._STEPS", 1)
+    assert ("can hang multipathd" in (await host.applier.why_wait(is_rollback=True) or "")) == waits

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Collection, Iterable, Mapping
+from typing import Final
 
 from pathfleet.core.paths.health import usable, waiting
 from pathfleet.core.paths.maps import Map
 from pathfleet.system._stalls import stalled_luns
 from pathfleet.system.sysfs import MapDevice, Sysfs
+
+_NO_REQUESTS: Final = ("0", "0")
+#: The checker directio keeps one read open on a failed path.
+_CHECKER_READ: Final = ("1", "0")
 
 
 async def about_to_queue(maps: Iterable[Map], sysfs: Sysfs) -> tuple[str, ...]:
@@ -35,19 +40,26 @@ async def blocking_a_reload(maps: Collection[Map], sysfs: Sysfs) -> tuple[str, .
 
     A reload waits for these (dm_wait_for_completion), and multipathd checks no path of any map meanwhile.
     """
-    devices = {}
-    busy = await asyncio.to_thread(lambda: [map_ for map_ in maps if _has_sent_requests(map_, sysfs)])
-    for map_ in busy:
-        # on a failed path, the open request can be that of the checker directio
-        paths = (path.dev for group in map_.path_groups for path in group.paths if usable(path))
-        devices[map_.uuid] = (map_.sysfs, *paths)
+    devices = await asyncio.to_thread(lambda: {map_.uuid: _possible_holders(map_, sysfs) for map_ in maps})
     stalled = await stalled_luns(sysfs, devices)
     return tuple(sorted(map_.name for map_ in maps if map_.uuid in stalled))
 
 
-def _has_sent_requests(map_: Map, sysfs: Sysfs) -> bool:
-    """Return whether paths have requests of a map. Unlike `stat`, `inflight` omits those that wait for a path."""
-    return any(count != "0" for count in (sysfs.text(f"block/{map_.sysfs}/inflight") or "").split())
+def _possible_holders(map_: Map, sysfs: Sysfs) -> list[str]:
+    """Return the devices that can hold the requests that a map has sent. A path keeps them when it is failed."""
+    if _sent_requests(map_.sysfs, sysfs) == _NO_REQUESTS:
+        return []
+    devices = [map_.sysfs]
+    for path in (path for group in map_.path_groups for path in group.paths):
+        sent = _sent_requests(path.dev, sysfs)
+        if usable(path) or sent not in (_NO_REQUESTS, _CHECKER_READ):
+            devices.append(path.dev)
+    return devices
+
+
+def _sent_requests(device: str, sysfs: Sysfs) -> tuple[str, ...]:
+    """Return the numbers of open reads and writes. Unlike `stat`, `inflight` omits those that wait for a path."""
+    return tuple((sysfs.text(f"block/{device}/inflight") or "").split()) or _NO_REQUESTS
 
 
 def has_running_disk(disks: Collection[str], sysfs: Sysfs) -> bool:
