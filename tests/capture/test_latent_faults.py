@@ -133,7 +133,7 @@ def test_a_stopped_guest_of_proxmox_names_its_lun(tmp_path, key, lun, is_guests)
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="needs root to give a process to another user")
-@pytest.mark.parametrize(("owner", "groups"), [(64055, 1), (1000, 0)])
+@pytest.mark.parametrize(("owner", "groups"), [(64055, 1), (1000, 0), (60100, 0)])
 def test_the_process_of_a_person_is_no_guest(tmp_path, owner, groups):
     (tmp_path / "proc/70/fd").mkdir(parents=True)
     (tmp_path / "proc/70/fd/3").symlink_to("/dev/dm-1")

@@ -71,7 +71,7 @@ def test_a_remote_port_that_the_kernel_gave_up_or_that_is_a_host_is_no_connectio
 
 
 @pytest.mark.parametrize("word", ["live", "connecting"])
-@pytest.mark.parametrize("typed", ["0x200a", "0x000000000000200A"])
+@pytest.mark.parametrize("typed", ["0x200a", "0x000000000000200A", "000000000000200a"])
 @pytest.mark.parametrize("roles", ["NVMe Target", "FCP Target, NVMe Target"])
 def test_an_nvme_controller_over_fibre_channel_has_the_switch_of_its_remote_port(word, typed, roles, tmp_path):
     address = f"traddr=nn-0x2000:pn-{typed},host_traddr=nn-0x1000:pn-0x1"

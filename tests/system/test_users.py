@@ -53,6 +53,7 @@ def test_a_guest_is_found_on_its_lun_while_it_runs(tmp_path, arguments, guest):
         (1000, "0::/user.slice/user-1000.slice/user@1000.service/machine.slice/machine-qemu1.scope", False),
         (1000, "0::/user.slice/user-1000.slice/user@1000.service/0::/qemu.slice/1.scope", False),
         (1000, "0::/system.slice/cron.service", False),
+        (60100, "0::/user.slice/user-60100.slice/session-3.scope", False),
         (100000, "0::/user.slice/user-1000.slice/session-3.scope", False),
     ],
 )

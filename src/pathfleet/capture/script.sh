@@ -132,7 +132,7 @@ limit() {
 # Whether a process is not that of a system user. People can give theirs any name.
 is_of_person() {
     while read -r label owner _; do
-        [ "$label" = Uid: ] && return $((owner < 1000 || (owner >= 60000 && owner < 65534)))
+        [ "$label" = Uid: ] && return $((owner < 1000 || (owner >= 60578 && owner < 65534)))
     done <"$1/status"
 }
 

@@ -20,7 +20,8 @@ from pathfleet.system.sysfs import Sysfs, cleaned
 #: With libvirt's `set_process_name`, the process is `qemu:NAME`.
 _PROGRAMS: Final = (b"kvm\n", b"qemu-kvm", b"qemu-system", b"qemu:", b"lxc-start")
 #: The user ids of the system. People could pass any process off as a guest, also with their subordinate ids.
-_SYSTEM: Final = (range(1000), range(60000, 65534))
+#: systemd gives the ids from 60001 to 60577 to people.
+_SYSTEM: Final = (range(1000), range(60578, 65534))
 #: Only root fills these cgroups of libvirt, with and without systemd, and of Proxmox VE. Not so those of services,
 #: such as cron, which start programs of people.
 _OF_ROOT: Final = re.compile(

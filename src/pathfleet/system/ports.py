@@ -11,7 +11,7 @@ from pathfleet.core.paths.ports import Port, Transport
 #: Target port group: the designator of type 5 in the device identification page (SPC-4, 7.8.6).
 _PORT_GROUP = 5
 _PCI = re.compile(r"[0-9a-f]{4,}:[0-9a-f]{2}:[0-9a-f]{2}\.[0-9a-f]")
-_WWPN = re.compile(r"pn-(0x[0-9A-Fa-f]{1,16})")
+_WWPN = re.compile(r"pn-(?:0x)?([0-9A-Fa-f]{1,16})\b")
 #: The parent directory of a device that identifies its transport, in the order of the search.
 _BY_PARENT: tuple[tuple[re.Pattern[str], Transport], ...] = (
     (re.compile(r"tcm_loop.*"), "loop"),

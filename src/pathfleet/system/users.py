@@ -129,7 +129,10 @@ class LunUsers:
         )
 
     def _have_devices_changed(self) -> bool:
-        """Return whether block devices came or went. Listing thousands takes long, and each raises a uevent."""
+        """Return whether block devices came or went.
+
+        Listing thousands takes long. Each raises a uevent, except for the hidden paths of NVMe, which have no users.
+        """
         latest = self._sysfs.text("kernel/uevent_seqnum")
         if latest is not None and latest == self._listed_at:
             return False

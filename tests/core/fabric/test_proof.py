@@ -117,6 +117,7 @@ def test_paths_that_the_array_refuses_name_what_they_share(profile, end):
     (cause,) = told([node("n1", iscsi(), {"a": profile, "b": profile})]).values()
     assert cause.title == f"LUNs a and b are not presented {end}"
     assert ("Map" in cause.remedy) == (profile == "ud")
+    assert ("If none applies, check the LUN mapping" in cause.remedy) == (profile != "ud")
 
 
 def test_a_lun_that_fails_everywhere_does_not_turn_a_failed_path_of_another_into_a_port():

@@ -161,6 +161,19 @@ def test_a_hint_is_read_only_on_request_and_has_no_role_that_rules_use():
         assert event_of(Message(text)) is None
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "iscsid: No initiator name set. Cannot create session.",
+        "iscsid: iSNS registration failed. Initiatorname not set.",
+        "iscsiadm: Cannot perform discovery. Initiatorname required.",
+        "iscsiadm: Cannot perform discovery. Invalid Initiatorname.",
+    ],
+)
+def test_a_login_or_discovery_without_an_initiator_name_is_explained(text):
+    assert event_of(Message(text), with_hints=True).kind == "initiator-name-missing"
+
+
 def test_all_groups_have_names():
     for kind in KINDS_AND_HINTS:
         for pattern in map(re.compile, kind.kernel + kind.daemon + kind.pasted):

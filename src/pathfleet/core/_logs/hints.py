@@ -49,6 +49,8 @@ _SETUP_FAULTS: Final = (
         pasted=(
             r"(?:Warning: )?InitiatorName (?:file \S+ does not exist|is required|not set)",
             r"(?:can't|[Cc]an ?not) open InitiatorName configuration file|[Aa]n InitiatorName=? is required",
+            r"No initiator name set",
+            r"(?:Cannot perform discovery|iSNS registration failed)\. (?:Invalid )?Initiatorname",
         ),
     ),
     Kind(

@@ -50,7 +50,7 @@ def with_reason(entry: CauseEntry, cause: Cause | None, san: Snapshot, names: Na
         failures = list(failed_luns(entry, cause, san, now))
     groups = _grouped(failures)
     entry = replace(entry, events=_events(groups, failures))
-    # an ALUA state is newer than any answer, and the usual steps are those for an unmapped LUN
+    # an ALUA state has its own steps, and the usual steps are those for an unmapped LUN
     if (cause and cause.access) or all(group.reason.kind == UNMAPPED for group in groups):
         return entry
 

@@ -231,7 +231,11 @@ def _lun_check(cause: Cause, map_name: str, *, has_agents: bool) -> str:
     """Return the check for LUNs that an access state blocks, that fail on one path, or that seem unmapped."""
     if cause.access:
         them = "it" if len(cause.luns) == 1 else "them"
-        return f"See on the array why the port group is not active for {them}: a failover, an upgrade or replication?"
+        # the kernel keeps the last state of a LUN that no longer reports one (`alua_rtpg`)
+        return (
+            f"See on the array why the port group is not active for {them}: a failover, an upgrade or replication?"
+            " If none applies, check the LUN mapping and the pool."
+        )
     if cause.kind == "path" and cause.part:
         if not has_agents:
             return "Check the mapping of the LUN at this target port, and `dmesg` on the node."
