@@ -1,16 +1,18 @@
 """Failed I/O that only the journal shows, because all paths work."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
 
-from pathfleet.agent import history_outages
+from pathfleet.agent import _errors_watch, history_outages
 from pathfleet.agent.failed_io import Failures
 from pathfleet.cli.problem_lines import io_errors
 from pathfleet.core import wire
 from pathfleet.core._guest_table import _Failures
 from pathfleet.core._logs.events import Event
+from pathfleet.core.doctor import mutes
 from pathfleet.core.doctor.accepting import plan
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.problems import problems
@@ -256,6 +258,25 @@ def test_the_preview_of_an_acknowledgment_names_stopped_file_systems(events, unt
     preview = " ".join(plan(problem, examined, View().fabric, until, "", date="then").steps)
     assert ("Stopped at the last reading: /srv on n1." in preview) == (STOP in events)
     assert ("Unless it is unmounted" in preview) == (STOP in events and until is None)
+
+
+async def test_a_stopped_file_system_also_ends_an_acknowledgment_on_a_node_without_the_view(monkeypatch):
+    node, view = Node(SRV), View()
+    failure = node.logs(FULL, STOP)
+    mute = plan(*judged(failure, node.now), view.fabric, None, "known", date="").mute
+    view.take_files({mutes.FILE: mutes.encode([mute])}, node.now)
+    monkeypatch.setattr(_errors_watch, "_LOOK_SECONDS", 0)
+    monkeypatch.setattr(_errors_watch, "time", SimpleNamespace(time=lambda: node.now))
+    live = SimpleNamespace(ready=False, files=view.files)
+    watch = asyncio.create_task(_errors_watch.watch_acknowledgment(node.failures, "n1", live))
+    for _ in range(3):
+        await asyncio.sleep(0)
+    watch.cancel()
+    await asyncio.wait([watch])
+    node.failures.unchecked.see_cluster("n1", {}, [mute], node.now)
+    serial = node.after(120).serial
+    assert serial != failure.serial
+    assert node.after(60).serial == serial
 
 
 def test_the_outage_of_a_stopped_file_system_grows_until_it_is_mounted_anew():

@@ -39,7 +39,7 @@ async def watch_acknowledgment(failures: Failures, node: str, live: Live) -> Non
         if published is None:
             failures.has_failed.clear()
             await failures.has_failed.wait()
-        elif live.ready:
+        elif live.files.contents is not None:  # a node without the view has the files too
             is_covered = is_accepted(node, published.serial, live.files.mutes)
             has_date = is_covered and not is_acknowledged(node, published.serial, live.files.mutes)
             failures.see_acknowledgment(int(time.time()), is_acknowledged=is_covered, has_date=has_date)
