@@ -280,6 +280,7 @@ async def _recording(one):
 async def test_without_a_holder_a_node_reads_the_store_or_says_unknown(cluster, monkeypatch):
     _, plain = await cluster.pair(is_reachable=False)
     assert len(await plain.data("/nodes/real2/disks/multipath")) == 2
+    assert (await plain.api.get("/nodes/real2/disks/multipath/unknown")).status_code == 404
     assert "pathfleet_luns" not in (await plain.api.get("/metrics")).text
     assert plain.role.live.pace is Pace.NEVER
     assert len((await plain.data(f"{MULTIPATH}/status"))["nodes"]) == 33

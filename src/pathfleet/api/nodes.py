@@ -78,7 +78,7 @@ async def one_map(call: Call, node: str, wwid: str) -> MapRow:
     found = _readable(call, call.service.maps().maps)
     names = [(row.wwid, name) for row in found for name in (row.alias, row.device, notes.lun_name(row.wwid))]
     meant = typed.lun(wwid, names)
-    if meant not in dict(names):
+    if labels and meant not in dict(names):  # a node without the view has no labels, and must not fetch it
         meant = by_label(wwid, labels) or call.service.live.view.matrix.formerly_labeled(wwid) or meant
     for row in found:
         if row.wwid == meant:
