@@ -13,6 +13,9 @@ from pathfleet.capture.anonymize import Anonymizer
 from pathfleet.capture.audit import Audited
 from pathfleet.capture.model import Capture
 from pathfleet.capture.streams import Stream
+from pathfleet.core.fabric.observation import Session
+from pathfleet.core.fabric.report import Initiator, Target
+from pathfleet.core.facts import NodeFacts
 from tests.capture.facts import LSBLK, PVS, STOCK, host
 from tests.capture.hosts import UP, archive, captured, listing
 from tests.capture.reports import MAPS, sos, supportconfig
@@ -80,6 +83,24 @@ def filled(kind, text):
 def test_no_field_of_a_capture_keeps_a_name(form, secret):
     capture = filled(inspect.type_info(Capture), form.replace("{}", secret))
     assert secret not in msgspec.json.encode(Anonymizer().capture(capture)).decode()
+
+
+@pytest.mark.parametrize("field", ["nvme_targets", "without_nvme"])
+def test_a_target_port_has_one_name_in_all_fields(field):
+    target = Target("0x524a937712345600")
+    port = Initiator("0x10000090fa123456", "fc", **{field: (target.name,)})
+    (capture,) = hidden([Capture("n1", "node", sessions=(Session(port, target, "up"),))])
+    (renamed,) = capture.sessions
+    assert getattr(renamed.initiator, field) == (renamed.target.name,) != (target.name,)
+
+
+@pytest.mark.parametrize(
+    ("distribution", "fault"), [("debian", "Error"), ("proxmox", "Offline"), ("rhel", None), ("suse", None)]
+)
+def test_the_words_that_choose_a_remedy_stay(distribution, fault):
+    facts, port = NodeFacts("n1", 0, distribution=distribution), Initiator("0x10000090fa123456", "fc", fault=fault)
+    (capture,) = hidden([Capture("n1", "node", facts=facts, idle=(port,))])
+    assert (capture.facts.distribution, capture.idle[0].fault) == (distribution, fault)
 
 
 def test_a_new_field_is_replaced():

@@ -39,7 +39,7 @@ _STATES: Final = """
     active failed enabled disabled suspend suspended ready faulty shaky ghost delayed removed pending timeout
     disconnected wild unchecked running offline blocked created cancel deleted quiesce transport-offline
     created-blocked conditional policy queue_if_no_path
-    differing log unconfigured
+    differing log unconfigured debian proxmox rhel suse
     normal marginal n/a on off rw ro standby unavailable transitioning active/optimized active/non-optimized
     lba-dependent numa round-robin queue-depth fc sas iscsi iser srp tcp rdma loop pcie local fcoe other default
     nvme-fc nvme-tcp nvme-rdma nvme-loop nvme-pcie automatic manual onboot masked masked-runtime enabled-runtime static
@@ -55,7 +55,7 @@ _VALUES: Final = frozenset((
     *nvme.CONTROLLER_STATES, *nvme.SERVING, *nvme.REFUSING, boot.WIRED, *boot.PARTS, *COMMAND_LINES, *units.JUDGED,
     boot.SCANS, boot.REMOTE, boot.UNCLEAR, boot.GROUP_OFF, boot.VOLUME_OFF, boot.SKIPPED, *boot.VOLUME_LISTS,
     *(owner.name for owner in units.OWNERS.values()), *(kind.name for kind in KINDS_AND_HINTS),
-    "READ", "WRITE", "FLUSH",
+    "READ", "WRITE", "FLUSH", *report.PORT_FAULTS,
     report.UP, report.DOWN, report.GONE, report.NAMESPACES, report.UNNAMED, report.NO_ROOM, report.UNREADABLE,
 ))  # fmt: skip
 
