@@ -54,7 +54,7 @@ def cluster() -> None:
 def init_(ctx: click.Context, address: str, *, prints: bool) -> None:
     """Create an etcd cluster with this node as its first member. Other nodes connect to the IP address ADDRESS.
 
-    Creates certificates, configures and starts Debian's etcd, and copies the configuration, storages, tokens, alert
+    Creates certificates, configures and starts Debian's etcd, and copies the configuration, storages, tokens,
     notification targets and mutes of this node to it. Then writes the settings `store` and `api-listen`, and restarts
     pathfleet's services.
     """

@@ -38,7 +38,6 @@ _PATHS_A_SECOND: Final = 16
 _PATHS_SECONDS: Final = 7.0
 _HEADS_SECONDS: Final = 300.0
 #: Subsystem, controller and namespace. None of these numbers is stable, and the last one is not the NSID.
-#: A path of a namespace, with the numbers of its subsystem and its namespace.
 PATH_NAME: Final = re.compile(r"nvme([0-9]+)c[0-9]+n([0-9]+)")
 _HEAD: Final = re.compile(r"nvme[0-9]+n[0-9]+")
 _WWID: Final = re.compile(r"(?:eui|nvme|uuid)\.[!-~]+")
