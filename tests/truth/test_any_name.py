@@ -5,7 +5,6 @@ import json
 import re
 import shlex
 import tempfile
-import time
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -14,7 +13,6 @@ import pytest
 from msgspec.structs import replace
 
 from pathfleet.agent._device_names import DeviceNames, _current
-from pathfleet.agent._io_recorder import IoRecorder
 from pathfleet.api.client import Client
 from pathfleet.cli._lookup import show
 from pathfleet.core._logs.binding import device_number
@@ -32,7 +30,6 @@ from pathfleet.errors import NotFound
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import inflict
 from pathfleet.lab.storage import Tools
-from pathfleet.lab.traffic import LabCounters
 from pathfleet.system.sysfs import Sysfs
 from tests.cli.commands import run
 from tests.truth import timelapse
@@ -195,8 +192,6 @@ def test_a_log_line_leads_to_the_latency_before_a_failure(monkeypatch):
         assert re.search("pve2 host1 .* down", await command("top pve2/host1 --once"))
         assert "single point of failure" in await command("node pve2")
 
-    monkeypatch.setattr("pathfleet.member.IoRecorder", lambda state: IoRecorder(state, time.time))  # simulated time
-    monkeypatch.setattr("pathfleet.lab.demo.LabCounters", lambda node: LabCounters(node, time.monotonic))
     in_demo(FC, work)
 
 

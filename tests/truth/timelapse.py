@@ -17,7 +17,7 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from contextvars import ContextVar
-from types import FunctionType, ModuleType
+from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Any, TypeVar
 
 import pytest
@@ -131,12 +131,19 @@ def _simulated(loop: Loop) -> Iterator[None]:
         time.monotonic: lambda: loop.now,
         time.clock_gettime: lambda _: loop.now,
     }
+
+    def is_clock(value: object) -> bool:
+        return isinstance(value, BuiltinFunctionType) and value in clocks
+
     with pytest.MonkeyPatch.context() as patch:
         for function in _functions(len(sys.modules)):
             defaults = function.__kwdefaults__ or {}
             for name, value in defaults.items():
-                if isinstance(value, type(time.time)) and value in clocks:
+                if is_clock(value):
                     patch.setitem(defaults, name, clocks[value])
+            if any(map(is_clock, function.__defaults__ or ())):
+                positional = tuple(clocks[value] if is_clock(value) else value for value in function.__defaults__)
+                patch.setattr(function, "__defaults__", positional)
         for real, simulated in clocks.items():
             patch.setattr(time, real.__name__, simulated)
         patch.setattr(ThreadPoolExecutor, "submit", _submit)
@@ -150,9 +157,10 @@ def _simulated(loop: Loop) -> Iterator[None]:
 
 @functools.lru_cache(1)
 def _functions(_modules: int) -> list[FunctionType]:
-    """Return the functions that have defaults of named parameters. The search is repeated after an import."""
+    """Return the functions that have defaults. The search is repeated after an import."""
     own = [(name, module) for name, module in list(sys.modules.items()) if name.startswith("pathfleet")]
-    return [function for name, module in own for function in _in(module, name) if function.__kwdefaults__]
+    functions = (function for name, module in own for function in _in(module, name))
+    return [function for function in functions if function.__kwdefaults__ or function.__defaults__]
 
 
 def _in(holder: ModuleType | type, module: str) -> Iterator[FunctionType]:

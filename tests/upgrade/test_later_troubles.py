@@ -45,7 +45,7 @@ def data(request, tmp_path_factory):
 )
 def test_files_of_the_node_stay(data, name, kind, fields):
     stored = read(data / "pve1" / name)
-    assert all(stored[field] for field in fields)
+    assert [field for field in fields if not stored[field]] == []
     assert_whole(StateFile(data / "pve1", name, kind).read(), stored)
 
 
