@@ -8,7 +8,7 @@ import pytest
 
 from tests.vm import image, machine
 from tests.vm.cluster import cluster as clusters
-from tests.vm.cluster import keep
+from tests.vm.cluster import keep, outages
 from tests.vm.cluster.cluster import Cluster
 from tests.vm.cluster.storages import SHARED, OnLun, allocate, known
 
@@ -18,8 +18,8 @@ KEPT_AT = os.environ.get("PATHFLEET_VM_CLUSTER_KEEP")
 
 @pytest.hookimpl(tryfirst=True)  # before xdist reads the groups
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    # the tests of alerts create the shared storage and leave a link that has flapped, so they run last
-    items.sort(key=lambda item: item.path == HERE / "test_alerts.py")
+    # these create the shared storage and a route, and leave a link that has flapped, so they run last
+    items.sort(key=lambda item: item.path in (HERE / "test_alerts.py", HERE / "test_upgrade.py"))
     for item in items:
         if item.path.is_relative_to(HERE):
             item.add_marker(pytest.mark.xdist_group("vm-cluster"))
@@ -69,6 +69,13 @@ def shared(running: Cluster, luns: str) -> OnLun:
         running.wait_applied()
         SHARED.add(first, luns)
     return SHARED
+
+
+@pytest.fixture(scope="session")
+def webhook(running: Cluster) -> Iterator[outages.Webhook]:
+    """The only route of the cluster."""
+    with outages.routed(running) as receiver:
+        yield receiver
 
 
 @pytest.fixture

@@ -1,0 +1,72 @@
+"""One node of a real cluster runs the package of the last release, and is upgraded during an outage."""
+
+import json
+
+import pytest
+
+from pathfleet import __version__
+from tests.packaging.building import package_in, released_package
+from tests.patience import block_until
+from tests.upgrade.released import COMMITS
+from tests.vm import installation
+from tests.vm.cluster.cluster import HEALTHY_SECONDS, START_SECONDS, all_are
+from tests.vm.cluster.outages import CUT_FABRICS, PATIENCE_SECONDS, in_use
+from tests.vm.cluster.storages import SHARED
+from tests.vm.guest import target
+
+pytestmark = pytest.mark.usefixtures("shared", "webhook")
+
+LAST_RELEASE = [*COMMITS][-1]
+LUN = target.wwid(1)
+
+
+def install(cluster, node, package, version):
+    """Install a package, and wait until another node has a report from it."""
+    node.guest.put(package, "/run/pathfleet.deb")
+    node.guest.run("dpkg --install /run/pathfleet.deb && rm /run/pathfleet.deb", deadline=2 * START_SECONDS)
+    node.guest.run(installation.PRELOAD, deadline=START_SECONDS)
+    reported = f"nodes[{node.name!r}]['versions']['pathfleet']"
+    cluster.nodes[-1].until(f"str({reported}).startswith({version!r})", HEALTHY_SECONDS)
+
+
+@pytest.fixture(scope="module")
+def old(running):
+    """The node with the last release. The last test upgrades it."""
+    node = running.nodes[0]
+    install(running, node, released_package(COMMITS[LAST_RELEASE]), LAST_RELEASE)
+    return node
+
+
+def test_each_release_sees_a_lost_fabric_of_the_other(old, cluster):
+    new = cluster.nodes[1]
+    for victim, reader in ((old, new), (new, old)):
+        victim.guest.run("ip link set fabric-b down")
+        reader.until(f"{all_are('degraded', victim.name)} and {all_are('optimal', reader.name)}", HEALTHY_SECONDS)
+        causes = json.loads(reader.pathfleet("causes -o json", check=False))["causes"]
+        assert [victim.name] in [cause["nodes"] for cause in causes]
+        victim.guest.run("ip link set fabric-b up")
+        reader.until(cluster.all_optimal(), HEALTHY_SECONDS)
+
+
+def test_each_release_applies_a_change_of_the_other(old, cluster):
+    new = cluster.nodes[1]
+    new.pathfleet(f"config lun add {LUN} --alias from-new --yes")
+    cluster.wait_applied()
+    assert b"from-new" in old.guest.run("dmsetup ls").stdout
+    old.pathfleet(f"config lun set {LUN} alias=from-old --yes")
+    cluster.wait_applied()
+    assert b"from-old" in new.guest.run("dmsetup ls").stdout
+
+
+def test_an_outage_of_the_old_node_is_sent_once_although_it_is_upgraded(old, cluster, webhook, tmp_path):
+    package = package_in(tmp_path)
+    with in_use(old):
+        assert not webhook.errors_about(old)
+        old.guest.run(CUT_FABRICS)
+        message = webhook.wait_for_error(old)
+        assert f"volume group {SHARED.name}" in message["message"]
+        install(cluster, old, package, __version__)
+        old.until(all_are("failed", old.name), HEALTHY_SECONDS)
+        assert not webhook.has_ended(message)
+    block_until(lambda: webhook.has_ended(message), seconds=3 * PATIENCE_SECONDS, every=10)
+    assert webhook.errors_about(old) == [message]
