@@ -74,7 +74,6 @@ async def guide(page, lab):
 
 async def first_hour(page, lab):
     await page.runs("config import")
-    await page.runs("doctor", 1)
     with pytest.MonkeyPatch.context() as patch:  # only a terminal gets the ports
         patch.setattr(render, "terminal_width", lambda **_: 100)
         await page.runs("impact")
@@ -85,7 +84,6 @@ async def first_hour(page, lab):
 
 async def concepts(page, lab):
     await lab.breaks("switch-a")
-    await page.runs("status")
     await page.runs("accept")
     assert await lab.verdict() == "OK"
 
@@ -94,7 +92,7 @@ async def alerts(page, lab):
     await page.runs("name set")
     await lab.mails.next()
     await lab.breaks("switch-a")
-    await page.runs("alerts list", 1)
+    assert "not reported yet" in (await lab.types("alerts list", code=1)).out
     await lab.breaks("pve3-hba1", wait=0)
     page.received(await lab.mails.next())
     await asyncio.sleep(70)
@@ -110,12 +108,10 @@ async def troubleshooting(page, lab):
     await page.runs("status")
     await page.runs("doctor explain")
     await page.runs("status vm-prod")
-    await page.runs("status wiki")
     await lab.repairs("switch-a")
     await lab.breaks("array1", wait=90)
     await page.runs("status")
     await lab.repairs("array1")
-    await page.runs("status")
     await lab.types("accept a4s")
 
     await lab.breaks("vm1", "full")
@@ -124,9 +120,9 @@ async def troubleshooting(page, lab):
     await lab.types("accept a4s")
 
     await lab.breaks("backup2", "unmap")
-    await page.runs("status")
+    assert "is not presented" in (await lab.types("status")).out
     await lab.breaks("backup2", "unused", wait=0)
-    await page.runs("storage retire")
+    await lab.types("storage retire 3651f4bf306a05804ed400aabf71a521c")
 
     await lab.breaks("array1-ct0", wait=23)
     await lab.repairs("array1-ct0", wait=1)
@@ -159,7 +155,8 @@ async def _planned_work(page, lab):
     await page.runs("maintenance start san-b", 2)
     await lab.breaks("switch-a")
     await lab.repairs("switch-a", wait=0)
-    await page.runs("maintenance start ctrl-a")
+    await page.runs("maintenance end san-a")
+    await lab.types("maintenance start ctrl-a --for 1h --reason 'array update' --yes")
     await lab.types("maintenance end --force")
     await page.runs("maintenance start pve3", 2)
 
@@ -169,6 +166,7 @@ async def _planned_work(page, lab):
     await lab.repairs("pve3")
     await page.runs("maintenance end", 2)
     await lab.breaks("pve4")
+    await lab.types("store forget pve4")
 
 
 async def storage(page, lab):
