@@ -4,6 +4,8 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import pytest
+
 from tests.vm.cluster.cluster import HEALTHY_SECONDS, Cluster, Node, restore, say
 from tests.vm.cluster.outages import CUT_FABRICS, Webhook, in_use
 from tests.vm.cluster.storages import SHARED
