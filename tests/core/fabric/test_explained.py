@@ -80,6 +80,7 @@ def test_a_controller_may_take_the_ports_whose_controller_is_unknown():
         "a disk without a map": ("node:n1", {"disks": (UsedDisk("n1", "sda"),)}, False),
         "unknown users": ("node:n1", {"users_unknown": ("n1",)}, False),
         "another kind of error": ("node:n1", {"cells": ()}, False),
+        "another LUN is stalled": ("node:n1", {"cells": (*NO_PATH.cells, Cells("stalled", ("n1",), ("db",)))}, False),
         "a node in service": ("fabric:A", {}, False),
     },
 )

@@ -148,13 +148,14 @@ def _is_harmless(entry: CauseEntry, placement: Placement) -> bool:
         return True
     # a volume group alone does no I/O
     has_user_without_path = any(user.effect == "no-path" and user.kind != GROUP for user in entry.users)
-    if has_user_without_path or entry.disks:
+    has_stall = any(cells.effect == "stalled" for cells in entry.cells)
+    if has_user_without_path or has_stall or entry.disks:
         return False
     nodes_without_path: set[str] = set()
     for cells in entry.cells:
         if cells.effect == "no-path":
             nodes_without_path.update(cells.nodes)
-    if not nodes_without_path:  # the error has another reason, such as I/O that stands still
+    if not nodes_without_path:  # the error has another reason, such as a stall of unknown LUNs
         return False
     if nodes_without_path.intersection(entry.users_unknown):  # these nodes may still use the LUNs
         return False
