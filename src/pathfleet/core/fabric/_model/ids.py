@@ -99,6 +99,8 @@ class CauseId(Struct, frozen=True):
     @property
     def part_id(self) -> str:
         """The part that fails, or the PART in `lun:WWID@PART`. Empty for LUNs that fail everywhere."""
+        if self.kind == "scattered":
+            return f"fabric:{self.name}"
         return self.name.partition("@")[2] if self.kind in LUN_KINDS else self.subject
 
 
