@@ -183,8 +183,8 @@ def test_the_second_controller_fails_during_a_window_while_a_multipathd_hangs():
         await admin.repairs("array1-ct1", wait=20)
         await admin.repairs("pve2", "hung", wait=150)
         found = {outage["id"].split(":")[0]: outage for outage in (await admin.reads("history --outages"))["outages"]}
-        (harm,) = found["last-report-failed"]["harm"]
-        assert (harm["kind"], harm["guests"]) == ("unknown", [["VM 102 (mail)", "pve2"]])
+        harms = [(harm["kind"], harm["guests"]) for harm in found["last-report-failed"]["harm"]]
+        assert harms == [("probably-hit", [["VM 102 (mail)", "pve2"]]), ("unknown", [])]
         assert (found["controller"]["harm"][0]["kind"], found["controller"]["told"]) == ("no-path", "sent")
         assert found["controller"]["deliveries"] == found["array"]["deliveries"]
         text = (await admin.types("history")).out

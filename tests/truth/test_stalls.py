@@ -96,6 +96,8 @@ async def test_a_stall_is_found_while_multipathd_hangs(site):
     worst, *others = await watch.after(400)
     assert (worst.code, worst.plugin) == ("last-report-failed", "CRITICAL")
     assert "`systemctl status multipathd`" in worst.remedy
+    harm = site.live.document().harm[0]
+    assert (harm.severity, harm.kind, bool(harm.guests)) == ("error", "probably-hit", True)
     assert [each.code for each in others] == ["part-down", "daemon-cannot-tell"]
 
 

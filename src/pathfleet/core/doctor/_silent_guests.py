@@ -6,9 +6,9 @@ from typing import Final
 
 from pathfleet.core.doctor._lost_everywhere import OUTAGES, SHARED_KINDS
 from pathfleet.core.doctor.findings import Examined
+from pathfleet.core.doctor.rules._last_report import lost_by_last_report
 from pathfleet.core.doctor.rules.failed_io import IO_FAILED, failures
 from pathfleet.core.fabric._causes.users import LISTED
-from pathfleet.core.paths.health import Health
 from pathfleet.core.problems.outputs import Problem
 from pathfleet.core.report.users import GUEST, Users
 from pathfleet.core.words import listed
@@ -80,12 +80,8 @@ def _refused(examined: Examined) -> dict[str, frozenset[str]]:
 def _lost_in_last_report(problem: Problem, examined: Examined) -> dict[str, frozenset[str]]:
     by_node = {}
     for node in problem.nodes:
-        column = examined.columns[node]
-        pathless = {wwid for wwid, map_ in column.maps.items() if not map_.paths_active}
-        # after multipathd has exited, the last maps are in `had`
-        pathless.update(wwid for wwid, map_ in column.had.items() if map_.state == Health.FAILED)
-        pathless.intersection_update(column.unknown_luns)
+        lost = lost_by_last_report(examined.columns[node])
         users = examined.last_users.get(node, Users()).users
-        if luns := frozenset(wwid for user in users for wwid in user.luns & pathless):
+        if luns := frozenset(wwid for user in users for wwid in user.luns & lost):
             by_node[node] = luns
     return by_node
