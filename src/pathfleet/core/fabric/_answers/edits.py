@@ -262,7 +262,7 @@ def _find_name_owner(graph: Graph, component: str, luns: _Luns) -> str:
             raise typed.UnknownLun(
                 f"the cluster has no component or LUN {component[:127]!r}{hint}", component
             ) from None
-        # the error ends with "... lists all parts"
+        # the error ends with "... lists all components"
         raise typed.UnknownLun(f"{error}, and `pathfleet status --all` all LUNs", component) from None
 
 
