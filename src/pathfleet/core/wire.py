@@ -29,6 +29,8 @@ Time = Annotated[int, Meta(ge=0, lt=1 << 40)]
 Count = Annotated[int, Meta(ge=0, lt=1 << 31)]
 Bytes = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
 Severity = Literal["error", "warning", "info"]
+#: The worst comes first.
+SEVERITIES: tuple[Severity, ...] = ("error", "warning", "info")
 
 T = TypeVar("T")
 

@@ -8,10 +8,10 @@ from pathfleet.core.fabric._causes.document import (
     CauseEntry,
     CausesDocument,
     Possible,
-    Severity,
 )
 from pathfleet.core.fabric._causes.entries import entries
 from pathfleet.core.fabric._causes.troubles import NodeTrouble, StoreTrouble, of_node, of_store
+from pathfleet.core.wire import Severity
 
 __all__ = [
     "NO_RETURN",

@@ -28,12 +28,12 @@ from pathfleet.core.problems.outputs import Severity as Severity  # noqa: PLC041
 from pathfleet.core.problems.remedy import Names, Steps, asked, is_plain, step, verbatim, worded
 from pathfleet.core.report import examination
 from pathfleet.core.typed import in_order
+from pathfleet.core.wire import SEVERITIES as SEVERITIES  # noqa: PLC0414 - also a name of this module
 from pathfleet.core.words import first_few
 
 if TYPE_CHECKING:
     from pathfleet.core.problems._preconditions import Scope
 
-SEVERITIES: tuple[Severity, ...] = ("error", "warning", "info")
 
 _SEEN_LIMIT = 600
 _NAMES_SHOWN = 6

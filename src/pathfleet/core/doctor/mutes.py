@@ -12,7 +12,7 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core.wire import Time
+from pathfleet.core.wire import SEVERITIES, Time
 from pathfleet.stored import Form
 
 FILE = "doctor-mutes.json"
@@ -21,7 +21,6 @@ LIMIT = 500
 FOREVER: Final = 253_402_128_000
 #: The subject of the mutes that cover what follows from a lower baseline, on any node.
 LOWERED: Final = "fewer-paths"
-_WORST_FIRST: Final = ("error", "warning", "info")
 
 #: The findings about causes. Each cause is muted alone, so that a later one is reported.
 OF_CAUSES = ("part-down", "part-unsteady", "part-slow", "lun-not-served", "not-logged-in", "io-stalled")
@@ -116,7 +115,7 @@ class Mute(Struct, frozen=True, rename="kebab"):
         """Return whether a problem is no worse than when it was accepted. Other mutes have no such limit."""
         if self.accepted is None:
             return True
-        if _WORST_FIRST.index(severity) < _WORST_FIRST.index(self.accepted):
+        if SEVERITIES.index(severity) < SEVERITIES.index(self.accepted):
             return False
         of_nodes = [[each.luns for each in self.affected if node in each.nodes] for node in nodes]
         known = of_nodes or [[each.luns for each in self.affected]]

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Final
 
 from pathfleet.core.fabric._answers import guest_moves
 from pathfleet.core.fabric._answers.cause_reasons import with_reason
@@ -18,8 +17,7 @@ from pathfleet.core.fabric._causes.successor import CLOSED, GIVEN_UP
 from pathfleet.core.fabric._causes.troubles import StoreTrouble, of_node, of_store
 from pathfleet.core.fabric._model.ids import CauseId, Mode, PartId
 from pathfleet.core.fabric._state.snapshot import Snapshot
-
-_WORST_FIRST: Final = ("error", "warning", "info")
+from pathfleet.core.wire import SEVERITIES
 
 
 def causes(san: Snapshot, fabric: Questions, now: float) -> CausesDocument:
@@ -27,7 +25,7 @@ def causes(san: Snapshot, fabric: Questions, now: float) -> CausesDocument:
     observed = [*_failures_in_san(san, fabric, now), *_failures_of_reporting(san)]
     further = [with_reason(entry, None, san, fabric.names, now) for entry in san.further_causes]
     all_entries = [*_marked_as_planned(san, fabric, observed), *further]
-    all_entries.sort(key=lambda entry: _WORST_FIRST.index(entry.severity))
+    all_entries.sort(key=lambda entry: SEVERITIES.index(entry.severity))
     return CausesDocument(tuple(all_entries), fabric.unknown)
 
 

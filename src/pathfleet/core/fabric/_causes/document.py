@@ -12,8 +12,8 @@ from pathfleet.core._logs.events import LogEvent
 from pathfleet.core.fabric._causes.users import AffectedUser
 from pathfleet.core.fabric._model.graph import UsedDisk
 from pathfleet.core.problems import older
+from pathfleet.core.wire import Severity
 
-Severity = Literal["error", "warning", "info"]
 Effect = Literal["no-path", "fewer-paths", "marginal", "unknown", "stalled"]
 
 #: The kinds of causes that are no parts of the SAN: the state of LUNs is unknown. Other findings name them.

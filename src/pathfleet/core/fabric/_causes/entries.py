@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric._causes import effects, remedies, texts, titles, users
 from pathfleet.core.fabric._causes.causes import Cause
-from pathfleet.core.fabric._causes.document import CauseEntry, Possible, Severity, Slowness
+from pathfleet.core.fabric._causes.document import CauseEntry, Possible, Slowness
 from pathfleet.core.fabric._causes.effects import Affected
 from pathfleet.core.fabric._causes.slow import evidence
 from pathfleet.core.fabric._causes.watch import Seen
@@ -21,8 +21,8 @@ from pathfleet.core.fabric._model.graph import Graph, Part, members
 from pathfleet.core.fabric._model.ids import LOGIN
 from pathfleet.core.fabric._model.naming import Names
 from pathfleet.core.fabric._model.parts import AT_ARRAY, AT_NODE
+from pathfleet.core.wire import SEVERITIES, Severity
 
-_SEVERITIES: Final = ("error", "warning", "info")
 #: The kinds of parts that include the ports at both ends of their connections.
 _AT_BOTH_ENDS: Final = ("fabric", "connection", "access")
 
@@ -61,7 +61,7 @@ def _severity(affected: Affected) -> Severity:
 
 def _urgency(affected: Affected) -> tuple[int, bool, bool, int]:
     """Return a sort key, the worst first: by severity, then by the paths that are left, then by the most LUNs."""
-    severity = _SEVERITIES.index(_severity(affected))
+    severity = SEVERITIES.index(_severity(affected))
     paths_left = affected.luns_by_paths_left
     only_unfit_or_standby = "unfit" in paths_left or "standby" in paths_left
     on_last_path = "last" in paths_left
