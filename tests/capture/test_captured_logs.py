@@ -279,10 +279,14 @@ WITHDRAWN = {"sys/fs/gfs2/c:acme/id": "254:1", "sys/fs/gfs2/c:acme/withdraw": "1
         (WITHDRAWN, "rw - gfs2 /dev/dm-1 rw", "unmount /acme"),
         ({}, "rw - ocfs2 /dev/dm-1 ro,heartbeat=local", "unmount /acme"),
         ({}, "ro - ocfs2 /dev/dm-1 ro", None),
+        ({}, "rw - btrfs /dev/dm-1 ro,subvol=/", "unmount /acme"),
+        ({}, "rw - btrfs /dev/dm-1 rw,subvol=/root", None),
+        ({}, "rw - ext4 /dev/dm-1 rw,emergency_ro", "unmount /acme"),
     ],
 )
-def test_the_script_shows_a_stopped_gfs2_ocfs2_or_pool_without_a_message(tmp_path, files, mount, step):
-    mounts = mount and f"2 1 254:1 / /acme {mount}"
+def test_the_script_shows_a_stopped_file_system_or_pool_without_a_message(tmp_path, files, mount, step):
+    number = "0:99" if "btrfs" in mount else "254:1"
+    mounts = mount and f"2 1 {number} / /acme {mount}"
     (capture,) = captured(n1=host(tmp_path, files | {"sys/block/dm-1/dev": "254:1"}, mounts))
     remedies = [problem.remedy for problem in Audited([capture]).document().problems if problem.code == "io-failed"]
     assert [step in remedy for remedy in remedies] == [True] * bool(step)

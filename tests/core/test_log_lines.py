@@ -5,7 +5,7 @@ from calendar import timegm
 
 import pytest
 
-from pathfleet.core._logs.clock import period_text
+from pathfleet.core._logs.clock import date_at_end, period_text
 from pathfleet.core._logs.lines import LineReader
 from pathfleet.core._logs.reader import Message
 
@@ -28,6 +28,8 @@ THEN = timegm((2026, 12, 20, 8, 56, 40))
         (f"{THEN}.123456 n1 kernel: ", THEN, "n1"),
         ("[   12.500000] ", 12, ""),
         ("<3>[   12.500000][  T123] ", 12, ""),
+        ("[   12.500000] [  T123] ", 12, ""),
+        ("[Sun Dec 20 09:56:40 2026] [    C1] ", THEN, ""),
         ("kern  :err   : [   12.500000] ", 12, ""),
         ("[Sun Dec 20 09:56:40 2026] ", THEN, ""),
         ("[Dec20 09:56] ", THEN - 40, ""),
@@ -96,3 +98,7 @@ def test_the_turn_of_the_year(now, period):
     reader = LineReader(now)
     first, last = (reader.message(f"{stamp} n1 kernel: x").time for stamp in ("Dec 31 23:59:59", "Jan  1 00:00:01"))
     assert (last - first, period_text(first, last)) == (2, period)
+
+
+def test_the_finnish_november_is_not_march():
+    assert [date_at_end(f"{month} 20 ").month for month in ("marras", "maalis", "mars")] == [11, 3, 3]

@@ -121,6 +121,10 @@ def test_a_container_has_its_hostname_without_pmxcfs(tmp_path, name, title):
     ("drives", "writes"),
     [
         (["file=/dev/dm-0,readonly=on"], False),
+        (["file=/dev/dm-0,readonly=yes"], False),
+        (["file=/dev/dm-0,read-only=true"], False),
+        (["file=/dev/dm-0,readonly"], False),
+        (["file=/dev/dm-0,readonly=off"], True),
         (["file=/dev/dm-0,readonly=on", "file=/dev/mapper/prod"], True),
         (['{"filename":"/dev/dm-0","node-name":"s","auto-read-only":true}', '{"read-only":false,"file":"s"}'], True),
         (['{"filename":"/dev/dm-0","node-name":"s","auto-read-only":true}', '{"read-only":true,"file":"s"}'], False),
@@ -202,6 +206,25 @@ def test_gfs2_ocfs2_and_zfs_show_that_they_have_stopped_on_a_lun(tmp_path, files
     reading = host(tmp_path, (*LIBVIRT, "-drive", "file=/data/a.raw"), files).read(LUNS)
     stopped = [(system.name, system.luns, system.users[1:]) for system in reading.file_systems if system.is_stopped]
     assert stopped == [(name, (MAP,), (("guest", "VM a,b"),)) for name in names]
+
+
+@pytest.mark.parametrize(
+    ("kind", "modes", "is_stopped"),
+    [
+        ("btrfs", [("rw", "ro,subvol=/")], True),
+        ("btrfs", [("rw", "rw"), ("ro", "rw")], False),
+        ("btrfs", [("rw", "ro"), ("ro", "ro")], None),
+        ("ext4", [("rw", "rw,emergency_ro")], True),
+        ("ext4", [("rw", "rw,shutdown")], True),
+        ("ext4", [("rw", "rw,errors=remount-ro")], None),
+    ],
+)
+def test_mountinfo_shows_a_stopped_btrfs_or_ext4(tmp_path, kind, modes, is_stopped):
+    files = {name: text.replace("252:0", "0:99") for name, text in mounted(kind, *modes).items()}
+    if kind == "ext4":
+        files["sys/fs/ext4/dm-0/errors_count"] = "0\n"
+    (system,) = host(tmp_path, LIBVIRT, files).read(LUNS).file_systems
+    assert (system.name, system.is_stopped) == ("/data", is_stopped)
 
 
 def test_a_new_volume_is_found_in_the_first_reading_after_its_uevent(tmp_path):

@@ -86,11 +86,14 @@ def _placed_stops(unplaced: Iterable[Event], events: Sequence[Event]) -> list[Ev
     return stops
 
 
-def _stops_by_state(capture: Capture, events: Iterable[Event]) -> list[Event]:
-    """Return the stops that the state of a host shows, at the time of the last message about such a stop."""
+def _stops_by_state(capture: Capture, events: Sequence[Event]) -> list[Event]:
+    """Return the stops that only the state of a host shows, at the time of the last message about such a stop."""
     times = (event.last for event in events if event.kind == STOPPED_SOMEWHERE and not event.is_former)
     time = max(filter(None, times), default=None)
-    return [Event(STOPPED, stop.device, first=time, last=time, luns=stop.luns) for stop in capture.stops]
+    current = (event for event in events if event.luns and not (event.is_over or event.is_former))
+    logged = {event.device for event in current if event.kind == STOPPED}
+    unlogged = (stop for stop in capture.stops if stop.device not in logged)
+    return [Event(STOPPED, stop.device, first=time, last=time, luns=stop.luns) for stop in unlogged]
 
 
 def _may_hit_guest(error: LunError) -> bool:

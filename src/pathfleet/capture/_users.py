@@ -42,7 +42,7 @@ def mounts_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[LunMou
 
 
 def stops_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[Stop, ...]:
-    """Return the GFS2 and OCFS2 file systems and the ZFS pools on these LUNs that have stopped."""
+    """Return the file systems and ZFS pools on these LUNs whose state shows that they have stopped."""
     pools = Pools(sysfs)
     suspended = {name: set[str]() for name in pools.suspended()}
     stopped_places = set(mounts.get(_STOPPED, ()))
@@ -52,7 +52,7 @@ def stops_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[Stop, .
         return ()
     stops = []
     for layer, wwids in _luns_by_layer(luns, sysfs).items():
-        if sysfs.text(f"{layer.directory}/dev") in numbers:
+        if sysfs.text(f"{layer.directory}/dev") in numbers or not numbers.isdisjoint(layer.paths):
             stops.append(Stop(layer.name, tuple(sorted(wwids))))
         elif (pool := pools.of_label(layer)) in suspended:
             suspended[pool] |= wwids

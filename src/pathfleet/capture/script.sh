@@ -619,7 +619,7 @@ condense() {
     $0 == "complete" { complete = 1; next }
     {
         if (source != "dmesg") text = /[}]$/ ? field("MESSAGE") : ""
-        else text = match($0, /^\[ *[0-9]+\.[0-9]+\](\[ *[CT][0-9]+\])? /) ? substr($0, RLENGTH + 1, 600) : ""
+        else text = match($0, /^\[ *[0-9]+\.[0-9]+\]( ?\[ *[CT][0-9]+\])? /) ? substr($0, RLENGTH + 1, 600) : ""
         sub(/^ *(iscsi(d|adm|start): )?/, "", text)
         if (text !~ any || text ~ /[^ -~]|\\|#pathfleet/) next
         if (source == "dmesg") { place = substr($0, 2) * 1e6; time = int(booted + place / 1e6) }
@@ -714,7 +714,11 @@ main() {
         source=${more#* - * }
         case "$device $source" in [1-9]*' /dev/nvme'*) printf '%s %s\n' "${source%% *}" "$place" ;; esac
         case "$device $more" in 0:*) ;; "$device ro"*' - '*' '*' ro'*) printf '0:read-only %s\n' "$place" ;; esac
-        case $more in rw*' - ocfs2 '*' ro'*) printf '0:stopped %s\n' "$place" ;; esac
+        case $more in
+        rw*' - ocfs2 '*' ro'* | rw*' - btrfs '*' ro'* | *' - ext4 '*' rw'*,emergency_ro* | *' - ext4 '*' rw'*,shutdown*)
+            printf '0:stopped %s\n' "$place"
+            ;;
+        esac
         case $device in 0:*) ;; *) printf '%s %s\n' "$device" "$place" ;; esac
     done <"$root/proc/self/mountinfo" || echo unreadable
     files

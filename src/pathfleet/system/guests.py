@@ -32,7 +32,7 @@ _OF_ROOT: Final = re.compile(
 #: QEMU doubles a comma within a value.
 _VALUE: Final = r"(?:[^,]|,,)+"
 _FILE: Final = re.compile(rf'"filename": ?"(/[^"]+)"|(?:\A|[,.])file(?:name)?=(/{_VALUE})')
-_READ_ONLY: Final = re.compile(r'"read-only": ?true|(?:\A|,)(?:read-?only=on|media=cdrom)')
+_READ_ONLY: Final = re.compile(r'"read-only": ?true|(?:\A|,)(?:read-?only(?:=on|=y|=true|,|$)|media=cdrom)')
 _WRITABLE: Final = re.compile(r'"read-only": ?false')
 _NODE_NAME: Final = re.compile(r'"node-name": ?"([^"]+)"')
 _NODE_BELOW: Final = re.compile(r'"file": ?"([^"]+)"')

@@ -6,7 +6,7 @@ Synchronous, and needs no privilege. Users that only root can see are in `system
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -35,7 +35,7 @@ class MountEntry(Struct, frozen=True):
     place: str
     source: str
     is_read_only: bool = False
-    #: For OCFS2: whether the file system has become read-only below a writable mount.
+    #: Whether the file system has stopped, None if mountinfo does not show that.
     is_stopped: bool | None = None
 
 
@@ -48,13 +48,30 @@ def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
         if len(fields) >= 5 and not after.startswith(("fuse ", "fuse.")):
             # after an error only the file system is read-only, and in a sandbox only the mount
             modes = [options.partition(",")[0] for options in (*fields[5:6], *source[2:3])]
-            is_stopped = modes == ["rw", "ro"] if source[0] == "ocfs2" else None
+            is_stopped = _is_stopped(source[0], modes, source[-1].strip().split(","))
             place, device = unescaped(fields[4]), unescaped("".join(source[1:2]))
             yield MountEntry(fields[2], place, device, modes == ["ro", "ro"], is_stopped)
 
 
+def _is_stopped(kind: str, modes: list[str], options: list[str]) -> bool | None:
+    if kind in ("btrfs", "ocfs2"):
+        return modes == ["rw", "ro"]
+    if kind == "ext4" and ("emergency_ro" in options or "shutdown" in options):  # only newer kernels have these
+        return True
+    return None
+
+
+def stops_by_place(sysfs: Sysfs, mounts: Sequence[MountEntry]) -> dict[str, bool]:
+    """Return by mount point whether a file system has stopped. One that an admin made read-only does not show it."""
+    stops = stops_by_number(sysfs, mounts)
+    for mount in mounts:
+        if mount.is_read_only:
+            stops.pop(mount.number, None)
+    return {mount.place: stops[mount.number] for mount in mounts if mount.number in stops}
+
+
 def stops_by_number(sysfs: Sysfs, mounts: Iterable[MountEntry] = ()) -> dict[str, bool]:
-    """Return for the device number of each GFS2 and OCFS2 file system whether it has stopped."""
+    """Return by device number whether a file system has stopped, for those that show it."""
     stops = dict[str, bool]()
     for mount in mounts:
         if mount.is_stopped is not None:  # `mount -o remount,ro` leaves the other mounts of a device writable

@@ -34,7 +34,16 @@ from pathfleet.system import _ext4
 from pathfleet.system.dead_disks import dead_disks
 from pathfleet.system.failover_files import used_by_sbd
 from pathfleet.system.guests import Guest, guests, used_devices
-from pathfleet.system.stack import Layer, MountEntry, Stacks, btrfs, by_device, mounts_of, stops_by_number
+from pathfleet.system.stack import (
+    Layer,
+    MountEntry,
+    Stacks,
+    btrfs,
+    by_device,
+    mounts_of,
+    stops_by_number,
+    stops_by_place,
+)
 from pathfleet.system.sysfs import Sysfs
 from pathfleet.system.zfs import Pools
 
@@ -151,21 +160,23 @@ class LunUsers:
     def _suspended_pools(self) -> list[FileSystem]:
         return [replace(self._pools[name], is_stopped=True) for name in self._zfs.suspended() if name in self._pools]
 
-    def _file_systems(self, mounts: Iterable[MountEntry]) -> Iterator[FileSystem]:
+    def _file_systems(self, mounts: list[MountEntry]) -> Iterator[FileSystem]:
         """Yield the file systems on LUNs. sysfs also has those that only a container has mounted."""
         in_sysfs = {*(self._sysfs.names("fs/ext4") or ()), *(self._sysfs.names("fs/xfs") or ())}
         read_only = {user.name for user in self._found if user.kind == MOUNT and user.only_reads}
         proc = Sysfs(self._proc)
         stops = {self._numbered.get(number): stop for number, stop in stops_by_number(self._sysfs, mounts).items()}
+        by_place = stops_by_place(self._sysfs, mounts)  # a Btrfs or a removed disk has no number of a device
         for candidate in self._candidates:
-            device = candidate.device
+            device, is_stopped = candidate.device, by_place.get(candidate.name)
             if device in in_sysfs:
                 stopped_at = None if candidate.name in read_only else _ext4.stopped_at(self._sysfs, proc, device)
-                yield replace(candidate, instance=self._superblock(device), stopped_at=stopped_at)
+                instance = self._superblock(device)
+                yield replace(candidate, instance=instance, stopped_at=stopped_at, is_stopped=is_stopped or None)
             elif device in stops:
                 yield replace(candidate, is_stopped=stops[device])
             elif any(kind == MOUNT for kind, _ in candidate.users):
-                yield candidate
+                yield replace(candidate, is_stopped=is_stopped)
 
     def _with_instances(self, users: Iterable[User]) -> tuple[User, ...]:
         instances = {(MOUNT, place): self._superblock(device) for place, device in self._mounted.items()}

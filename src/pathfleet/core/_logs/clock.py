@@ -19,7 +19,7 @@ _FIRST_STAND_IN: Final = timegm((_STAND_IN_YEARS[0], 1, 1, 0, 0, 0))
 _LEAP_YEAR: Final = 1992
 #: Files of a log may come newest first. A longer step back is a step into the next year.
 _LONGEST_STEP_BACK: Final = 120 * _DAY
-#: How the months begin in the common locales of Europe and the Americas.
+#: How the months begin in some locales. Others stay undated, but Croatian has `lip` and `lis` a month earlier.
 _MONTHS: Final = (
     "jan jän ene gen sty янв",
     "feb fév fev lut фев",
@@ -31,7 +31,7 @@ _MONTHS: Final = (
     "aug aoû aou ago sie авг",
     "sep set wrz сен",
     "oct okt ott out paź окт",
-    "nov lis ноя",
+    "nov lis marras ноя",
     "dec dez déc dic des gru дек",
 )
 _DATES: Final = (
@@ -74,7 +74,7 @@ def _utc(seconds: int) -> datetime:
 def _month(word: str) -> int:
     if word.isdecimal():
         return int(word)
-    for number, starts in enumerate(_MONTHS, 1):
+    for number, starts in reversed([*enumerate(_MONTHS, 1)]):  # the Finnish November begins like March
         if word.lower().startswith(tuple(starts.split())):
             return number
     return 0

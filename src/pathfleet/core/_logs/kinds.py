@@ -20,7 +20,7 @@ Role = Literal["harm", "answer", "reason", "symptom", "mark"]
 STOPPED: Final = "filesystem-stopped"
 #: A fault between the LUN and its user causes these too.
 ABOVE_LUN: Final = STOPPED, "write-lost"
-#: Its messages name no device, so only the state of a file system or pool ties them to a LUN.
+#: Most of its messages name no device, so only the state of a file system or pool ties them to a LUN.
 STOPPED_SOMEWHERE: Final = "pool-or-cluster-stopped"
 MOUNT_CHANGED: Final = "mount-changed"
 RESERVED: Final = "reservation-conflict"

@@ -22,7 +22,9 @@ _DAEMONS: Final = ("multipathd", "multipath", "iscsid", "iscsiadm", "iscsistart"
 _LEAD_LIMIT: Final = 200
 
 _HOST: Final = r"\w[\w.-]{0,252}+"
-_UPTIME: Final = r"\[ *+(?P<uptime>\d{1,8})\.\d{3,9}(?: *+< *+[\d.]++ *+>)?\](?:\[ *+[TC]\d++\])?"
+#: The thread or CPU, with CONFIG_PRINTK_CALLER. dmesg puts a space before it, and the console does not.
+_CALLER: Final = r"(?: ?\[ *+[TC]\d++\])?"
+_UPTIME: Final = rf"\[ *+(?P<uptime>\d{{1,8}})\.\d{{3,9}}(?: *+< *+[\d.]++ *+>)?\]{_CALLER}"
 _STAMP: Final = re.compile(
     r"(?=[\d\[])(?:"
     r"(?<![^ T\[])(?P<clock>\d\d?:\d\d:\d\d)(?![:\d])(?:(?P<point>[.,])\d++)?"
@@ -31,7 +33,8 @@ _STAMP: Final = re.compile(
     rf"|{_UPTIME}"
     r"|(?<![^ :])(?P<epoch>\d{10})\.\d{6}(?= )"
     r"|\[(?P<day>[^\s\]]{3,9} ?\d\d? )(?P<minute>\d\d:\d\d)\]|\[ *+\+(?P<step>\d{1,3}\.\d{6})\]"  # dmesg -H
-    r"|^[0-7],\d++,(?P<microseconds>\d{1,14}),[^;]*+;)",  # /dev/kmsg
+    r"|^[0-7],\d++,(?P<microseconds>\d{1,14}),[^;]*+;)"  # /dev/kmsg
+    rf"{_CALLER}",
     re.ASCII,
 )
 _TAG: Final = re.compile(
