@@ -135,3 +135,18 @@ def test_three_keywords_set_the_timer_of_a_target_port(tmp_path, keyword, value,
     (earlier,) = (reading for reading in readings if reading.key == unset.key)
     trace = _lasting.traced(_lasting.traced(None, earlier, has_applied=False), unset, has_applied=True)
     assert _lasting.is_left(unset, trace) is is_set
+
+
+@pytest.mark.parametrize(("parent", "default"), [("session1", "off"), ("rport-1:0-2", "10")])
+async def test_iscsi_does_not_get_the_deadline_of_the_module(host, tmp_path, parent, default):
+    (map_, *_), root = await host.multipathd.maps(), tmp_path / "other"
+    disk = map_.path_groups[0].paths[0].dev
+    device = f"devices/host1/{parent}/target1:0:0/1:0:0:1/block/{disk}"
+    for directory in device, "block", "class/scsi_host/host1", "module/scsi_mod/parameters":
+        (root / directory).mkdir(parents=True)
+    (root / "block" / disk).symlink_to(f"../{device}")
+    (root / device / "device").symlink_to("../../../1:0:0:1")
+    (root / "class/scsi_host/host1/eh_deadline").write_text("off\n")
+    (root / "module/scsi_mod/parameters/eh_deadline").write_text("10\n")
+    readings = kernel.read(Sysfs(root), [map_], {})
+    assert [reading.default for reading in readings if reading.keyword == "eh_deadline"] == [default]

@@ -212,6 +212,9 @@ async def test_evidence_gets_the_given_names_of_target_ports(site):
     for spelling in (address, address.removesuffix(":3260").removesuffix(":4420")):
         rest = f", {spelling}0, ct0-a ({spelling}); `ping {spelling} -c1`"
         assert with_port_names(f"at {spelling}{rest}", notes) == f"at ct0-a ({spelling}){rest}"
+    if port.name.startswith("0x"):
+        for typed in (f"nn-0x20:pn-{port.name}", f"nn-20:pn-{port.name[2:].upper()}"):
+            assert with_port_names(typed, notes) == f"ct0-a ({typed})"
 
 
 @in_lab()

@@ -56,6 +56,8 @@ def _of_path(sysfs: Sysfs, device: str, settings: MapSettings) -> Iterator[Readi
     transport, parent = sysfs.parent_of(device) or (None, "")
     protocol = _PROTOCOLS.get(transport, "scsi:unspec")
     deadline = (sysfs.text("module/scsi_mod/parameters/eh_deadline") or "-1").replace("-1", "off")
+    if protocol != FC and value("eh_deadline", host) == "off":
+        deadline = "off"  # a driver without a host reset, such as iscsi_tcp, takes no other value
     is_set = settings.value("eh_deadline", protocol) is not None
     yield Reading("eh_deadline", host, value("eh_deadline", host), is_set, deadline)
     for disk in sysfs.names(f"block/{device}/device/scsi_disk") or ():

@@ -167,6 +167,14 @@ def test_a_lun_whose_back_end_fails_needs_no_mapping(text, age, is_mapped):
     assert ("storage retire" in match.remedy) != is_mapped
 
 
+@pytest.mark.parametrize(
+    ("age", "end"), [(0, "; by the log, the array does not map the LUN to this host"), (1000, "")]
+)
+def test_an_alua_state_does_not_hide_an_answer_of_the_array(age, end):
+    failing = node(f"{SENSE}Logical unit not supported", age=age, session="up", first_lun="au")
+    assert cause_of(failing).title.endswith(f"(ALUA state: unavailable){end}")
+
+
 def test_commands_have_only_checked_names():
     assert "-s 8952 fd00::1`" in reasons.first_step(Event("ping-timeout", target=f"{IQN}@[fd00::1]:3260"), 9000)
     odd = Event("chap-rejected", "session;", target="$(id)@a b:1")

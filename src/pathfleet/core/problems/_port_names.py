@@ -21,8 +21,10 @@ def with_port_names(evidence: str, notes: Notes) -> str:
     names = _names_by_address(notes)
 
     def named(word: re.Match[str]) -> str:
-        address = word[0].rpartition(":pn-")[2]  # NVMe/FC writes nn-WWNN:pn-WWPN
-        return labeled(word[0], names.get(word[0]) or names.get(address))
+        # NVMe/FC repeats nn-WWNN:pn-WWPN as the admin typed it
+        _, is_nvme_fc, wwpn = word[0].lower().rpartition(":pn-")
+        address = f"0x{wwpn.removeprefix('0x')}" if is_nvme_fc else word[0]
+        return labeled(word[0], names.get(address))
 
     return _COMMAND_OR_WORD.sub(named, evidence)
 

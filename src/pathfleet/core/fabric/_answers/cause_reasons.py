@@ -50,11 +50,16 @@ def with_reason(entry: CauseEntry, cause: Cause | None, san: Snapshot, names: Na
         failures = list(failed_luns(entry, cause, san, now))
     groups = _grouped(failures)
     entry = replace(entry, events=_events(groups, failures))
-    # an ALUA state has its own steps, and the usual steps are those for an unmapped LUN
-    if (cause and cause.access) or all(group.reason.kind == UNMAPPED for group in groups):
+    is_explained = all(failure.reason for failure in failures) and entry.kind != LOGIN
+    if cause and cause.access:
+        if not is_explained or len(groups) != 1:
+            return entry
+        # either can be outdated: the kernel keeps the last ALUA state of a LUN that fails, and the state has no time
+        return replace(entry, title=f"{entry.title}; by the log, {reasons.clause(groups[0].reason)}")
+    # the usual steps are those for an unmapped LUN
+    if all(group.reason.kind == UNMAPPED for group in groups):
         return entry
 
-    is_explained = all(failure.reason for failure in failures) and entry.kind != LOGIN
     if is_explained and len(groups) == 1:
         entry = replace(entry, title=_title(entry, cause, groups[0], san, names), down="")
         steps = list(_steps(groups[0], san))

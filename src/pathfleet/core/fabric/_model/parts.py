@@ -39,7 +39,7 @@ OfNode = tuple[str, str]
 
 
 class Connection(Struct, frozen=True, gc=False):
-    """An initiator port and a target port that see each other. Each LUN has at most one path over it."""
+    """An initiator port and a target port that see each other. Several sessions between them count as one."""
 
     node: str
     initiator: str
