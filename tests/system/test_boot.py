@@ -295,6 +295,35 @@ def test_a_remedy_outlasts_the_discovery_for_another_target(host, more, is_reset
         assert ("set the same in /etc/iscsi/iscsid.conf" in remedy) is is_reset
 
 
+CHAP, TWO_SESSIONS = f"node.session.auth.password = {SECRET}\n", "node.session.nr_sessions = 2\n"
+
+
+@pytest.mark.parametrize(
+    ("startup", "record", "conf", "paths", "step"),
+    [
+        ("manual", TWO_SESSIONS, CHAP + TWO_SESSIONS, WHOLE, ""),
+        ("manual", "", CHAP + TWO_SESSIONS, WHOLE, ""),
+        ("manual", TWO_SESSIONS, f"#{CHAP}{TWO_SESSIONS}", (0, 0), "copy the missing settings"),
+        ("manual", TWO_SESSIONS, CHAP.replace(" ", ""), (0, 0), "copy the missing settings"),
+        ("manual", TWO_SESSIONS, CHAP.replace(SECRET, "new") + TWO_SESSIONS, (0, 3), ""),
+        ("manual", TWO_SESSIONS, CHAP, (2, 0), "copy the missing settings"),
+        ("manual", "", CHAP, (2, 0), "set the same in"),
+        ("automatic", TWO_SESSIONS, "", WHOLE, ""),
+        ("automatic", "", CHAP + TWO_SESSIONS, (2, 0), "nr_sessions -v 2"),
+    ],
+)
+def test_proxmox_ve_logs_in_with_iscsid_conf(host, *, startup, record, conf, paths, step):
+    storage = f"iscsi: san\n\tportal {A}\n\ttarget {IQN}\n"
+    host.session(3, "sdc", A)
+    host.record(A, startup, record)
+    host.record(B, startup)
+    host.write("etc/iscsi/iscsid.conf", conf)
+    assert host.paths(storage) == paths
+    findings = host.advice(storages=storagecfg.parse(storage)).values()
+    assert [step in finding.remedy for finding in findings] == [True] * bool(step)
+    assert SECRET not in repr(host.facts())
+
+
 def test_proxmox_ve_connects_to_the_portals_of_its_storages(host):
     host.namespace()
     assert host.paths(f"nvmeof: fast\n\tsubsysnqn {NQN}\n\tportals {A},{B}:4420\n") == WHOLE

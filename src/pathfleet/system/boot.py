@@ -28,6 +28,7 @@ from pathfleet.core.boot.facts import (
     Session,
     ip_of,
 )
+from pathfleet.core.boot.outlook import ISCSID_CONF
 from pathfleet.core.facts import NodeFacts, Unexamined
 from pathfleet.core.paths.nvme import Association, Namespace
 from pathfleet.core.problems.reasons import Unread
@@ -213,7 +214,8 @@ def _owners(files: BootFiles) -> Iterator[Owner]:
 
 
 def _scripts(texts: Mapping[str, str]) -> Iterator[Owner]:
-    for path in sorted(each for each in texts if not each.startswith((*DATABASES, "/etc/nvme/", FSTAB, CRYPTTAB))):
+    no_scripts = (*DATABASES, ISCSID_CONF, "/etc/nvme/", FSTAB, CRYPTTAB)
+    for path in sorted(path for path in texts if not path.startswith(no_scripts)):
         if path.startswith(POOLS):
             if target := re.search(r"<pool type=.iscsi['\"].*?<device path=.([^'\"]{1,255})", texts[path], re.DOTALL):
                 yield Owner("libvirt", (ISCSI,), (target[1],))

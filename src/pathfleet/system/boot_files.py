@@ -1,6 +1,6 @@
 """The files that decide about the next boot, from a live host, the lab or a capture, and their reader for a live host.
 
-Node records and NVMe's files hold secrets. Only `system.boot` may look into the texts, and it keeps named keys.
+The files of iSCSI and NVMe hold secrets. Only `system.boot` may look into the texts, and it keeps named keys.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from msgspec import Struct
 
 from pathfleet.core.boot import units
 from pathfleet.core.boot.facts import ENTRIES, FSTAB, RECORDS, UNITS
+from pathfleet.core.boot.outlook import ISCSID_CONF
 from pathfleet.system.remote_files import RemoteFiles
 
 DATABASES: Final = ("/etc/iscsi/nodes", "/var/lib/iscsi/nodes")
@@ -84,7 +85,7 @@ def read(root: Path) -> BootFiles | None:
     for name in (DISCOVERY, CONFIG, FABRICS, f"{FABRICS}.d"):
         host.add(name, ENTRIES)
     host.add(FSTAB, FSTAB)
-    for name in (*COMMAND_LINES, EARLY_ISCSI, INITIATOR, CRYPTTAB, *SCRIPTS, POOLS):
+    for name in (*COMMAND_LINES, EARLY_ISCSI, INITIATOR, ISCSID_CONF, CRYPTTAB, *SCRIPTS, POOLS):
         host.add(name)
     states, links = host.units(), {}
     for line in host.texts.get(FSTAB, "").split("\n"):
@@ -95,7 +96,7 @@ def read(root: Path) -> BootFiles | None:
 
 def watched(root: Path) -> Iterator[str]:
     """Yield the files and directories that change with the boot facts, and that every user can see."""
-    names = ("/boot", DISCOVERY, CONFIG, FSTAB, INITIATOR, CRYPTTAB, *COMMAND_LINES[1:], _LOCAL_UNITS)
+    names = ("/boot", DISCOVERY, CONFIG, FSTAB, INITIATOR, ISCSID_CONF, CRYPTTAB, *COMMAND_LINES[1:], _LOCAL_UNITS)
     targets = ("sysinit", "basic", "sockets", "remote-fs", "multi-user", "default")
     for name in (*names, *(f"{_LOCAL_UNITS}/{each}.target.wants" for each in targets)):
         yield f"{str(root).rstrip('/')}{name}"

@@ -8,8 +8,10 @@ from typing import Final
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from pathfleet.core.boot.facts import ENTRIES, ISCSI, ONE_RECORD, Login, Session, ip_of
+from pathfleet.core.boot.outlook import ISCSID_CONF
 from pathfleet.decoding import decoded
 from pathfleet.system.boot_files import CONFIG, DATABASES, DISCOVERY, FABRICS
 
@@ -21,6 +23,10 @@ _KEY: Final = re.compile(
     r"^[ \t]*(node\.(?:name|startup|conn\[0\]\.(?:startup|address|port)|leading_login|session\.(?:nr_sessions|scan))"
     r"|iface\.iscsi_ifacename)[ \t]+=[ \t]*(\S{1,255})[ \t\r]*$",
     re.MULTILINE,
+)
+#: open-iscsi skips a line without a blank before `=`, or without its end (`idbm_recinfo_config`).
+_SESSION_KEY: Final = re.compile(
+    r"^[ \t]*node\.session\.(nr_sessions|auth\.username|auth\.password)[ \t]+=(.*)\n", re.MULTILINE
 )
 _OPTIONS: Final = {"t": "transport", "a": "traddr", "s": "trsvcid", "f": "host-iface", "w": "host-traddr", "n": "nqn"}
 #: Values, and the options of nvme-cli 2, which skips a line with another. `capture/script.sh` has them too.
@@ -63,6 +69,7 @@ class _Host(Struct):
 
 def records(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]:
     """Yield the node records. Adds to `unread` if one is not understood."""
+    defaults = _session_settings(texts[ISCSID_CONF]) if ISCSID_CONF in texts else None
     for path, text in sorted(texts.items()):
         if found := _RECORD.fullmatch(path):
             keys = dict(_KEY.findall(text))
@@ -70,21 +77,42 @@ def records(texts: Mapping[str, str], unread: dict[str, str]) -> Iterator[Login]
             # either key is enough (`match_startup_mode`)
             words = {keys.get("node.startup"), keys.get("node.conn[0].startup")}
             known = ("automatic", "onboot", *(["manual"] if keys.get("node.startup") == "manual" else []))
-            count = keys.get("node.session.nr_sessions", "1")
             named = {"node.name": target, "node.conn[0].address": address, "node.conn[0].port": port}
             is_moved = any(_plain(keys[key]) != _plain(named[key]) for key in named.keys() & keys.keys())
-            yield Login(
+            login = Login(
                 Session(ISCSI, target, address, port, iface or keys.get("iface.iscsi_ifacename", "default")[:64]),
                 path,
                 next((word for word in known if word in words and not is_moved), ""),
                 keys.get("node.leading_login") == "Yes",
-                max(1, int(count)) if re.fullmatch(r"[0-9]{1,4}", count) else 1,
+                _count(keys.get("node.session.nr_sessions", "")),
                 keys.get("node.session.scan") != "manual",
             )
+            yield login if defaults is None else _compared(login, _session_settings(text), defaults)
             if words.isdisjoint(known):
                 unread.setdefault(ONE_RECORD, f"{path} has no valid node.startup")
             elif is_moved:
                 unread.setdefault(ONE_RECORD, f"{path} names another target or portal than its path")
+
+
+def _count(text: str) -> int:
+    return max(1, int(text)) if re.fullmatch(r"[0-9]{1,4}", text) else 1
+
+
+def _session_settings(text: str) -> dict[str, str]:
+    return {key: value.strip() for key, value in _SESSION_KEY.findall(text) if value.strip()}
+
+
+def _compared(login: Login, own: Mapping[str, str], defaults: Mapping[str, str]) -> Login:
+    """Return a record with its differences from iscsid.conf. A password turns CHAP on, whatever `authmethod` is."""
+    count = _count(defaults.get("nr_sessions", ""))
+    if count != login.count:
+        login = replace(login, default_count=count)
+    if "auth.password" not in own:
+        return login
+    if "auth.password" not in defaults:
+        return replace(login, has_only_chap=True)
+    differs = any(own.get(key) != defaults.get(key) for key in ("auth.username", "auth.password"))
+    return replace(login, has_other_chap=differs)
 
 
 def _plain(name: str) -> str:

@@ -76,6 +76,11 @@ class Login(Struct, frozen=True, omit_defaults=True):
     leading: bool = False
     count: int = 1
     scans: bool = True
+    #: The `nr_sessions` of iscsid.conf, if it is known to differ.
+    default_count: int | None = None
+    #: Whether iscsid.conf lacks its CHAP credentials, or has others.
+    has_only_chap: bool = False
+    has_other_chap: bool = False
 
 
 class Owner(Struct, frozen=True, omit_defaults=True):

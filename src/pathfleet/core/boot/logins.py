@@ -56,8 +56,10 @@ class Logins:
 
     def fate(self, session: Session) -> Fate:
         """Return whether the node opens a session. It needs transport, target, address and port."""
-        if session.transport == WIRED or any(_opens(each, session) for each in self._stored):
+        if session.transport == WIRED:
             return _RETURNS
+        if any(_opens(storage, session) for storage in self._stored):
+            return self._of_storage(session)
         if session.transport == NVME_FC:
             return units.nvme_fc(self._boot)
         if session.transport not in NETWORKS or not session.address:
@@ -101,6 +103,24 @@ class Logins:
             if _is_at(each.to, session) and session.iface in ("", each.to.iface)
         ]
 
+    def _of_storage(self, session: Session) -> Fate:
+        """Unless open-iscsi is first, Proxmox VE resets the node record to iscsid.conf and logs in (`iscsi_login`)."""
+        records = self._matching(session)
+        if len(records) != 1:
+            return _RETURNS
+        record = records[0]
+        if record.startup != "manual" and not record.leading and units.iscsi(self._boot).returns is not False:
+            faults = self._too_few_sessions(record, session)
+            return Fate(not faults, faults)
+        if record.has_only_chap:
+            return Fate(False, (Fault("reset-chap", session=record.to),))
+        if session.iface and session.rank >= (record.default_count or record.count):
+            faults = self._too_few_sessions(record, session)
+            return Fate(False, faults or (Fault("reset-sessions", session=record.to),))
+        if record.has_other_chap:
+            return Fate(None, doubt=f"Proxmox VE uses the CHAP credentials in {ISCSID_CONF}, and a record has others")
+        return _RETURNS
+
     def _of_record(self, session: Session) -> Fate:
         if RECORDS in self._boot.unread:
             return Fate(None, doubt=f"{RECORDS} were not examined")
@@ -121,11 +141,15 @@ class Logins:
         first = min(started, key=lambda each: (each.leading, each.file), default=record)
         if record.leading and first.to != record.to:
             faults.append(self._fault("leading", record))
-        if session.iface and session.rank >= record.count:
-            equal = sum(replace(each, rank=session.rank) == session for each in self._boot.sessions)
-            needed = max(equal, session.rank + 1)  # after a boot, the session itself is missing
-            faults.append(self._fault("sessions", record, str(needed)))
+        faults += self._too_few_sessions(record, session)
         return Fate(not faults, tuple(faults))
+
+    def _too_few_sessions(self, record: Login, session: Session) -> tuple[Fault, ...]:
+        if not session.iface or session.rank < record.count:
+            return ()
+        equal = sum(replace(other, rank=session.rank) == session for other in self._boot.sessions)
+        needed = max(equal, session.rank + 1)  # after a boot, the session itself is missing
+        return (self._fault("sessions", record, str(needed)),)
 
     def _fault(self, kind: str, record: Login, value: str = "") -> Fault:
         return Fault(kind, session=record.to, value=value, source=self._record_source)

@@ -28,6 +28,7 @@ ISCSID_CONF: Final = "/etc/iscsi/iscsid.conf"
 ALSO_IN_ISCSID_CONF: Final = f"set the same in {ISCSID_CONF}, because Proxmox VE can reset node records to that file"
 
 _UPDATE: Final = "iscsiadm -m node -T {target} -p {portal}{iface} -o update"
+_RESET: Final = "Proxmox VE resets the node record of {target} at {portal} to " + ISCSID_CONF
 #: Code, evidence and command by the kind of a fault.
 _KINDS: Final = {
     "manual": (
@@ -51,6 +52,8 @@ _KINDS: Final = {
         "node.session.scan is manual in the node record of {target} at {portal}",
         _UPDATE + " -n node.session.scan -v auto",
     ),
+    "reset-chap": (NO_LOGIN, _RESET + ", which lacks its CHAP credentials", ""),
+    "reset-sessions": (NO_LOGIN, _RESET + ", which has a lower node.session.nr_sessions", ""),
     GROUP_OFF: (INACTIVE, "autoactivation is off for volume group {name}", "vgchange --setautoactivation y {name}"),
     VOLUME_OFF: (INACTIVE, "autoactivation is off for volume {name}", "lvchange --setautoactivation y {name}"),
     SKIPPED: (INACTIVE, "volume {name} is set to skip activation", "lvchange --setactivationskip n {name}"),
@@ -115,6 +118,11 @@ class Fault(Struct, frozen=True, omit_defaults=True):
     def can_be_reset(self) -> bool:
         """Whether a discovery of Proxmox VE can undo its command."""
         return self.source == ISCSID_CONF
+
+    @property
+    def is_of_iscsid_conf(self) -> bool:
+        """Whether the node record is right, and only iscsid.conf lacks its setting."""
+        return self.kind in ("reset-chap", "reset-sessions")
 
     @property
     def text(self) -> str:

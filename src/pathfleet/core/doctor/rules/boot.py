@@ -33,9 +33,12 @@ def _matches(examined: Examined, code: str, by_hand: str, afterward: str = "", f
         commands = [f"`{each}`" for each in dict.fromkeys(fault.command for fault in faults) if each]
         changes = [f"run {' and '.join(commands)}."] if commands else []
         nompath = f"{remove_nompath(examined.distribution(nodes))}."
-        changes += dict.fromkeys(nompath if one.kind == "nompath" else by_hand for one in faults if not one.command)
+        manual = (fault for fault in faults if not (fault.command or fault.is_of_iscsid_conf))
+        changes += dict.fromkeys(nompath if fault.kind == "nompath" else by_hand for fault in manual)
         if any(fault.can_be_reset for fault in faults):
             changes.append(f"{outlook.ALSO_IN_ISCSID_CONF}.")
+        if any(fault.is_of_iscsid_conf for fault in faults):
+            changes.append(f"copy the missing settings from the node records to {outlook.ISCSID_CONF}.")
         where = step("On each of these nodes," if nodes[1:] else "On NODE,")
         steps = [*(part for change in changes for part in (where, verbatim(change))), step(afterward)]
         steps[:0] = [step(first)] if first else []
