@@ -271,3 +271,11 @@ async def test_nothing_reconfigures_before_the_postponed_end_of_a_trial(node):
     async with node.work().running():
         await until(lambda: Files(host.etc, host.state).undone_trial() is None)
     assert host.reconfigurations() == count + 1
+
+
+def test_the_record_of_an_undone_trial_has_a_version(tmp_path):
+    files = Files(tmp_path / "etc", tmp_path / "state")
+    with files.locked():
+        files.note_undone_trial("defaults {}")
+    assert (tmp_path / "state/undone-trial.json").read_text() == '{"settings":"defaults {}","version":1}'
+    assert files.undone_trial() == "defaults {}"
