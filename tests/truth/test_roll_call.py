@@ -10,6 +10,8 @@ import pytest
 
 from pathfleet.api import _roll_call
 from pathfleet.cluster import maintenance
+from pathfleet.core.fabric._impact.answer import Impact
+from pathfleet.core.matrix.column import Column, Published
 from pathfleet.core.report.node import PublishedNodeInfo, Versions
 from tests.fakes import MemoryStore
 from tests.truth import timelapse
@@ -89,3 +91,19 @@ async def test_a_refused_or_unanswered_connection_is_evidence(monkeypatch, *, ha
         if hangs:
             port.listen()
         assert await _roll_call._ask_all({"a": agent(port.getsockname()[1])}) == {"a": "suspect"}
+
+
+@pytest.mark.parametrize(
+    ("answer", "listens", "warns"), [("yes", False, True), ("yes", True, False), ("no", False, False)]
+)
+async def test_a_safe_impact_names_an_agent_whose_port_is_closed(monkeypatch, answer, listens, warns):
+    monkeypatch.setattr(_roll_call, "_REFUSAL_SECONDS", 60)
+    with socket.socket() as port:
+        port.bind(("127.0.0.1", 0))
+        if listens:
+            port.listen()
+        san = SimpleNamespace(columns={"a": Column("a", True, Published(info=agent(port.getsockname()[1])))})
+        impact = await _roll_call.with_refusing_agents(Impact((), answer), san)
+    assert (impact.answer, impact.conditional) == (answer, warns)
+    for sentences in impact.cautions, impact.limits:
+        assert ("The agent on a refuses connections" in "".join(sentences)) is warns

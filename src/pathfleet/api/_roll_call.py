@@ -5,12 +5,18 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from typing import Final, Literal
+
+from msgspec.structs import replace
 
 from pathfleet.api.exchange import Agent, NoAnswerInTime
 from pathfleet.api.forward import trusted
 from pathfleet.cluster.live import Live
 from pathfleet.cluster.maintenance import RollCall
+from pathfleet.core.fabric._impact.answer import Impact
+from pathfleet.core.fabric.san import Fabric
+from pathfleet.core.matrix.column import Column
 from pathfleet.core.report.node import PublishedNodeInfo
 from pathfleet.core.typed import in_order
 from pathfleet.core.wire import REFRESH
@@ -24,6 +30,10 @@ _CONNECT_SECONDS: Final = 1.5
 _RESPONSE_SECONDS: Final = 3.0
 #: No further agent is asked after this time.
 _START_SECONDS: Final = 1.5
+#: A closed port refuses within one round trip, so a question need not wait for firewalls that drop packets.
+_REFUSAL_SECONDS: Final = 0.25
+#: Few, because the lookup of a name can block a thread long after that time.
+_QUICK_AT_ONCE: Final = 2
 _AT_ONCE: Final = 64
 _RESPONSE_BYTES: Final = 4096
 #: An agent repeats its report with the first reading after `REFRESH`.
@@ -35,10 +45,45 @@ _Result = Literal["runs", "suspect", "unchecked"]
 
 async def roll_call(store: Store, live: Live, on_wait: Callable[[str], None] = lambda _: None) -> RollCall:
     """Check the agents. This takes long only if there is evidence against one. Raises StoreError."""
-    results = await _ask_all(_trusted_agents(live))
+    results = await _ask_all(_trusted_agents(live.columns))
     suspects = {node for node, result in results.items() if result == "suspect"}
     unchecked = frozenset(node for node, result in results.items() if result == "unchecked")
     return RollCall(await _silent_among(suspects, store, live, on_wait), unchecked)
+
+
+async def with_refusing_agents(impact: Impact, san: Fabric) -> Impact:
+    """Return a safe answer with a caution about agents whose port is closed.
+
+    The answer itself stays, because only a long wait tells a killed agent from a firewall.
+    """
+    nodes = await _refusing(_trusted_agents(san.columns)) if impact.is_safe else ()
+    if not nodes:
+        return impact
+    caution = (
+        f"The agent on {listed(in_order(nodes))} refuses connections. Unless a firewall does that, the agent has"
+        " stopped, and this answer relies on its last report."
+    )
+    return replace(impact, cautions=(caution, *impact.cautions), limits=(caution, *impact.limits), conditional=True)
+
+
+async def _refusing(agents: Mapping[str, PublishedNodeInfo]) -> set[str]:
+    """Return the nodes that refuse a connection at once."""
+    refusing = set()
+    addresses = ((node, info.api) for node, info in agents.items() if info.api)
+
+    async def try_remaining() -> None:
+        for node, api in addresses:
+            try:
+                await _try_connection(Endpoint.parse(api.partition("://")[2]))
+            except ConnectionRefusedError:
+                refusing.add(node)
+            except (OSError, ValueError):  # no route or an invalid address
+                continue
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_REFUSAL_SECONDS):
+            await asyncio.gather(*(try_remaining() for _ in range(_QUICK_AT_ONCE)))
+    return refusing
 
 
 async def _silent_among(
@@ -58,10 +103,10 @@ async def _silent_among(
     return frozenset()
 
 
-def _trusted_agents(live: Live) -> dict[str, PublishedNodeInfo]:
+def _trusted_agents(columns: Mapping[str, Column]) -> dict[str, PublishedNodeInfo]:
     """Return by node the agents whose reports count as current."""
     agents = {}
-    for node, column in live.columns.items():
+    for node, column in columns.items():
         if column.published.info and not column.doubt and not column.by_proxmox:
             agents[node] = column.published.info
     return agents
@@ -107,11 +152,11 @@ async def _without_new_report(live: Live, nodes: Collection[str], seconds: float
     """Return those nodes that neither report within this time nor become unknown."""
     deadline = time.monotonic() + seconds
     await live.catch_up()
-    awaited = {node: info.time for node, info in _trusted_agents(live).items() if node in nodes}
+    awaited = {node: info.time for node, info in _trusted_agents(live.columns).items() if node in nodes}
     while awaited and time.monotonic() < deadline:
         await asyncio.sleep(_PAUSE_SECONDS)
         await live.catch_up()
-        agents = _trusted_agents(live)
+        agents = _trusted_agents(live.columns)
         for node, last_time in tuple(awaited.items()):
             info = agents.get(node)
             if info is None or (info.time != last_time and not info.stopped):

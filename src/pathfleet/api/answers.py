@@ -10,6 +10,7 @@ from weakref import WeakKeyDictionary
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from pathfleet.api._roll_call import with_refusing_agents
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.own_agent import OTHER_SETTINGS, sources_mark
@@ -123,7 +124,7 @@ async def impact_words(call: Call, query: WordsQuery) -> WordedImpact:
     live = await _caught_up(call.service.live)
     await live.read_guests()
     san = live.fabric
-    found = san.impact(query.component)
+    found = await with_refusing_agents(san.impact(query.component), san)
     known = san.use_without_maps(found.components)
     if (found.leaving or known) and (found.is_safe or not query.waits):
         found = await in_use.with_use(found, san.names, Executors(call), known=known)

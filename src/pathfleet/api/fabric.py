@@ -9,6 +9,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from pathfleet.api._roll_call import with_refusing_agents
 from pathfleet.api.cluster import ready
 from pathfleet.api.operation import Call, operation
 from pathfleet.api.tasks import Executors
@@ -109,7 +110,7 @@ async def impact(call: Call, query: ImpactQuery) -> Impact:
         raise Forbidden(f"in-use needs the role operator, not {call.principal.role}")
     await call.service.live.read_guests()
     san = call.service.live.fabric
-    found = san.impact(query.component)
+    found = await with_refusing_agents(san.impact(query.component), san)
     if not query.in_use:
         return found
     return await in_use.with_use(found, san.names, Executors(call), known=san.use_without_maps(found.components))

@@ -146,9 +146,12 @@ def _stored(current: Settings) -> Fabric:
 
 
 def _worked_out(san: Fabric, components: Sequence[str], current: Settings, *, waits: bool) -> Advised:
+    import asyncio
+
+    from pathfleet.api._roll_call import with_refusing_agents
     from pathfleet.core.fabric.impact_text import worded
 
-    found = san.impact(components)
+    found = asyncio.run(with_refusing_agents(san.impact(components), san))
     return worded(found if waits and not found.is_safe else with_use(found, san, current), san, time.time())
 
 

@@ -209,6 +209,11 @@ class Fabric:
     # The store and the nodes
 
     @property
+    def columns(self) -> Mapping[str, Column]:
+        """The reports of the nodes, with their doubts."""
+        return self._followed.nodes.columns
+
+    @property
     def is_store_lost(self) -> bool:
         """Whether the reports may be out of date because the store fails."""
         return self._followed.store_lost_at is not None
