@@ -330,6 +330,7 @@ def test_a_suspended_pool_is_an_error_until_it_is_resumed():
     assert "Still suspended: ZFS pool tank on n1" in problem.seen
     assert "`zpool clear tank` on n1" in problem.remedy
     assert "unmount" not in problem.remedy + problem.action
+    assert "GFS2" not in problem.remedy
     node.users = replace(node.users, file_systems=())
     assert node.after(10).stopped == ()
 
@@ -361,3 +362,12 @@ def test_the_last_error_of_a_guest_is_that_of_its_lun_and_may_not_be_the_final_o
     node.after(901)
     _, examined = judged(node.failures.published, node.now)
     assert _Failures(examined).last(guest) == ("open", last_error, False)
+
+
+@pytest.mark.parametrize("is_clustered", [False, True])
+def test_only_a_cluster_file_system_must_be_unmounted_everywhere(is_clustered):
+    node = Node(SRV)
+    node.users = replace(node.users, file_systems=(replace(EXT4, is_stopped=is_clustered or None),))
+    problem, _ = judged(node.logs(STOP), node.now)
+    assert "check the file system, and mount it again" in problem.remedy
+    assert ("GFS2" in problem.remedy) is is_clustered

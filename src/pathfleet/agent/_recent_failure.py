@@ -116,7 +116,7 @@ class RecentFailure:
         """Return whether errors came after the acknowledgment of the recent failure."""
         return self._is_acknowledged and errors.end >= self._unacknowledged_at
 
-    def renew(self, stopped: tuple[str, ...], now: int) -> None:
+    def renew(self, stopped: tuple[str, ...], now: int, *, has_cluster_stop: bool) -> None:
         """Keep the recent failure an error while it goes on, without a change of its serial."""
         if self._continued and self._is_unacknowledged(self._continued):
             self.add_errors(replace(self._continued, start=self._continued.end), now)
@@ -135,6 +135,7 @@ class RecentFailure:
             until=min(until, now + SHOWN_SECONDS),
             events=joined_events((*recent.events, *events)),
             stopped=stopped,
+            has_cluster_stop=has_cluster_stop,
         )
         self._unchecked.add_events(events)
         self._is_behind = False

@@ -162,7 +162,8 @@ class Failures:
                 stopped.add(stop.file_system.name)
                 of_stops += self.logged.errors_of(stop)
         self._add_errors(of_stops, now)
-        self._recent.renew(tuple(sorted(stopped)), now)
+        clustered = (stop.file_system.name for stop in self.logged.stops.values() if stop.file_system.is_clustered)
+        self._recent.renew(tuple(sorted(stopped)), now, has_cluster_stop=not stopped.isdisjoint(clustered))
 
     def _add_errors(self, errors: list[LunError], now: int) -> None:
         if counted := self._counted(errors):

@@ -258,7 +258,10 @@ class Episodes:
         """Yield what has failed on each node since the last look. Failures that cannot be told apart are one."""
         for node, io in failures(examined).items():
             old, self._failed[node] = self._failed.get(node), io
-            if old and replace(old, until=io.until, events=io.events, stopped=io.stopped) == io:
+            renewed = old and replace(
+                old, until=io.until, events=io.events, stopped=io.stopped, has_cluster_stop=io.has_cluster_stop
+            )
+            if old and renewed == io:
                 grown = [event for event in io.events if event not in old.events]
                 stops = [event for event in io.events if event.kind == STOPPED]
                 if stops and old.stopped and old != io:

@@ -55,6 +55,7 @@ class FailedIo(Struct, frozen=True):
     `unchecked` outlasts `until`. Releases before 0.6 neither report nor read it.
     `events`: the messages that show it. While errors go on, only they and `until` change. `stopped`: the file systems
     that are still stopped. `lost_paths`: one of the LUNs had no path.
+    `has_cluster_stop`: one of the `stopped` is GFS2 or OCFS2.
     """
 
     start: int
@@ -68,6 +69,7 @@ class FailedIo(Struct, frozen=True):
     events: tuple[Event, ...] = ()
     stopped: tuple[str, ...] = ()
     lost_paths: bool = True
+    has_cluster_stop: bool = False
 
     @property
     def luns(self) -> frozenset[str]:
@@ -141,6 +143,7 @@ def both(old: FailedIo, new: FailedIo) -> FailedIo:
         users=joined_users((*old.users, *new.users)),
         events=joined_events((*old.events, *new.events)),
         stopped=old.stopped,
+        has_cluster_stop=old.has_cluster_stop,
         lost_paths=old.lost_paths or new.lost_paths,
     )
 
@@ -149,6 +152,7 @@ class _Logged(Struct, frozen=True, rename="kebab", omit_defaults=True):
     events: tuple[Event, ...]
     stopped: tuple[str, ...] = ()
     lost_paths: bool = False
+    has_cluster_stop: bool = False
 
 
 class _Last(Struct, frozen=True):
@@ -221,7 +225,7 @@ def _encode_logged(failure: FailedIo, room: int) -> _Logged | None:
     """Return what messages show of a failure. Where room is short, all its lists are cut."""
     for most in (100, 30, 10, 3, 1) if failure.events else ():
         events = tuple(replace(event, luns=event.luns[:most]) for event in failure.events[:most])
-        logged = _Logged(events, failure.stopped[:most], failure.lost_paths)
+        logged = _Logged(events, failure.stopped[:most], failure.lost_paths, failure.has_cluster_stop)
         if len(msgspec.json.encode({"logged": logged})) <= room:
             return logged
     return None
@@ -230,7 +234,13 @@ def _encode_logged(failure: FailedIo, room: int) -> _Logged | None:
 def _with_logged(failure: FailedIo, logged: _Logged | None) -> FailedIo:
     if logged is None:
         return failure
-    return replace(failure, events=logged.events, stopped=logged.stopped, lost_paths=logged.lost_paths)
+    return replace(
+        failure,
+        events=logged.events,
+        stopped=logged.stopped,
+        lost_paths=logged.lost_paths,
+        has_cluster_stop=logged.has_cluster_stop,
+    )
 
 
 def _decode_unchecked(stored: _Unchecked) -> Unchecked:

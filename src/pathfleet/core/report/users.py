@@ -72,6 +72,11 @@ class FileSystem(Struct, frozen=True):
     is_stopped: bool | None = None
 
     @property
+    def is_clustered(self) -> bool:
+        """Whether it is GFS2 or OCFS2. Besides ZFS pools, only these show a state."""
+        return self.is_stopped is not None and all(kind != POOL for kind, _ in self.users)
+
+    @property
     def name(self) -> str:
         """Its mount point or pool, or its device if only a container has mounted it."""
         return next((name for kind, name in self.users if kind in (MOUNT, POOL)), f"/dev/{self.device}")

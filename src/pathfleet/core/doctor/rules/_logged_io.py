@@ -77,7 +77,7 @@ def explained(match: Match, failed: _Failures, examined: Examined) -> Match:
     has_requests = any(reason.event.kind not in ABOVE_LUN for reason in reasons)
     caveats = [_MAY_BE_MORE] if has_requests else []
     steps = dict.fromkeys(
-        [*_repairs(reasons, examined, lost_paths=lost_paths), *caveats, *_checks(stopped, pools, examined)]
+        [*_repairs(reasons, examined, lost_paths=lost_paths), *caveats, *_checks(failed, stopped, pools, examined)]
     )
     return replace(
         match,
@@ -148,7 +148,7 @@ def _repairs(reasons: Sequence[_Reason], examined: Examined, *, lost_paths: bool
         )
 
 
-def _checks(stopped: str, pools: Sequence[tuple[str, str]], examined: Examined) -> Iterator[str]:
+def _checks(failed: _Failures, stopped: str, pools: Sequence[tuple[str, str]], examined: Examined) -> Iterator[str]:
     for node, pool in pools[:1]:
         resume = step("Then run `zpool clear POOL` on NODE, unless another host has imported the pool.")
         yield worded([resume], {"NODE": node, "POOL": pool})
@@ -158,6 +158,7 @@ def _checks(stopped: str, pools: Sequence[tuple[str, str]], examined: Examined) 
         # backticks would make a command of a name
         names = stopped.replace("`", "?")
         yield f"Then unmount {names}, check the file system, and mount it again."
+    if any(io.has_cluster_stop for _, io in failed):
         yield "Check GFS2 or OCFS2 only while no node has it mounted."
     yield (
         "Look for I/O errors in the logs of the guests and the node. Then resume or restart the guests, "
