@@ -55,7 +55,14 @@ from pathfleet.core.doctor.rules.failed_io import luns_with_errors
 from pathfleet.core.facts import NodeFacts
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.leaving import Demand
-from pathfleet.core.paths.listing import Answer, with_holds, with_io_errors, with_other_luns, with_stalls
+from pathfleet.core.paths.listing import (
+    Answer,
+    with_holds,
+    with_io_errors,
+    with_other_luns,
+    with_size_zero,
+    with_stalls,
+)
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.node import NodeInfo
@@ -347,6 +354,8 @@ class Member:
         found = with_io_errors(found, failed)
         if self._traffic:
             found = with_stalls(found, self._traffic.measured.stalled_luns)
+        if sizeless := self._examiner.sizeless:
+            found = with_size_zero(found, {row.wwid for row in found.maps if mark(row.wwid) in sizeless})
         misled = self._examiner.misled
         return with_other_luns(found, lambda wwid: mark(wwid) in misled) if misled else found
 

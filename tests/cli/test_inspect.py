@@ -80,6 +80,7 @@ def test_json_has_everything_about_a_map(saved: Path) -> None:
         "hold": None,
         "io-errors": False,
         "stalled": False,
+        "size-zero": False,
         "label": None,
         "name": None,
     }

@@ -1,18 +1,23 @@
 """Paths of size 0, from the examination of a node to what an admin is told."""
 
+import io
 import time
-from contextlib import contextmanager
+from contextlib import contextmanager, redirect_stdout
 
 import pytest
 from msgspec.structs import replace
 
 from pathfleet.agent._own_report import OwnReport
+from pathfleet.cli.maps import print_map, print_maps
 from pathfleet.cluster._own_view import OwnView
+from pathfleet.cluster.node_known import known_of
+from pathfleet.core._guest_table import GuestFilter, guest_table
 from pathfleet.core.doctor import local
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.traits import traits_of
 from pathfleet.core.facts import Disk, MapFacts, NodeFacts
 from pathfleet.core.report import examination
+from pathfleet.core.report.users import GUEST, User, Users
 from pathfleet.lab.faults import inflict
 from pathfleet.lab.node import facts_of
 from pathfleet.system.examine import signs
@@ -163,3 +168,32 @@ def test_a_size_that_becomes_zero_is_a_reason_to_examine(tmp_path):
     assert signs(tmp_path / "sys") == before
     size.write_text("0\n")
     assert signs(tmp_path / "sys") != before
+
+
+def test_many_disks_take_turns_and_one_change_shows_all(tmp_path, monkeypatch):
+    monkeypatch.setattr("pathfleet.system._sizeless._DISKS_PER_POLL", 2)
+    sizes = [tmp_path / f"sys/block/sd{letter}/size" for letter in "abcde"]
+    for size in sizes:
+        size.parent.mkdir(parents=True)
+        size.write_text("8\n")
+    states = [signs(tmp_path / "sys")]
+    for changed, text in (*(([size], "0\n") for size in sizes), (sizes, "8\n")):
+        for size in changed:
+            size.write_text(text)
+        before, states = states[-1], [signs(tmp_path / "sys") for _ in range(3)]
+        assert states[-1] != before
+        assert all(state in (before, states[-1]) for state in states)
+
+
+@in_lab()
+async def test_maps_and_guests_do_not_promise_a_path_of_size_zero(site):
+    site.cluster.users = lambda node, luns: Users(users=(User(GUEST, f"VM 10{node[-1]}", frozenset(luns)),))
+    with size_zero(site, "fabric:B"):
+        await site.passes(1, 35)
+        guests = guest_table(site.live.view, GuestFilter(), time.time()).guests
+        assert {(row.node == "pve1", row.size_zero) for row in guests if row.luns} == {(True, True), (False, False)}
+        answer = known_of(site.live, "pve1", "pve1").marked(site.cluster._agents["pve1"][0].snapshot.answer({}))
+    with redirect_stdout(io.StringIO()) as output:
+        print_maps(answer)
+        print_map(answer.maps[0])
+    assert output.getvalue().count("size-zero") == len(answer.maps) + 2

@@ -110,6 +110,11 @@ class Examiner:
         """The marks of the LUNs with a path to another LUN in the last examination."""
         return self._last.misled if self._last else frozenset()
 
+    @property
+    def sizeless(self) -> frozenset[str]:
+        """The marks of the LUNs with a path of size 0 in the last examination."""
+        return self._last.sizeless if self._last else frozenset()
+
     def hear(self, event: Uevent) -> None:
         """Note a uevent. A path that returns may lead to another LUN, even if no report saw it fail."""
         self._uevents += event.dm_action != "PATH_FAILED"

@@ -31,7 +31,8 @@ def flags_cell(flags: Iterable[str]) -> str:
 
 def io_marks(lun: MapRow | MatchLun) -> list[str]:
     """Return the words for faults of a LUN's I/O, which its paths do not show."""
-    return [word for word, applies in (("stalled", lun.stalled), (IO_ERRORS, lun.io_errors)) if applies]
+    marks = {"stalled": lun.stalled, IO_ERRORS: lun.io_errors, "size-zero": lun.size_zero}
+    return [word for word, applies in marks.items() if applies]
 
 
 def lun_cell(wwid: str, label: str | None, *names: str | None) -> str | None:

@@ -317,13 +317,19 @@ def _health_meaning(row: MapRow, *, knows_io: bool) -> glossary.Meaning:
     return meaning
 
 
-def _advice(row: MapRow, *, knows_io: bool) -> Iterable[str]:
+def _advice_on_marks(row: MapRow) -> Iterable[str]:
     if row.other_lun:
         yield f"{_other_lun()}: {glossary.OTHER_LUN}"
     if row.io_errors:
         yield f"{IO_ERRORS}: requests to this LUN failed recently; run `pathfleet doctor explain io-failed:cluster`"
     if row.stalled:
         yield "stalled: requests to this LUN do not complete; run `pathfleet causes`"
+    if row.size_zero:
+        yield "size-zero: paths of size 0 count as usable, but carry no I/O; run `pathfleet doctor`"
+
+
+def _advice(row: MapRow, *, knows_io: bool) -> Iterable[str]:
+    yield from _advice_on_marks(row)
     health = _health_meaning(row, knows_io=knows_io)
     meanings = [] if 0 < row.paths_active == row.paths_total else [(row.health.value, health)]
     meanings += [(flag.value, glossary.FLAGS[flag]) for flag in row.flags]

@@ -15,10 +15,10 @@ from pathfleet.core.doctor.rules.failed_io import luns_with_errors
 from pathfleet.core.fabric._causes.document import CauseEntry
 from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.report import ReportedConnection, connections_of
-from pathfleet.core.matrix.cells import STALLED, own_reason
+from pathfleet.core.matrix.cells import SIZE_ZERO, STALLED, own_reason
 from pathfleet.core.matrix.expectation import paths_expected
 from pathfleet.core.matrix.matrix import Cell, NodeRow, State
-from pathfleet.core.paths.listing import Answer, with_io_errors, with_other_luns, with_stalls
+from pathfleet.core.paths.listing import Answer, with_io_errors, with_other_luns, with_size_zero, with_stalls
 from pathfleet.core.problems import older
 from pathfleet.core.problems.outputs import Problem
 from pathfleet.core.report.examination import mark
@@ -69,6 +69,7 @@ class NodeKnown(Struct, frozen=True, rename="kebab"):
         """Return an answer with the node's last examination, stalls and I/O errors, which only an agent adds."""
         stalled = {row.wwid for row in self.reported if STALLED in row.flags and row.state is not State.UNKNOWN}
         answer = with_stalls(with_io_errors(answer, self.io_errors), stalled)
+        answer = with_size_zero(answer, {row.wwid for row in self.reported if SIZE_ZERO in row.flags})
         return with_other_luns(answer, lambda wwid: mark(wwid) in self.misled) if self.misled else answer
 
     def without(self, answer: Answer) -> list[ReportedMap] | None:

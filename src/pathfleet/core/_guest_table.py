@@ -13,6 +13,7 @@ from pathfleet.core.doctor.rules.failed_io import NodeFailure, open_failures
 from pathfleet.core.fabric._causes.users import GuestState
 from pathfleet.core.guest_status import guest_health, is_named, may_be_unnamed
 from pathfleet.core.guests.located import Located, Whereabouts
+from pathfleet.core.matrix.cells import SIZE_ZERO
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.paths.health import Flag
@@ -43,6 +44,7 @@ class GuestRow(Struct, frozen=True, rename="kebab"):
     The paths are those of its worst LUN, null if unknown. `io`: what hinders its I/O now.
     `last-error`: when its I/O last failed (epoch seconds), as long as a node reports that.
     `may-be-ongoing`: there may be later errors, which a node reports within 5 minutes.
+    `size-zero`: one of its LUNs has paths of size 0, which count as usable but carry no I/O.
     """
 
     name: str
@@ -56,6 +58,7 @@ class GuestRow(Struct, frozen=True, rename="kebab"):
     errors: GuestErrors
     last_error: int | None
     may_be_ongoing: bool = False
+    size_zero: bool = False
 
 
 class GuestTable(Struct, frozen=True):
@@ -121,7 +124,18 @@ def _row(guest: Located, view: View, examined: Examined, failures: _Failures) ->
     luns = {wwid: view.matrix.labels.get(wwid, wwid) for wwid in sorted(guest.luns)}
     io = _hindrance(guest, cells, examined)
     return GuestRow(
-        guest.name, guest.node, guest.state, health, luns, paths_active, paths_total, io, errors, last_error, may_go_on
+        guest.name,
+        guest.node,
+        guest.state,
+        health,
+        luns,
+        paths_active,
+        paths_total,
+        io,
+        errors,
+        last_error,
+        may_go_on,
+        size_zero=any(SIZE_ZERO in cell.flags for cell in cells.values()),
     )
 
 
@@ -155,6 +169,8 @@ def _matches(row: GuestRow, words: list[str]) -> bool:
 
 def _rank(row: GuestRow) -> int:
     rank = _RANKS[row.health]
+    if row.size_zero:
+        rank = min(rank, _RANKS[State.DEGRADED])
     if row.io or row.errors == "open":
         return min(rank, _SUFFERING)
     return max(rank, _STOPPED) if row.state == "stopped" else rank

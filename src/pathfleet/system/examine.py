@@ -24,6 +24,7 @@ from pathfleet.system import boot_files, examine_lvm, failover_files, inquiry, w
 from pathfleet.system._disk_reader import DISK_READER, DiskReader
 from pathfleet.system._guest_groups import opened_by_guests
 from pathfleet.system._iscsid import Iscsid
+from pathfleet.system._sizeless import SizelessDisks
 from pathfleet.system._stalls import stalled_luns
 from pathfleet.system.boot_initramfs import with_initramfs
 from pathfleet.system.facts import Outputs, facts_of, reservation_keys
@@ -59,7 +60,6 @@ _WATCHED: Final = (
 )
 #: Guests and containers come and go with these devices, and no fact is about them.
 _UNWATCHED: Final = ("loop", "nbd", "rbd", "zd")
-_MOST_POLLED: Final = 128
 #: The sources of mounts that can be single paths.
 _DISKS: Final = ("/dev/sd", "/dev/nvme", "/dev/dasd", "/dev/disk/")
 #: States of SCSI devices and NVMe controllers.
@@ -153,22 +153,14 @@ def signs(sysfs: Path, executor_socket: Path | None = None) -> object:
     files += [str(executor_socket)] if executor_socket else []
     latest = Sysfs(sysfs).text("kernel/uevent_seqnum")
     mounts = [each for each in host_mounts(sysfs.parent / "proc") or () if each.source.startswith(_DISKS)]
-    devices = _devices(sysfs, latest or object()), _sizeless_disks(sysfs, latest or object())
+    devices = _devices(sysfs, latest or object()), _sizeless_disks(sysfs).poll(latest or object())
     pools = Sysfs(sysfs).names(zfs.POOLS)
     return tuple(map(_stamp, files)), mounts, pools, devices, _sbd_signs(sysfs), _iscsid(sysfs).is_missing()
 
 
-def _sizeless_disks(sysfs: Path, latest_uevent: object) -> list[str]:
-    """Return the disks of size 0. The kernel sends no uevent for a change to or from 0 (`set_capacity_and_notify`)."""
-    kernel = Sysfs(sysfs)
-    return [disk for disk in _polled_disks(sysfs, latest_uevent) if kernel.size_bytes(disk) == 0]
-
-
 @lru_cache(maxsize=1)
-def _polled_disks(sysfs: Path, _latest_uevent: object) -> list[str]:
-    """Return the SCSI disks, or an even sample of many. A rescan usually takes the size of all disks at a port."""
-    disks = [name for name in Sysfs(sysfs).names("block") or () if name.startswith("sd")]
-    return disks[:: len(disks) // (_MOST_POLLED + 1) + 1]
+def _sizeless_disks(sysfs: Path) -> SizelessDisks:
+    return SizelessDisks(Sysfs(sysfs))
 
 
 def _sbd_signs(sysfs: Path) -> object:

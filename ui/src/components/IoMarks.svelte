@@ -9,3 +9,4 @@
 </script>
 
 {#if marks.length}<span class="signed"><Glyph state="failed" />{marks.join(", ")}</span>{/if}
+{#if lun["size-zero"]}<span class="signed"><Glyph state="degraded" />{texts.guests.sizeZero}</span>{/if}

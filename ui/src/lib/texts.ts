@@ -633,6 +633,7 @@ export const texts = {
     mayBeOngoing: "may be ongoing",
     noLun: "no LUN",
     states: { stopped: "stopped", unknown: "may be running" },
+    sizeZero: "paths of size 0",
     io: { queued: "I/O queued", stalled: "I/O stalled", suspended: "I/O suspended", "read-only": "read-only" },
     errors: { open: "", acknowledged: "acknowledged", unknown: "unknown", none: "none reported" },
     about: "Paths are those of the guest's worst LUN. An I/O error stays until you acknowledge it or restart the guest.",

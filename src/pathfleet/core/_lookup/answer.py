@@ -40,6 +40,7 @@ class MatchLun(Struct, frozen=True, rename="kebab"):
     state: State
     stalled: bool = False
     io_errors: bool = False
+    size_zero: bool = False
 
 
 class MatchUser(Struct, frozen=True):

@@ -12,7 +12,7 @@ from pathfleet.core.fabric._causes.users import incomplete
 from pathfleet.core.fabric._model.ids import CauseId
 from pathfleet.core.fabric.notes import port_name
 from pathfleet.core.fabric.report import portal_of
-from pathfleet.core.matrix.cells import STALLED
+from pathfleet.core.matrix.cells import SIZE_ZERO, STALLED
 from pathfleet.core.matrix.column import reported_users
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.problems.outputs import Problem
@@ -80,6 +80,7 @@ def _lun(wwid: str, node: str | None, view: View, now: float) -> MatchLun:
         wwid,
         lun.label,
         cells[node].state if node else lun.cluster_state,
+        size_zero=any(SIZE_ZERO in cell.flags for cell in cells.values()),
         stalled=any(STALLED in cell.flags for cell in cells.values()),
         io_errors=any(wwid in failure.luns for name, failure in failures.items() if name in cells),
     )

@@ -18,7 +18,7 @@ from pathfleet.core.report.report import NO_MAP, MapReport
 
 #: Flags that only cells have, because they do not follow from the states of paths.
 OTHER_LUN, STALLED = "other-lun", "stalled"
-_SIZE_ZERO = "size-zero"
+SIZE_ZERO = "size-zero"
 _SAYS = {OTHER_LUN: "a path leads to another LUN", STALLED: "I/O is stalled"}
 _WORKING = (State.OPTIMAL, State.DEGRADED)
 _REPORTED = {state.value: state for state in (Health.OPTIMAL, Health.DEGRADED, Health.FAILED)}
@@ -103,7 +103,7 @@ def _with_size_zero(cell: Cell) -> Cell:
     if cell.state not in _WORKING:
         return cell
     text = f"{cell.reason}; paths of size 0 count as usable, but carry no I/O"
-    return replace(cell, reason=text, flags=(*cell.flags, _SIZE_ZERO))
+    return replace(cell, reason=text, flags=(*cell.flags, SIZE_ZERO))
 
 
 def _told_by_proxmox(cell: Cell) -> Cell:

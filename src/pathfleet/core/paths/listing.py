@@ -75,7 +75,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     namespace whose paths the kernel handles itself. `other_lun`: the node found that a path leads to another LUN.
     `name`: what an admin called the LUN. `label`: that of its row in the matrix, if known and not its WWID or alias.
     `hold`: how long its I/O is still queued without a path. `io_errors`: it has recent, unacknowledged errors in the
-    log. `stalled`: its requests do not complete.
+    log. `stalled`: its requests do not complete. `size_zero`: paths of size 0 count as usable, but carry no I/O.
     """
 
     wwid: str
@@ -100,6 +100,7 @@ class MapRow(Struct, frozen=True, rename="kebab"):
     hold: Hold | None = None
     io_errors: bool = False
     stalled: bool = False
+    size_zero: bool = False
 
 
 class Answer(Struct, frozen=True, omit_defaults=True, rename="kebab"):
@@ -138,6 +139,13 @@ def with_stalls(answer: Answer, wwids: Collection[str]) -> Answer:
         return answer
     rows = (replace(_not_optimal(row), stalled=True) if row.wwid in wwids else row for row in answer.maps)
     return replace(answer, maps=worst_first(rows))
+
+
+def with_size_zero(answer: Answer, wwids: Collection[str]) -> Answer:
+    """Return an answer in which these LUNs have paths of size 0. Their health stays, as in the matrix."""
+    if not wwids:
+        return answer
+    return replace(answer, maps=[replace(row, size_zero=True) if row.wwid in wwids else row for row in answer.maps])
 
 
 def _not_optimal(row: MapRow) -> MapRow:

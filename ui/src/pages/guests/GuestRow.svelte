@@ -24,6 +24,7 @@
   <div class="paths">
     {#if guest.health}<StateWord state={guest.health} />{:else}<span class="dim">{t.noLun}</span>{/if}
     {#if guest["paths-total"] !== null}<span class="number">{guest["paths-active"]}/{guest["paths-total"]}</span>{/if}
+    {#if guest["size-zero"]}<span class="signed"><Glyph state="degraded" />{t.sizeZero}</span>{/if}
     {#if guest.io}<span class="signed"><Glyph state="failed" />{t.io[guest.io]}</span>{/if}
   </div>
 </td>
