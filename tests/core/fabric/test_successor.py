@@ -10,9 +10,10 @@ from pathfleet.core.fabric._causes.successor import CLOSED, GIVEN_UP, successor,
 from pathfleet.core.fabric._model.building import build
 from pathfleet.core.fabric.notes import Notes
 from pathfleet.core.fabric.report import Impaired
-from tests.core.fabric.failures import CONNECTION, san, table, with_ports
+from tests.core.fabric.failures import CONNECTION, TARGET, host, san, table, with_ports
 from tests.core.fabric.reports import NOW, fc
 from tests.core.fabric.san import Fault, San, topology
+from tests.core.fabric.small_cluster import by_name, column, followed
 
 PORT, SWITCH = Fault("break", "pve1-hba0"), Fault("break", "switch-a")
 HIDDEN, ARRAY = Fault("unmap", "pve1", "vm1"), Fault("break", "array1")
@@ -93,6 +94,34 @@ SLOW = san("uuuu", impaired=(Impaired(0, NOW, 5), Impaired(1, NOW, 5)))
 )
 def test_what_follows_a_cause(former, graph, expected):
     assert successor(former, causes(graph), graph) == expected
+
+
+def columns(profiles):
+    """Return a node for each profile. One that ends in `?` is offline."""
+    for number, profile in enumerate(profiles.split()):
+        letters = profile.rstrip("?")
+        reported = {"nexuses": host("", letters).report.nexuses}
+        yield column(f"n{number}", {"db": letters.replace("x", "d")}, reported=reported, online=letters == profile)
+
+
+@table(
+    "profiles, expected",
+    {
+        "repaired": ("uuuu uuuu uuuu uuuu uuuu", None),
+        "one is repaired": ("uuuu xuuu xuuu duuu uuuu", None),
+        "their target port fails": ("xuuu xuuu xuuu xuuu xuuu", TARGET),
+        "another port fails instead": ("uxuu uxuu uxuu uxuu uxuu", None),
+        "one gets a cause of its own": ("xxuu xuuu xuuu duuu uuuu", "scattered:A"),
+        "one falls silent": ("xuuu? xuuu xuuu duuu uuuu", "scattered:A"),
+        "all fall silent": ("xuuu? xuuu? xuuu? duuu? uuuu", "scattered:A"),
+        "their nodes are removed": ("", None),
+    },
+)
+def test_scattered_failures_last_until_one_is_repaired(profiles, expected):
+    fabric = followed(*columns("xuuu xuuu xuuu duuu uuuu"))
+    assert [cause.id for cause in fabric.causes(NOW).causes] == ["scattered:A"]
+    fabric.follow(by_name(*columns(profiles)), NOW + 1)
+    assert fabric.successor("scattered:A") == expected
 
 
 @table(

@@ -364,7 +364,7 @@ class Fabric:
 
     def successor(self, former: str) -> str | None:
         """Return the id of the cause in which a former one goes on, None if it has ended."""
-        return successor(former, self._seen.causes, self._graph)
+        return successor(former, self._seen.causes, self._graph, self._snapshot.failed_connections.get(former, ()))
 
     def unresolved(self, former: str) -> str | None:
         """Return `closed` or `no-longer-expected` for the id of a former cause, None if it is known to be repaired."""

@@ -13,7 +13,7 @@ from pathfleet.core.fabric._causes.causes import IP_TRANSPORTS, Cause
 from pathfleet.core.fabric._model import path_states
 from pathfleet.core.fabric._model.graph import Graph, members, set_of, union
 from pathfleet.core.fabric._model.ids import LOGIN, CauseId, Mode
-from pathfleet.core.fabric._model.parts import ConnectionSet
+from pathfleet.core.fabric._model.parts import Connection, ConnectionSet
 
 #: How a cause ends without a known repair: what was missing is given up, or the reason is another one or unknown.
 GIVEN_UP: Final = "no-longer-expected"
@@ -21,15 +21,17 @@ CLOSED: Final = "closed"
 _ALL_CONNECTIONS: Final = -1
 
 
-def successor(former: str, causes: Iterable[Cause], graph: Graph) -> str | None:
+def successor(former: str, causes: Iterable[Cause], graph: Graph, last: Collection[Connection] = ()) -> str | None:
     """Return the id of the current cause that includes a former one, or None if the failure is over.
 
     Returns `former` itself if it cannot be called over: its connections still fail but no single cause has all, no
-    node reports them, or a slow part cannot be measured now.
+    node reports them, or a slow part cannot be measured now. `last`: its last connections, if they are known.
     """
     former_id = CauseId.parse(former)
     if former_id.kind == LOGIN:
         return _after_missing_login(former_id, causes, graph)
+    if former_id.kind == "scattered" and last:
+        return _after_scattered(former, last, tuple(causes), graph)
     through = _connections_at(former_id, graph)
     if not through:  # the part is gone, or it is one interface of a working bond
         return None
@@ -77,10 +79,7 @@ def _is_still_expected(former: CauseId, failed_ids: Collection[str], graph: Grap
     wwid = former.wwid
     if not failed_ids and not wwid:  # the caller has checked that the part exists
         return True
-    if failed_ids:
-        expected = set_of(number for number, connection in enumerate(graph.connections) if connection.id in failed_ids)
-    else:
-        expected = _connections_at(former, graph)
+    expected = _connections_named(failed_ids, graph) if failed_ids else _connections_at(former, graph)
     if wwid:
         expected &= union(group.paths for group in graph.luns if wwid in group.luns)
     return bool(expected)
@@ -93,6 +92,22 @@ def _connections_at(cause_id: CauseId, graph: Graph) -> ConnectionSet:
         return _ALL_CONNECTIONS
     part = graph.parts.get(part_id)
     return part.through if part else 0
+
+
+def _connections_named(ids: Collection[str], graph: Graph) -> ConnectionSet:
+    return set_of(number for number, connection in enumerate(graph.connections) if connection.id in ids)
+
+
+def _after_scattered(former: str, last: Iterable[Connection], causes: Collection[Cause], graph: Graph) -> str | None:
+    """Return the successor of scattered failures. Like a failed part, they end when one of their connections works."""
+    through = _connections_named({connection.id for connection in last}, graph)
+    reported = through & graph.current
+    if not reported:
+        return former if through else None
+    failing = union(cause.through for cause in causes if cause.state != "unsteady")
+    if reported & ~failing:
+        return None
+    return _failure_including(reported, causes) or former
 
 
 def _after_missing_login(former: CauseId, causes: Iterable[Cause], graph: Graph) -> str | None:
