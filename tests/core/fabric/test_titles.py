@@ -33,6 +33,8 @@ TITLES = {
     "n1 does not reach array-a1 from a; both work otherwise": san("xuuu", "uuuu"),
     "Switch 1 of fabric A has link but reaches no array": san("xxuu", "xxuu"),
     "LUNs db and web are not presented to any node": san("dddd/dddd"),
+    "LUN db is not presented to any reporting node": san("uuuu", "dddd", current=False),
+    "LUN db is not presented to any node": san("dddd/uuuu", "dddd", current=False),
     "LUN db is not presented at controller 1 of array array (ALUA state: unavailable)": san("auau"),
     "LUN eui.1 is not presented to any node (ANA state: change)": build([node("n1", fc(), {"eui.1": "tttt"})]),
     "I/O is stalled at controller 1 of array array": san("uuuu", stalled=(0, 2)),

@@ -135,12 +135,19 @@ def _lun_title(cause: Cause, graph: Graph, names: Names) -> str:
     if signs.is_unanswered(cause, graph, names):
         return f"requests to {luns} get no answer{where}"
     if part is None:
-        return f"{luns} {verb} not presented to any node"
+        nodes = "any reporting node" if _worked_on_silent_node(cause, graph) else "any node"
+        return f"{luns} {verb} not presented to {nodes}"
     if cause.kind == "path":
         return f"one path of {luns} on {part.of} fails alone"
     if part.kind == "node":
         return f"{luns} {verb} not presented to {part.name}"
     return f"{luns} {verb} not presented at {part_name(part, graph, names)}"
+
+
+def _worked_on_silent_node(cause: Cause, graph: Graph) -> bool:
+    """Return whether the last report of a silent node has a usable path to a LUN of the cause."""
+    wwids = set(cause.luns)
+    return any(group.usable and not wwids.isdisjoint(group.luns) for group in graph.last_luns)
 
 
 def _hanging_title(cause: Cause, name: str, graph: Graph) -> str:
