@@ -12,6 +12,8 @@ from pathfleet.core.wire import Count, Time
 FIRST_DATE: Final = 900_000_000
 #: After this time without a message, the next one begins a new event.
 QUIET_SECONDS: Final = 900
+#: An agent publishes an event for this time after its last message.
+KEPT_SECONDS: Final = 3600
 #: An event with this many messages is a loop. One failover and its return cause two.
 LOOP_COUNT: Final = 3
 

@@ -9,10 +9,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.events import KEPT_SECONDS, Event
 from pathfleet.core._logs.kinds import kind_of, rank
 
-_KEPT_SECONDS: Final = 3600
 _LOGIN_FAULTS: Final = kind_of(Event("logged-in")).ends
 #: These are about the SAN, even if nothing tells which part.
 _WITHOUT_DEVICE: Final = *_LOGIN_FAULTS, "nvme-host-id-conflict", "request-too-large"
@@ -68,7 +67,7 @@ def selected(events: Iterable[Event], now: int) -> list[Event]:
 
 def _is_current(event: Event, now: int) -> bool:
     is_lasting = event.kind in _LOGIN_FAULTS and not event.is_over
-    return is_lasting or abs(now - (event.last or 0)) < _KEPT_SECONDS  # the clock may have been set back
+    return is_lasting or abs(now - (event.last or 0)) < KEPT_SECONDS  # the clock may have been set back
 
 
 def _detail(event: Event) -> tuple[object, ...]:

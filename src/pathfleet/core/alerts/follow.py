@@ -28,7 +28,7 @@ from pathfleet.core.alerts.state import (
 from pathfleet.core.alerts.wording import message_id
 from pathfleet.core.doctor.findings import SEVERITIES, TOGETHER
 from pathfleet.core.doctor.rules import BY_CODE, RULES
-from pathfleet.core.doctor.rules.failed_io import IO_FAILED
+from pathfleet.core.doctor.rules.failed_io import IO_FAILED, POOL_NEARLY_FULL
 from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
 from pathfleet.core.typed import natural
 
@@ -129,7 +129,8 @@ def _titled(alert: Alert, condition: Condition) -> Alert:
 
 def _absence(name: str, alert: Alert, now: Now) -> Sighting:
     """Return what it means that an alert has no condition."""
-    if alert.kind != IO_FAILED and alert.nodes and unknown_for(alert.kind, now).issuperset(alert.nodes):
+    ends_with_time = alert.kind in (IO_FAILED, POOL_NEARLY_FULL)
+    if not ends_with_time and alert.nodes and unknown_for(alert.kind, now).issuperset(alert.nodes):
         return Sighting.UNKNOWN
     heir = now.heir(name)
     # a part whose paths were accepted as gone is still down, but no problem

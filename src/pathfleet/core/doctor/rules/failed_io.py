@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from pathfleet.core._logs.events import Event
+from pathfleet.core._logs.events import KEPT_SECONDS, Event
 from pathfleet.core._logs.kinds import ABOVE_LUN, MOST_EVENTS, as_evidence
 from pathfleet.core._unchecked import identity, unchecked_failures, without
 from pathfleet.core.doctor.findings import Examined, Match, listed, rule
@@ -354,8 +354,7 @@ def _as_error(
 def pool_nearly_full(examined: Examined) -> Iterator[Match]:
     notices = []
     for node, column in examined.columns.items():
-        if log := column.published.log:
-            notices += [(node, event) for event in log.events if _is_notice(event, log.as_of)]
+        notices += [(node, event) for event in _recent_notices(column, examined.now)]
     if not notices:
         return
     luns = tuple(sorted({wwid for _, event in notices for wwid in event.luns}))
@@ -369,7 +368,15 @@ def pool_nearly_full(examined: Examined) -> Iterator[Match]:
     )
 
 
-def _is_notice(event: Event, as_of: int | None) -> bool:
-    if event.kind != POOL_NEARLY_FULL or not event.luns:
-        return False
-    return as_of is None or event.last is None or as_of - event.last <= _NOTICE_SECONDS
+def _recent_notices(column: Column, now: int) -> list[Event]:
+    log = column.published.log
+    if log is None:
+        return []
+    notices = [event for event in log.events if event.kind == POOL_NEARLY_FULL and event.luns]
+    if log.as_of is not None:
+        earliest = log.as_of - _NOTICE_SECONDS
+    elif column.doubt_kind in ("offline", "stopped"):
+        earliest = now - KEPT_SECONDS
+    else:  # the agent withdraws them by its own clock, which may be why its report looks stale
+        return notices
+    return [event for event in notices if event.last is None or event.last >= earliest]
