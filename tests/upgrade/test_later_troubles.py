@@ -11,8 +11,11 @@ from pathfleet.agent import _history_gaps, _impaired, _storage_ports
 from pathfleet.agent._own_outages import OwnEpisodes
 from pathfleet.cluster._own_state import OwnState
 from pathfleet.core import _own_outages
+from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.matrix import published
 from pathfleet.core.report import _outages
+from pathfleet.core.report.detail import Detail
+from pathfleet.core.report.examination import EMPTY, RETIRED
 from pathfleet.core.traffic._rings import Rings
 from pathfleet.executor import _leftovers
 from pathfleet.store import open_store
@@ -54,6 +57,26 @@ async def test_logged_events_and_outages_without_the_store_stay(data):
         values = await store.values("pve1")
     assert_whole(published.read(values).log, read(data / "shown.json")["published"]["pve1"]["log"])
     assert_whole(_own_outages.decode(values[_outages.KEY]), msgspec.json.decode(values[_outages.KEY])["episodes"])
+
+
+async def test_further_fields_of_reports_stay(data):
+    async with open_store(f"sqlite://{data}/store/cluster.db", node="pve1") as store:
+        nodes = {node: published.read(values) for node, values in (await store.all_values()).items()}
+    assert_whole(nodes, read(data / "shown.json")["published"])
+    assert nodes["pve1"].fabric.stalls
+    assert nodes["pve1"].examination.traits.keys() >= {EMPTY, RETIRED}
+    assert nodes["pve2"].fabric.intact
+
+
+@pytest.mark.parametrize(
+    ("kind", "stored"),
+    [
+        pytest.param(Initiator, {"name": "0x21", "transport": "fc", "without-nvme": ["0x50"]}, id="NVMe/FC"),
+        pytest.param(Detail, {"time": 1, "cut": 900, "lossless": True}, id="many LUNs"),
+    ],
+)
+def test_fields_that_the_recorded_san_lacks_stay(kind, stored):
+    assert_whole(msgspec.convert(stored, kind), stored)
 
 
 @pytest.mark.parametrize("span", ["hour", "day"])

@@ -88,8 +88,11 @@ def test_the_last_scan_of_lvm_stays(since_0_5):
 
 
 def test_outages_keep_their_harm(since_0_5):
+    def may_be_set(value):
+        return isinstance(value, list) and not any(isinstance(item, dict) for item in value)
+
     def in_order(fields):
-        return {key: sorted(of) if isinstance(of, list) else of for key, of in fields.items()}
+        return {key: sorted(of) if may_be_set(of) else of for key, of in fields.items()}
 
     with closing(sqlite3.connect(since_0_5 / "pve1/history.db")) as db:
         for row, brief, whole in db.execute("SELECT rowid, brief, whole FROM episode_1").fetchall():
