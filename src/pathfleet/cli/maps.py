@@ -91,7 +91,8 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
 
     Exit code: 0; 3 if multipathd is not responding; 4 if it is not running; 69 if there is no such map.
     """
-    found = _current(local.settings(ctx))
+    answer, lacks_agent = _current(local.settings(ctx))
+    found = replace(answer, unchecked=(*answer.unchecked, _NO_AGENT)) if lacks_agent else answer
     if wwid and _shows_disk(found, wwid, local.settings(ctx), output):
         pass
     elif wwid is None or not found.maps:
@@ -99,7 +100,7 @@ def maps(ctx: click.Context, wwid: str | None, output: str) -> None:
     else:
         row = _map_of(found, wwid, local.settings(ctx))
         render.show(row, output, lambda: print_map(row, knows_io=not found.unchecked))
-    warn_unchecked(found)
+    warn_unchecked(found if render.terminal_width() else answer)  # cron would mail the lack of an agent each time
     if found.answer != "maps" and (wwid is None or not found.maps):
         ctx.exit(exit_code(found))
 
@@ -116,24 +117,23 @@ def _shows_disk(found: Answer, name: str, current: Settings, output: str) -> boo
     return disk.show(current, name, output)
 
 
-def _current(current: Settings) -> Answer:
+def _current(current: Settings) -> tuple[Answer, bool]:
+    """Return the maps of this node, and whether there are any that no agent watches."""
     if told := OwnAgent(current).get(("multipath", "maps"), Answer, {"sources": sources_mark(current)}):
-        return told
+        return told, False
     import asyncio
 
     from pathfleet import library
 
     answer = asyncio.run(library.maps_of(current))
-    if not answer.maps or os.path.exists(current.api_socket_file):  # noqa: PTH110 - Path raises without access
-        return answer
-    return replace(answer, unchecked=(*answer.unchecked, _NO_AGENT))
+    has_agent = os.path.exists(current.api_socket_file)  # noqa: PTH110 - Path raises without access
+    return answer, bool(answer.maps) and not has_agent
 
 
 def warn_unchecked(found: Answer) -> None:
     """Print what can be wrong although no map shows it."""
     for text in found.unchecked:
-        if text != _NO_AGENT or render.terminal_width():  # on a host without an agent, cron would mail it each time
-            render.say(f"pathfleet: {text}", err=True)
+        render.say(f"pathfleet: {text}", err=True)
 
 
 def _map_of(found: Answer, name: str, current: Settings) -> MapRow:
