@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from pathfleet._released import names_of
 from pathfleet.core.matrix.matrix import WORST_FIRST, Lun, NodeRow
-from pathfleet.core.words import plural
+from pathfleet.core.words import SHORT_DIGEST, plural
 
 _NAMES = 3
 ONLINE = {True: "online", False: "offline", None: "unknown"}
@@ -38,7 +38,7 @@ def tally(luns: Sequence[Lun]) -> str:
 
 def short(digest: str | None) -> str:
     """Return the first characters of a configuration's digest."""
-    return digest[:8] if digest else "none"
+    return digest[:SHORT_DIGEST] if digest else "none"
 
 
 def needs_attention(node: NodeRow) -> bool:

@@ -26,14 +26,13 @@ from pathfleet.core.report import proxmox as proxmox_report
 from pathfleet.core.storage import storagecfg
 from pathfleet.core.storage.storagecfg import Storage
 from pathfleet.core.typed import UnknownLun
+from pathfleet.core.words import SHORT_DIGEST
 from pathfleet.errors import BadRequest, Busy, Conflict, Malformed
 from pathfleet.store import File, Store
 from pathfleet.store.large import extras, values_with
 
 #: Returns the changed text of multipath.cfg, like the functions of `core.config.configuration`.
 Edit = Callable[[str], str]
-#: A terminal shows this many digits of a digest.
-_SHORT_DIGEST = 8
 
 
 async def read(store: Store) -> Current:
@@ -229,8 +228,8 @@ async def _refuse_changed(store: Store, revisions: Mapping[str, str | None]) -> 
 
 
 def _refuse_stale(name: str, digest: str, expected: str | None) -> None:
-    if expected is not None and len(expected) == _SHORT_DIGEST:
-        digest = digest[:_SHORT_DIGEST]
+    if expected is not None and len(expected) == SHORT_DIGEST:
+        digest = digest[:SHORT_DIGEST]
     if expected is not None and expected != digest:
         raise _conflict(name, f": its digest is {digest}, not {expected}")
 

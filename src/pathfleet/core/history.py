@@ -15,6 +15,7 @@ from pathfleet.core.matrix.matrix import Cell, NodeHead, State
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.problems import older
 from pathfleet.core.wire import Time
+from pathfleet.core.words import SHORT_DIGEST
 
 K = TypeVar("K")
 
@@ -269,7 +270,7 @@ def completed(before: bytes | None, after: bytes | None) -> bytes | None:
 
 
 def _applied(node: _Node) -> str | None:
-    return node.error or (node.digest and f"{node.digest[:8]} applied")
+    return node.error or (node.digest and f"{node.digest[:SHORT_DIGEST]} applied")
 
 
 def steps(before: bytes | None, seen: Sequence[Point]) -> list[Point]:

@@ -1,8 +1,12 @@
-"""Lists and plurals in sentences."""
+"""Lists, plurals and short forms in sentences."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Final
+
+#: Texts show this many digits of a configuration's digest, and commands accept them.
+SHORT_DIGEST: Final = 8
 
 
 def plural(amount: int, noun: str) -> str:

@@ -12,11 +12,10 @@ from msgspec import Struct
 
 from pathfleet.core.facts import GuestGroup
 from pathfleet.core.storage.volumes import volume_of_dm
-from pathfleet.system.guests import is_trusted
+from pathfleet.system.guests import QEMU_NAMES, is_trusted
 from pathfleet.system.stack import Layer, Mounts, Stacks
 from pathfleet.system.sysfs import Sysfs
 
-_QEMU: Final = re.compile(r"kvm|qemu-kvm|qemu-system.*|qemu:.*")
 #: How Proxmox VE names the disk of a guest or a template.
 _GUEST_VOLUME: Final = re.compile(r"[^/]+/(?:vm|base)-[0-9]+-disk-[0-9]+(?:\.qcow2)?")
 #: In device-mapper, the UUID of a volume begins with `LVM-` and the UUID of its group.
@@ -37,7 +36,7 @@ def opened_by_guests(proc: Path) -> set[str]:
     """Return the kernel's names of the devices that QEMU has open. Only root sees them."""
     files, devices = Sysfs(proc), set[str]()
     for pid in filter(str.isdecimal, files.names("") or ()):
-        if not _QEMU.fullmatch(files.text(f"{pid}/comm") or ""):
+        if not (files.content(f"{pid}/comm") or b"").startswith(QEMU_NAMES):
             continue
         for descriptor in files.names(f"{pid}/fd") or ():
             with suppress(OSError):

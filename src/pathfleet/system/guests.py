@@ -17,8 +17,9 @@ from pathfleet.core.report import users
 from pathfleet.core.report.examination import mark
 from pathfleet.system.sysfs import Sysfs, cleaned
 
-#: With libvirt's `set_process_name`, the process is `qemu:NAME`.
-_PROGRAMS: Final = (b"kvm\n", b"qemu-kvm", b"qemu-system", b"qemu:", b"lxc-start")
+#: How `/proc/PID/comm` of QEMU begins. With libvirt's `set_process_name`, it is `qemu:NAME`.
+QEMU_NAMES: Final = (b"kvm\n", b"qemu-kvm", b"qemu-system", b"qemu:")
+_PROGRAMS: Final = (*QEMU_NAMES, b"lxc-start")
 #: The user ids of the system. People could pass any process off as a guest, also with their subordinate ids.
 #: systemd gives the ids from 60001 to 60577 to people.
 _SYSTEM: Final = (range(1000), range(60578, 65534))
