@@ -160,3 +160,11 @@ def test_the_agents_user_can_read_and_replace_files_of_root(tmp_path: Path) -> N
         os.umask(before)
     written = (tmp_path / "baseline.json").stat()
     assert (written.st_uid, written.st_gid, stat.S_IMODE(written.st_mode)) == (65534, 65533, 0o640)
+
+
+def test_each_reading_has_the_numbers_of_the_file(baseline: Baseline) -> None:
+    baseline.raise_to({"x": 4})
+    baseline.read().clear()
+    assert baseline.read() == {"x": 4}
+    Baseline(baseline.directory).accept({"x": 2}, forget_others=False)
+    assert baseline.read() == {"x": 2}

@@ -23,6 +23,6 @@ def test_a_map_is_intact_only_if_no_path_can_have_failed(listens, state, event, 
     if listens:
         departures.hear(LOST)
     departures.begin_reading()
-    departures.end_reading([map_])
+    departures.end_reading(iter([map_]))
     departures.hear(event)
     assert bool(departures.intact([judge(map_, Facts())])) == is_intact

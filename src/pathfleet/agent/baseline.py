@@ -25,12 +25,24 @@ def counts(verdicts: tuple[Verdict, ...], ports: Mapping[str, Port]) -> Counts:
     }
 
 
+class _CountsFile(StateFile[Counts]):
+    """Decodes only a new text, because the agent reads the file in each cycle."""
+
+    _last: tuple[bytes, Counts] | None = None
+
+    def _decode(self, text: bytes) -> Counts:
+        last = self._last  # several threads read
+        if last is None or text != last[0]:
+            last = self._last = text, super()._decode(text)
+        return last[1].copy()
+
+
 class Baseline:
     """The accepted numbers in `baseline.json` in the state directory. All methods raise SettingsError."""
 
     def __init__(self, state_directory: Path) -> None:
         self.directory = state_directory
-        self._file = StateFile(state_directory, "baseline.json", Counts)
+        self._file = _CountsFile(state_directory, "baseline.json", Counts)
 
     def read(self) -> Counts:
         """Return the accepted number of paths by WWID."""

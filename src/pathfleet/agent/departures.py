@@ -34,7 +34,7 @@ class Departures:
         """Mark the start of a reading of the maps."""
         self._before = len(self._events)
 
-    def end_reading(self, maps: Collection[Map]) -> None:
+    def end_reading(self, maps: Iterable[Map]) -> None:
         """Drop the uevents from before a successful reading.
 
         The removal of a device is kept as long as multipathd lists that device, because it handles the uevent later.
@@ -42,7 +42,7 @@ class Departures:
         before, self._events = self._events[: self._before], self._events[self._before :]
         self._before = 0
         if any(event.action == "remove" for event in before):
-            self._events[:0] = _removals(before, device_names(maps))
+            self._events[:0] = _removals(before, device_names([*maps]))
 
     def intact(self, last_read: Iterable[Verdict]) -> frozenset[str]:
         """Return the WWIDs of the maps that had only usable paths, of which the kernel has failed or removed none."""

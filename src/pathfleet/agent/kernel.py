@@ -28,6 +28,7 @@ _KEEP_SECONDS = 300.0
 _RETRY_SECONDS = 60.0
 #: A new map counts as forgotten by multipathd only after this time.
 SETTLE_SECONDS = 5.0
+_FEW_MAPS = 50
 
 KernelPaths = Mapping[str, tuple[KernelPath, ...]]
 #: The path devices, the WWID and the device of each map.
@@ -49,10 +50,10 @@ class Kernel:
         self._sysfs = sysfs
         self._kernel_paths = kernel_paths
         self._settle_seconds = settle_seconds
-        #: The last maps, their WWIDs with devices and path devices, and those without paths.
-        self._maps: Sequence[Map] | None = None
+        self._maps: Sequence[Map] = ()
+        self._listed = _devices(self._maps)
+        #: The devices for which sysfs was read.
         self._devices: Devices | None = None
-        self._pathless: list[Map] = []
         self._from_sysfs = Facts()
         self._device_states: dict[str, str] = {}
         self._read_again = -math.inf
@@ -65,7 +66,7 @@ class Kernel:
         `known` has the WWIDs of earlier maps. The paths of unlisted maps are in `Facts.kernel`.
         """
         now = asyncio.get_running_loop().time()
-        devices, pathless = (self._devices, self._pathless) if maps is self._maps else _devices(maps)
+        devices, pathless, offline = self._listed if _list_the_same(self._maps, maps) else _devices(maps)
         if devices != self._devices or now > self._read_again:
             found = await asyncio.to_thread(self._read_sysfs, maps, known, now)
             # an equal copy would stay beside that of the last snapshot, and be compared with it in each cycle
@@ -73,18 +74,16 @@ class Kernel:
                 self._from_sysfs, self._devices = found, devices
             self._read_again = now + self._keep_seconds()
         if maps is not self._maps:
-            self._device_states = await self._states_of_offline_paths(maps)
-        self._maps, self._pathless = tuple(maps), pathless
+            self._device_states = await self._states_of_offline_paths(offline)
+        self._maps, self._listed = tuple(maps), (self._devices or [], pathless, offline)
         pathless = [*pathless, *self._forgotten]
         known = await self._paths_of(pathless) if pathless else {}
         return msgspec.structs.replace(
             self._from_sysfs, kernel=known, device_states=self._device_states
         ), self._forgotten
 
-    async def _states_of_offline_paths(self, maps: Sequence[Map]) -> dict[str, str]:
+    async def _states_of_offline_paths(self, offline: Sequence[str]) -> dict[str, str]:
         """Return the kernel's state of each path device that multipathd shows as offline."""
-        groups = (group for map_ in maps for group in map_.path_groups)
-        offline = [path.dev for group in groups for path in group.paths if path.dev_st == "offline"]
         # a disk leaves this state only by running again, which multipathd shows (scsi_device_set_state)
         last = self._device_states
         states = {device: last[device] for device in offline if last.get(device) == "transport-offline"}
@@ -164,15 +163,27 @@ class Kernel:
         return kernel
 
 
-def _devices(maps: Sequence[Map]) -> tuple[Devices, list[Map]]:
-    """Return the devices of maps, and the maps without paths."""
-    names, pathless = list[str](), []
+def _list_the_same(before: Sequence[Map], maps: Sequence[Map]) -> bool:
+    """Return whether `_devices` gives the same for both. False if many maps changed, because it is faster then."""
+    if maps is before:
+        return True
+    if len(maps) != len(before):
+        return False
+    changed = [place for place, map_ in enumerate(maps) if map_ is not before[place]]
+    return len(changed) <= _FEW_MAPS and all(_devices([maps[place]]) == _devices([before[place]]) for place in changed)
+
+
+def _devices(maps: Sequence[Map]) -> tuple[Devices, list[Map], list[str]]:
+    """Return the devices of maps, the maps without paths, and the offline path devices."""
+    names, pathless, offline = list[str](), [], []
     for map_ in maps:
         count = len(names)
         for group in map_.path_groups:
             for path in group.paths:
                 names.append(path.dev)
+                if path.dev_st == "offline":
+                    offline.append(path.dev)
         if len(names) == count:
             pathless.append(map_)
         names += map_.uuid, map_.sysfs
-    return names, pathless
+    return names, pathless, offline

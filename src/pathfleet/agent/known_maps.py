@@ -153,7 +153,7 @@ class KnownMaps:
             if lost != self.lost:
                 self.lost = lost
             self._verdicts, self._former, self._present = verdicts, {}, there
-        self._departures.end_reading([verdict.map for verdict in verdicts])
+        self._departures.end_reading(verdict.map for verdict in verdicts)
         self._seen = int(self._clock())
 
     def _lost_of(self, gone: Collection[str], running_luns: Callable[[], Collection[str]]) -> dict[str, MapReport]:

@@ -74,10 +74,13 @@ class StateFile(Generic[T]):
                 f"cannot write {self._path}: {error}; set state-directory to a directory that pathfleet can write"
             ) from error
 
+    def _decode(self, text: bytes) -> T:
+        return decoded(text, self._kind)
+
     def _read(self, directory: Directory) -> T | None:
         try:
             text = directory.read(self._path.name)
-            return None if text is None else decoded(text, self._kind)
+            return None if text is None else self._decode(text)
         except DiskTrouble as error:
             raise SettingsError(str(error)) from error
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:

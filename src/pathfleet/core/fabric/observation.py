@@ -158,7 +158,7 @@ class Observation(Struct, frozen=True):
     def without_usable_path(self) -> set[Pair]:
         """Return the connections whose paths have all failed, whatever the state of their session."""
         failed, working = set[Pair](), set[Pair]()
-        for paths in self.luns.values():
+        for paths in {id(letters): letters for letters in self.luns.values()}.values():  # most LUNs share theirs
             for pair, letter in paths.items():
                 (working if letter in USABLE else failed).add(pair)
         return failed - working
