@@ -64,7 +64,7 @@ help:
 	@echo "make fuzz            test the parsers and the API with many generated inputs"
 	@echo "make fault           kill agents at random while a simulated SAN fails and recovers"
 	@echo "make mutations       plant small bugs, and count those that the nearest quick tests catch"
-	@echo "make bench           measure the numbers in docs/development/benchmarks.md, in about 35 minutes"
+	@echo "make bench           measure the numbers in docs/development/benchmarks.md, in about 45 minutes"
 	@echo
 	@echo "Builds:"
 	@echo "make dist            build the wheel and the source distribution in dist/"

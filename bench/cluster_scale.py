@@ -7,17 +7,15 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 import sys
 import time
 import traceback
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack
-from tempfile import TemporaryDirectory
 
 from bench.row import Row
 from bench.scale import costs, events
-from bench.scale.cluster import Cluster
+from bench.scale.cluster import Cluster, can_run, directories
 from bench.scale.network import Network
 from pathfleet.core.cluster_size import SMALL
 
@@ -28,8 +26,8 @@ _FEW = 16
 
 
 def rows() -> Iterator[Row]:
-    if shutil.which("etcd") is None or os.geteuid() != 0:
-        yield Row("clusters on etcd", skipped="needs etcd-server, and root")
+    if not can_run():
+        yield Row("clusters on etcd", skipped="needs etcd-server, journald and root")
         return
     yield from asyncio.run(_collected(Network()))
 
@@ -45,10 +43,7 @@ async def _collected(network: Network) -> list[Row]:
 
 async def _measured(network: Network, stack: AsyncExitStack) -> AsyncIterator[Row]:
     # not with each cluster, because removing them would block the ways of the others to etcd and multipathd
-    disk, memory = (
-        stack.enter_context(TemporaryDirectory(prefix="pathfleet-bench-", dir=each))
-        for each in ("/var/tmp", "/dev/shm")
-    )
+    disk, memory = directories(stack)
     # all before the first starts, for the same reason
     few, some, many = clusters = [Cluster(network, size, disk, memory) for size in (_FEW, _SOME, _NODES)]
     for cluster in clusters:

@@ -20,6 +20,8 @@ from bench.row import Row
 _SECONDS = 300
 _LONGER = {
     "cluster_scale": 2400,
+    "fault_to_alert": 900,
+    "reply_to_values": 900,
     "services_idle": 1800,
     "uevent_to_status": 900,
     "view_updates": 900,

@@ -14,11 +14,11 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, aclosing, closing
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import httpx2
 
 from bench.row import Row
+from bench.scale.cluster import directories
 from bench.scale.network import Network
 from bench.timing import Times
 from pathfleet.agent.loop import FOLLOW_UP_SECONDS, POLL_SECONDS, SPACING_SECONDS
@@ -90,10 +90,7 @@ class _Cluster:
 
     def __init__(self, network: Network, stack: AsyncExitStack) -> None:
         self._network, self._stack = network, stack
-        self._disk, self._memory = (
-            Path(stack.enter_context(TemporaryDirectory(prefix="pathfleet-bench-", dir=each)))
-            for each in ("/var/tmp", "/dev/shm")
-        )
+        self._disk, self._memory = map(Path, directories(stack))
         self._is_failed = False
 
     async def start(self, engine: str, size: int) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from bench.__main__ import benches, with_table
+from bench.fault_to_alert import Outage, judged
 from bench.row import Row
 
 PAGE = (Path(__file__).parents[1] / "docs/development/benchmarks.md").read_text("utf-8")
@@ -35,3 +36,16 @@ def test_a_new_table_replaces_only_the_old_one(name):
 @pytest.mark.parametrize(("count", "verdict"), [(0, "= 1 MISSED"), (1, "= 1 met"), (2, "= 1 MISSED")])
 def test_a_lost_message_misses_the_target_like_a_repeated_one(count, verdict):
     assert Row("messages", count, at_most=1, at_least=1).target == verdict
+
+
+@pytest.mark.parametrize(
+    ("worst", "verdicts"),
+    [
+        (Outage(1, 60, 1), ["<= 60 met", "= 1 met"]),
+        (Outage(1, 61, 1), ["<= 60 MISSED", "= 1 met"]),
+        (Outage(1, 12, 2), ["<= 60 met", "= 1 MISSED"]),
+    ],
+)
+def test_the_worst_round_of_alerts_decides(worst, verdicts):
+    rows = judged("alone", [Outage(1, 12, 1), worst, Outage(1, 12, 1)], 60)
+    assert [row.target for row in rows if row.target] == verdicts

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 import ssl
 import subprocess
 import sys
@@ -30,19 +31,33 @@ from pathfleet.lab.node import Node
 from pathfleet.lab.san import San
 from pathfleet.lab.sysfs_tree import Tree
 from pathfleet.store.etcd import EtcdStore
-from tests import patience
+from tests import journald, patience
 from tests.cli.commands import Ran, spawn
 from tests.ports import free_ports
 from tests.store.etcd_peers import topology
 
 LUNS = 200
-_REAL = 3
+REAL = 3
 _GUESTS = 10
 #: The lab changes sysfs for this time after a fault, also without a uevent.
 _UNSETTLED_SECONDS = 40
+#: Runs a command with the journal in the directory $0, because a node without one has a warning.
+_WITH_JOURNAL = "unshare", "--mount", "sh", "-c", 'mount --bind "$0/run" /run && exec "$@"'
 
 until = partial(patience.until, seconds=240)
 _Serve = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
+
+
+def can_run() -> bool:
+    return shutil.which("etcd") is not None and os.geteuid() == 0 and journald.can_run()
+
+
+def directories(stack: AsyncExitStack) -> list[str]:
+    """Return a temporary directory on a disk and one in memory."""
+    return [
+        stack.enter_context(tempfile.TemporaryDirectory(prefix="pathfleet-bench-", dir=parent))
+        for parent in ("/var/tmp", "/dev/shm")
+    ]
 
 
 class RealNode:
@@ -63,6 +78,7 @@ class RealNode:
         self.to_etcd = Meter(partial(asyncio.open_connection, *cluster.etcd.endpoint.split(":")))
         self.to_api = Meter(partial(asyncio.open_connection, cluster.address, port))
         self.highest_mib = 0.0
+        self._unsettled_until = 0.0
         self.environment = {
             "PATHFLEET_CONFIG": "",
             "PATHFLEET_NODE": node.name,
@@ -83,6 +99,8 @@ class RealNode:
         self.executor = self._service("executor", "--directory", str(self.lab.directory), log="error")
         await until((self.directory / "executor.sock").exists)
         self.start_agent()
+        self._uevents = await self._cluster.stack.enter_async_context(self.lab.uevents())
+        self._cluster.stack.callback(asyncio.create_task(self._follow_kernel()).cancel)
 
     def start_agent(self) -> None:
         self.agent = self._service("agent")
@@ -100,17 +118,41 @@ class RealNode:
     async def run(self, command: str, **environment: str) -> Ran:
         return await spawn(*command.split(), **self.environment | environment)
 
+    def guest_on(self, lun: int) -> str:
+        return f"{self.name}vm{lun}"
+
+    def expect_changes(self) -> None:
+        """Keep its sysfs current after a fault or a repair."""
+        self._unsettled_until = time.monotonic() + _UNSETTLED_SECONDS
+
+    async def show_changes(self) -> None:
+        """Write its sysfs, and then send the waiting uevents."""
+        events = []
+        with suppress(TimeoutError):
+            async with asyncio.timeout(0):
+                while True:
+                    events.append(await self._uevents.next())
+        if events or time.monotonic() < self._unsettled_until:
+            self.tree.write()
+        if events and self in self._cluster.uevent_sources:
+            self._cluster.network.send(events)
+
+    async def _follow_kernel(self) -> None:
+        while True:
+            await asyncio.sleep(0.5)
+            await self.show_changes()
+
     def _write_guests(self) -> None:
         """Write the processes of virtual machines, each on a LUN. Generated nodes get their own names for them."""
         for number, map_ in zip(range(_GUESTS), self.lab.kernel.maps.values(), strict=False):
             directory = self.root / f"proc/{1000 + number}"
             directory.mkdir(parents=True)
-            arguments = "kvm", "-name", f"guest={self.name}vm{number}", "-drive", f"file=/dev/dm-{map_.minor}"
+            arguments = "kvm", "-name", f"guest={self.guest_on(number)}", "-drive", f"file=/dev/dm-{map_.minor}"
             (directory / "comm").write_text("kvm\n")
             (directory / "cmdline").write_text("\0".join(arguments))
 
     def _service(self, *arguments: str, log: str = "warning") -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-m", "pathfleet", *arguments]
+        command = [*_WITH_JOURNAL, self._cluster.in_memory, sys.executable, "-m", "pathfleet", *arguments]
         environment = os.environ | self.environment | {"PATHFLEET_LOG_LEVEL": log}
         started = self._cluster.stack.enter_context(subprocess.Popen(command, env=environment))
         self._cluster.stack.callback(started.kill)
@@ -122,34 +164,36 @@ class Cluster:
 
     The remaining seat is blocked. So the model stays an ordinary node, and this machine has one view less to compute.
     The simulated hosts have their files below `memory`. etcd and the agents write below `disk`.
+    `defaults` has settings for multipath.conf, in TOML.
     """
 
-    def __init__(self, network: Network, size: int, disk: str, memory: str) -> None:
-        self.size, self.stack, self.address, self._network = size, AsyncExitStack(), network.new_address(), network
+    def __init__(self, network: Network, size: int, disk: str, memory: str, *, defaults: str = "") -> None:
+        self.size, self.stack, self.address, self.network = size, AsyncExitStack(), network.new_address(), network
         self.directory, self.in_memory = (Path(tempfile.mkdtemp(dir=each)) for each in (disk, memory))
         self.etcd = self.stack.enter_context(closing(Etcd(self.directory, self.address)))
         self.san = San(
-            san_file.load(topology(_REAL, LUNS)),
+            san_file.load(f"{topology(REAL, LUNS)}[defaults]\n{defaults}"),
             sockets=lambda host: f"{self.directory}/{host}.socket",
             files=self.in_memory / "files",
         )
         self.nodes = [RealNode(self, node) for node in self.san.nodes.values()]
         *self.holders, self.model = self.nodes
+        #: All agents get the uevents of these nodes. In a common failure, those of one stand for all.
+        self.uevent_sources = [self.model]
         transport = httpx2.AsyncHTTPTransport(uds=self.model.socket)
         self.api = httpx2.AsyncClient(transport=transport, base_url="http://a/api2/json", timeout=120)
         self.webhook, self._peer_api = Webhook(), PeerApi(self.api)
         self.is_switch_broken = False
-        self._unsettled_until = 0.0
 
     async def start(self) -> None:
         """Return when all nodes have published their examination and their guests."""
         await self.etcd.init(self.holders[0].name)
         for node in self.nodes[1:]:
-            await self.etcd.join(node.name, self._network.new_address())
+            await self.etcd.join(node.name, self.network.new_address())
         self.store = self._store_of("bench")
-        for context in (self.store, self.api):
+        for context in (self.store, self.api, journald.Journald(self.in_memory).running()):
             await self.stack.enter_async_context(context)
-        for work in (self._run_san, self._follow_kernel, self.etcd.watch_size):
+        for work in (self._run_san, self.etcd.watch_size):
             self.stack.callback(asyncio.create_task(work()).cancel)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         await self._start_peers(f"https://{await self.serving(self._peer_api.serve, tls)}")
@@ -177,7 +221,8 @@ class Cluster:
     def set_switch(self, *, broken: bool) -> None:
         (faults.inflict if broken else faults.relieve)(self.san, "break", "switch-a")
         self.is_switch_broken = broken
-        self._unsettled_until = time.monotonic() + _UNSETTLED_SECONDS
+        for node in self.nodes:
+            node.expect_changes()
         self._peer_api.forget()
 
     async def peers_have_written(self, *, silence: int = 0) -> Totals:
@@ -208,7 +253,7 @@ class Cluster:
     async def _start_peers(self, api: str) -> None:
         ports = sorted(file.read_text().strip() for file in self.model.root.glob("sys/class/fc_host/*/port_name"))
         setup = self._peer_api.setup = Setup(
-            self.etcd.url(self.model.name), self.size - _REAL, self.model.name, tuple(ports), api
+            self.etcd.url(self.model.name), self.size - REAL, self.model.name, tuple(ports), api
         )
         self.generated = setup.names()
         command = sys.executable, "-m", "bench.scale.peers", msgspec.json.encode(setup)
@@ -220,17 +265,3 @@ class Cluster:
     async def _run_san(self) -> None:
         async with self.san.running():
             await asyncio.Event().wait()
-
-    async def _follow_kernel(self) -> None:
-        """Write the sysfs of the real nodes, and then send the uevents of the model, which stand for those of all."""
-        async with self.model.lab.uevents() as uevents:
-            while True:
-                events = []
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(0.5):
-                        while True:
-                            events.append(await uevents.next())
-                if events or time.monotonic() < self._unsettled_until:
-                    for node in self.nodes:
-                        node.tree.write()
-                    self._network.send(events)

@@ -91,8 +91,8 @@ async def switch_flaps(cluster: Cluster) -> AsyncIterator[Row]:
     yield Row(f"{_FLAPS} flaps of the switch", seconds, unit="s")
     yield Row("etcd's largest file until then", cluster.etcd.largest_mib, unit="MiB", at_most=1024)
     await asyncio.sleep(DELAYS["warning"] + _REPEAT_SECONDS)  # a wrong cause of the last flap is due by then
-    begun = [alert for alerts in cluster.webhook.begun[earlier:] for alert in alerts]
-    false_alarms = [alert["title"] for alert in begun if alert["kind"] != "switch"]
+    begins = [message for message in cluster.webhook.received[earlier:] if message.event == "begin"]
+    false_alarms = [alert.title for message in begins for alert in message.alerts if alert.kind != "switch"]
     print(*false_alarms[:20], sep="\n", file=sys.stderr)
     yield Row("false alarms during the flaps", len(false_alarms), at_most=0)
 

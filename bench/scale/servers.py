@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import closing, suppress
 
 import httpx2
+import msgspec
+from msgspec import Struct
 
 from bench.scale.peers import Setup
+from pathfleet.core.alerts.record import Item
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
@@ -64,18 +66,31 @@ class PeerApi:
                 await writer.drain()
 
 
+class Message(Struct, frozen=True):
+    """What a webhook gets. `arrived` is a monotonic time."""
+
+    title: str
+    message: str
+    event: str
+    alerts: tuple[Item, ...]
+    arrived: float = msgspec.field(default_factory=time.monotonic)
+
+
 class Webhook:
-    """Keeps the title and the text of each message, and the alerts that each has `begun`."""
+    """Accepts and keeps each message."""
 
     def __init__(self) -> None:
-        self.messages: list[str] = []
-        self.begun: list[list[dict]] = []
+        self.received: list[Message] = []
+
+    @property
+    def messages(self) -> list[str]:
+        """The title and the text of each."""
+        return [f"{message.title}\n{message.message}" for message in self.received]
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer):
-            body = json.loads((await _request(reader))[1])
-            self.messages.append("{title}\n{message}".format_map(body))
-            self.begun.append(body["alerts"] if body["event"] == "begin" else [])
+            _, body = await _request(reader)
+            self.received.append(msgspec.json.decode(body, type=Message))
             _respond(writer, 200, b"")
 
 
