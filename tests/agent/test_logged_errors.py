@@ -371,3 +371,12 @@ def test_only_a_cluster_file_system_must_be_unmounted_everywhere(is_clustered):
     problem, _ = judged(node.logs(STOP), node.now)
     assert "check the file system, and mount it again" in problem.remedy
     assert ("GFS2" in problem.remedy) is is_clustered
+
+
+@pytest.mark.parametrize("boot", ["boot", "next boot"])
+def test_the_first_error_of_a_node_counts_although_its_agent_was_down(tmp_path, boot):
+    node = Node(VM, directory=tmp_path)
+    node.after(1)
+    node.restart()
+    node.failures = Failures(tmp_path, boot)
+    assert names(node.logs(FULL, ago=10)) == [VM.name]

@@ -46,7 +46,6 @@ class LoggedErrors:
         self._judged_until = saved.judged_until
         #: Errors up to this time are from before the installation, or an earlier agent has judged them.
         self._old_until = saved.judged_until
-        self._started_at: int | None = None
         self._tally = Tally()
         self._reading: tuple[Users | None, float] = None, 0
         #: When the first and the last of the waiting errors were heard, and the time of their earliest message.
@@ -72,10 +71,9 @@ class LoggedErrors:
 
     def hear(self, events: Iterable[Event], now: int) -> None:
         """Add bound events in the order of the log."""
-        if self._old_until is None:
-            self._old_until = self._judged_until = (self._started_at or now) - 1
-        if self._old_until > now:  # the clock was set back
-            self._old_until = self._judged_until = now - _PATIENCE_SECONDS
+        old_until = self._begin(now)
+        if old_until > now:  # the clock was set back
+            old_until = self._old_until = self._judged_until = now - _PATIENCE_SECONDS
         for event in events:
             if event.kind == MOUNT_CHANGED:
                 self._hear_mount(event)
@@ -84,7 +82,16 @@ class LoggedErrors:
             if event.luns and (shows_failure(event) or is_answer(event)):
                 self._tally.add(event)
             if event.luns and shows_failure(event):
-                self._hear_harm(event, self._old_until, now)
+                self._hear_harm(event, old_until, now)
+
+    def _begin(self, now: int) -> int:
+        """Return the time up to which errors are old, which the first agent of a node sets.
+
+        It does so even if the journal is quiet, or the next agent would skip the errors between the two.
+        """
+        if self._old_until is None:
+            self._old_until = self._judged_until = now - 1
+        return self._old_until
 
     def _hear_mount(self, event: Event) -> None:
         self._unconfirmed.pop(event.device, None)
@@ -106,7 +113,7 @@ class LoggedErrors:
 
     def take(self, now: int) -> list[LunError]:
         """Return the new errors once they can be judged, and update the `stops`."""
-        self._started_at = self._started_at or now
+        self._begin(now)
         if not self._is_ready(now):
             return []
         self._follow_stops()
