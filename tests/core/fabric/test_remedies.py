@@ -146,3 +146,18 @@ def test_a_failed_nvme_connection_beside_scsi_is_not_blamed_on_the_mapping(luns,
     (cause,) = shown(build([node("n1", pairs, luns)]), replace(NAMES, given_up=lambda _: [lost]))
     assert ("NVMe connections of" in cause.title, cause.action == "check NVMe on the array") == (is_nvme, is_nvme)
     assert (lost.command in cause.remedy) == connects
+
+
+@table(
+    "graph, action",
+    {
+        "NVMe has given up": (sessions(NVME_TCP, "gone"), "try `nvme connect` first"),
+        "NVMe retries": (NVME_TCP, None),
+        "no link": (sessions(san("xu", pairs=with_ports(iscsi("nqn.x"), link="down")), "gone"), None),
+        "iSCSI is logged out": (sessions(san("xu", pairs=iscsi()), "gone"), "try an iSCSI login first"),
+        "iSCSI retries": (san("xu", pairs=iscsi()), None),
+    },
+)
+def test_a_new_attempt_comes_first_if_the_host_makes_none(graph, action):
+    first = shown(graph)[0].action
+    assert (first if first.startswith("try") else None) == action

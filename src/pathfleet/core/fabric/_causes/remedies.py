@@ -11,7 +11,7 @@ from pathfleet.core.fabric._causes.document import REMOVE_DELETED, RESCAN_EMPTY
 from pathfleet.core.fabric._causes.lun_failures import awaiting_failover
 from pathfleet.core.fabric._causes.on_demand import lacks_iscsi_session, on_demand
 from pathfleet.core.fabric._model import path_states, untried
-from pathfleet.core.fabric._model.graph import Graph, Part
+from pathfleet.core.fabric._model.graph import Graph, Part, members, set_of
 from pathfleet.core.fabric._model.ids import LOGIN, LUN_KINDS
 from pathfleet.core.fabric._model.naming import Names, omitted_address, part_name, place_of, plugged_into, port_label
 from pathfleet.core.fabric._model.parts import AT_NODE, DIRECT_CABLES
@@ -127,7 +127,17 @@ def special_action(cause: Cause, graph: Graph) -> str:
     """Return the action of a cause if the usual one for its kind does not fit, else nothing."""
     if signs.port_faults(cause, graph):
         return "check `dmesg` and the adapter"
-    return session_action(cause, graph)
+    return _reconnect_action(cause, graph) or session_action(cause, graph)
+
+
+def _reconnect_action(cause: Cause, graph: Graph) -> str:
+    """Return the action if links are up but no host retries. Only a new attempt shows whether a fault remains."""
+    if cause.state == "unsteady" or cause.kind == LOGIN or not shows_only_sessions(cause, graph):
+        return ""
+    if signs.without_nvme_controller(cause, graph) == cause.through:
+        return "try `nvme connect` first"
+    are_logged_out = all(lacks_iscsi_session(set_of([number]), graph) for number in members(cause.through))
+    return "try an iSCSI login first" if are_logged_out and not on_demand(cause.through, graph) else ""
 
 
 def session_action(cause: Cause, graph: Graph) -> str:
