@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from pathfleet.lab import san_file
+from pathfleet.lab import MARKER, san_file
 from pathfleet.lab.demo import Demo
 from pathfleet.lab.faults import FAULTS
 from pathfleet.lab.san import Applied
@@ -221,3 +221,17 @@ async def test_import_without_multipathd_exits_with_3(tmp_path: Path) -> None:
     ran = await run_beside("lab", "import", multipathd_socket=str(tmp_path / "absent"), state_directory=str(tmp_path))
     assert (ran.code, ran.out) == (3, "")
     assert "no process listens at" in ran.err
+
+
+@pytest.mark.parametrize(
+    ("files", "asked"),
+    [(["pve1.toml", MARKER], "control"), ([], "control"), (["pve1.toml"], "pathfleet-demo/control")],
+    ids=["stopped", "deleted", "no demo"],
+)
+def test_the_settings_of_a_demo_never_lead_to_another(tmp_path, monkeypatch, files, asked):
+    monkeypatch.setattr("pathfleet.cli.lab.default_directory", lambda: tmp_path / "pathfleet-demo")
+    for name in files:
+        (tmp_path / name).touch()
+    ran = run("lab", "mend", "--all", config=str(tmp_path / "pve1.toml"))
+    assert ran.code == 78
+    assert f"no lab responds at {tmp_path / asked} " in ran.err

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import os
 import shlex
 import tempfile
@@ -18,7 +17,7 @@ from pathfleet.cli import local, render
 from pathfleet.cluster import live
 from pathfleet.core.matrix.column import Column
 from pathfleet.errors import CannotTell, PathfleetError, SettingsError, StoreError
-from pathfleet.lab import san_file
+from pathfleet.lab import MARKER, san_file
 from pathfleet.lab.control import LINE_LIMIT, Answer, Question, ask
 from pathfleet.lab.faults import FAULTS
 from pathfleet.lab.survey import survey
@@ -35,11 +34,17 @@ def default_directory() -> Path:
 def _control(ctx: click.Context, _: click.Parameter, named: Path | None) -> Path:
     """Return the socket of the lab in --directory, beside the settings file in use, or in the default directory."""
     config: Path | None = ctx.find_root().params.get("config_file")
-    if named is None and config is not None:
-        with contextlib.suppress(PermissionError):
-            if (config.parent / "control").exists():
-                return config.parent / "control"
+    if named is None and config is not None and _may_be_of_demo(config):
+        return config.parent / "control"
     return (named or default_directory()) / "control"
+
+
+def _may_be_of_demo(config: Path) -> bool:
+    """Return whether a settings file can be that of a demo, even of one that has stopped or was deleted."""
+    try:
+        return (config.parent / MARKER).exists() or not config.exists()
+    except PermissionError:  # this user can read the directories of their own demos
+        return False
 
 
 _directory = click.option(
