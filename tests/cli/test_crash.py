@@ -8,6 +8,7 @@ import sys
 import click
 import pytest
 
+from pathfleet.errors import StoreUnavailable
 from tests.capture.hosts import DOWN, listing
 from tests.cli.commands import run
 
@@ -74,3 +75,13 @@ def test_a_token_whose_secret_is_lost_is_named(typed):
     with open("/dev/full", "wb") as full:  # noqa: PTH123
         ran = typed("token add lost --role admin", stdout=full)
     assert (ran.returncode, b"token lost was added, but its secret is lost" in ran.stderr) == (69, True)
+
+
+@pytest.mark.parametrize(("others", "text"), [([], "no response"), ([KeyError()], "unexpected ExceptionGroup")])
+def test_an_error_in_a_task_group_is_no_defect(monkeypatch, others, text):
+    def fail(*_):
+        raise ExceptionGroup("", [ExceptionGroup("", [StoreUnavailable("no response")]), *others])
+
+    monkeypatch.setattr("click.Command.parse_args", fail)
+    ran = run("demo", "--help")
+    assert (ran.code, f"pathfleet: {text}" in ran.err) == (69, True)

@@ -215,7 +215,8 @@ def main() -> None:
 def _run(called: _Called) -> int:
     """Run the command, print an expected error, and return the exit code."""
     try:
-        status = pathfleet(prog_name="pathfleet", standalone_mode=False, obj=called)
+        with crash.ungrouped():
+            status = pathfleet(prog_name="pathfleet", standalone_mode=False, obj=called)
     except click.exceptions.Exit as end:
         status = end.exit_code
     except click.Abort as end:

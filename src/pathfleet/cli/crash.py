@@ -5,9 +5,10 @@ from __future__ import annotations
 import io
 import os
 import sys
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
-from pathfleet.errors import DISK_FULL
+from pathfleet.errors import DISK_FULL, PathfleetError
 
 
 def buffer_output() -> None:
@@ -20,6 +21,21 @@ def buffer_output() -> None:
 def is_full_disk(error: BaseException) -> bool:
     """Return whether a full disk caused an error."""
     return isinstance(error.__cause__, OSError) and error.__cause__.errno in DISK_FULL
+
+
+@contextmanager
+def ungrouped() -> Iterator[None]:
+    """Raise the first error of a task group by itself, unless the group also has a defect."""
+    try:
+        yield
+    except ExceptionGroup as group:
+        _, defects = group.split((PathfleetError, OSError))
+        if defects:
+            raise
+        first: Exception = group
+        while isinstance(first, ExceptionGroup):
+            first = first.exceptions[0]
+        raise first from first.__cause__
 
 
 def report(error: BaseException, *, is_plugin: bool) -> None:

@@ -35,7 +35,7 @@ from pathfleet.core.alerts import deliveries
 from pathfleet.core.alerts.record import Record
 from pathfleet.core.fabric import notes
 from pathfleet.core.storage import storagecfg
-from pathfleet.errors import SettingsError
+from pathfleet.errors import SettingsError, StoreUnavailable
 from pathfleet.lab import MARKER, executor, panel
 from pathfleet.lab._site import history, samples, story
 from pathfleet.lab._volume_devices import VolumeDevices
@@ -68,6 +68,7 @@ _POWER_SECONDS = 0.2
 #: The port of the first host's API, if it is free, and the number of APIs in a large lab.
 _FIRST_PORT = 8440
 _SERVED_IN_LARGE = 2
+_STORE_ATTEMPTS = 6
 
 
 class Demo:
@@ -128,6 +129,7 @@ class Demo:
     async def running(self) -> AsyncIterator[None]:
         """Run the cluster inside this context. Raises SettingsError if a socket is not available."""
         self._write_sysfs()
+        await self._create_store()
         async with self._control.serving(), self.san.running(), asyncio.TaskGroup() as tasks:
             hosts = [tasks.create_task(self._member(node)) for node in self.san.nodes.values()]
             if self._is_small:
@@ -147,6 +149,13 @@ class Demo:
     def address(self, host: str) -> str | None:
         """Return the URL of a host's API, None if it has none."""
         return f"http://127.0.0.1:{self._ports[host]}" if host in self._ports else None
+
+    async def _create_store(self) -> None:
+        """Create the store before the hosts compete for it. On a busy machine, that can outlast its deadline."""
+        for _ in range(_STORE_ATTEMPTS):
+            with contextlib.suppress(StoreUnavailable):  # `_fill_store` reports a lasting one
+                async with open_store(_store_url(self._directory), node=next(iter(self.san.nodes))):
+                    return
 
     async def _fill_store(self) -> None:
         """Add the first files, a token, and the storages of the guests if the hosts have executors."""
