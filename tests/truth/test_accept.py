@@ -137,6 +137,9 @@ async def test_luns_that_recover_leave_an_acceptance(admin):
         await admin.breaks(lun, "suspend", "pve2", wait=0)
     await admin.until(lambda found: found[0]["title"].startswith("2 LUNs"))
     await accepts(admin, "luns-suspended")
+    await asyncio.sleep(45)
+    assert await admin.verdict() == "CRITICAL", "only the warning was accepted"
+    await accepts(admin, "luns-suspended", "--days 1")
     await admin.repairs("vm1", "suspend", wait=ENDED + 15)
     assert await admin.verdict() == "OK"
     await admin.breaks("vm1", "suspend", "pve2", wait=15)

@@ -196,6 +196,39 @@ async def test_a_full_pool_probably_hits_the_guests_of_a_silent_node(tmp_path):
         (problem,) = await fleet.admin.problems("io-failed")
         assert "[EXAMPLE#0, EXAMPLE#1, " in problem["events"][0]["text"]
 
+        for lun in ("vm1", "vm2", "db"):
+            await fleet.admin.repairs(lun, "full", wait=2)
+        fleet.start_agent("pve2")
+        await asyncio.sleep(20)
+        assert "VM 102 (mail) is started on pve2: had I/O errors" in await output(fleet, "status 102")
+
+
+@pytest.mark.parametrize("store_failure", [None, Failure.REFUSES])
+@in_simulated_time
+async def test_only_a_lasting_suspension_pages(tmp_path, store_failure):
+    async with running(admin.FC, tmp_path) as fleet:
+        fleet.inflict("suspend", ["vm1"], "pve2")  # no guest uses it
+        await fleet.admin.breaks("db", "suspend", "pve1", wait=20)
+        assert await fleet.admin.verdict() == "WARNING"
+        await fleet.admin.repairs("db", "suspend", "pve1", wait=70)
+        await fleet.admin.repairs("vm1", "suspend", "pve2", wait=5)
+        assert fleet.received == []
+
+        for store in fleet.stores.values():
+            store.failure = store_failure
+        await fleet.admin.breaks("db", "suspend", "pve1", wait=110 if store_failure else 70)
+        (page,) = fleet.received
+        assert page.message.severity == "error"
+        assert "VM 101" in page.message.title
+
+        for store in fleet.stores.values():
+            store.failure = None
+        await asyncio.sleep(90)
+        status = await fleet.admin.reads("status")
+        assert [(harm["kind"], harm["severity"]) for harm in status["harm"]] == [("suspended", "error")]
+        assert "Nodes differ" not in await output(fleet, "status")
+        assert fleet.received == [page]
+
 
 @in_simulated_time
 async def test_a_rejected_login_has_its_reason_in_status_alert_and_history(tmp_path):

@@ -67,7 +67,7 @@ class OwnReport:
                 snapshot.luns.gone,
                 connections.get("waiting"),  # stalled LUNs
                 connections.get("bare"),  # disks without a map, which have no verdict
-                not all(verdict.active for verdict in snapshot.luns.verdicts),
+                any(not verdict.active or verdict.map.dm_st == "suspend" for verdict in snapshot.luns.verdicts),
                 self._may_have_only_size_zero(snapshot),
             )
         )

@@ -182,13 +182,14 @@ def _no_alert_reason(episode: Episode) -> NoAlertReason | None:
 
 def _harm(episode: Episode, named: int) -> Iterator[PastHarm]:
     worse: list[Hit] = []
-    for kind, (severity, text) in HARMS.items():
+    for kind, (usual_severity, text) in HARMS.items():
         if (hit := episode.hits.get(kind)) is None:
             continue
         guests = sorted(hit.guests.difference(*(other.guests for other in worse)))
         if guests or not any(hit.nodes <= other.nodes and {*hit.luns} <= {*other.luns} for other in worse):
             luns = hit.luns[:named], len(hit.luns)
             of_guests = tuple(guests[:named]), len({name for name, _ in guests})
+            severity = "error" if (kind, episode.severity) == ("suspended", "error") else usual_severity
             yield PastHarm(kind, text, severity, hit.start, hit.end, tuple(in_order(hit.nodes)), *luns, *of_guests)
         worse.append(hit)
 

@@ -97,6 +97,9 @@ class Fleet(Demo):
         """Start the executor and the agent of a host."""
         self.spawn(self._on_host(host, self._execute))
         await asyncio.sleep(0.1)  # without its executor, an agent would examine the machine of the test
+        self.start_agent(host)
+
+    def start_agent(self, host):
         self._agents[host] = self.spawn(self._on_host(host, self._run_agent))
 
     async def _on_host(self, host, run):

@@ -51,7 +51,7 @@ def own_id(problem: Condition | Item, node: str) -> str | None:
         return None
     if problem.kind == IO_FAILED:
         return failed_io_id(node)
-    if is_of_paths(problem) or problem.kind in (LAST_REPORT_FAILED, "all-paths-size-zero"):
+    if is_of_paths(problem) or problem.kind in (LAST_REPORT_FAILED, "all-paths-size-zero", "luns-suspended"):
         return paths_id(node)
     return None
 

@@ -198,6 +198,8 @@ def of_maps(
     resolver, keywords = Resolver(found), KEYWORDS if any(key[-1] in KEYWORDS for key in found) else ()
     alike = defaultdict[tuple[tuple[str, str], ...], list[str]](list)
     for map_ in maps:
+        if map_.dm_st == "suspend":  # the kernel turns queueing off meanwhile (dm-mpath.c, multipath_presuspend)
+            continue
         if any(usable(path) for group in map_.path_groups for path in group.paths):
             own = {"queue_if_no_path": "on" if "queue_if_no_path" in map_.features else "off"}
             if keywords:

@@ -26,9 +26,10 @@ from pathfleet.core.typed import in_order
 
 #: The finding about a read-only LUN that has a writer.
 READ_ONLY_IN_USE = "luns-read-only-in-use"
+SUSPENDED = "luns-suspended"
 #: The findings about flags that are a problem even if all paths work.
 _CODES = {
-    Flag.SUSPENDED: "luns-suspended",
+    Flag.SUSPENDED: SUSPENDED,
     Flag.BELOW_EXPECTED: "luns-below-expected",
     Flag.MARGINAL: "luns-marginal",
     Flag.NON_PREFERRED_GROUP: "luns-non-optimal",

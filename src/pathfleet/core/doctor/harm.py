@@ -164,7 +164,7 @@ def _harm(
             text += clause + ("; not all stopped guests are known" if blocked.doubts else "")
             brief += clause
         guests = tuple(in_order(name for _, of, name in users if of == GUEST))
-        line = _excused(_KINDS[kind][0], text, excuse)
+        line = _excused(_severity(kind, luns, examined), text, excuse)
         if brief != text:
             line = replace(line, brief=_excused(line.severity, brief, excuse).text)
         found.append(replace(line, kind=kind, guests=guests[:_GUESTS_LISTED], more=len(guests[_GUESTS_LISTED:])))
@@ -174,6 +174,12 @@ def _harm(
         below = (problem for problem in problems if severity == ("info" if problem.mute else problem.severity))
         found[last] = replace(found[last], problems=tuple(problem.id for problem in below if harms(problem)))
     return tuple(sorted(found, key=lambda each: SEVERITIES.index(each.severity)))
+
+
+def _severity(kind: str, luns: Mapping[str, _Luns], examined: Examined) -> Severity:
+    if kind == "suspended" and any(wwid in luns.get(node, ()) for node, wwid in examined.suspended_in_use):
+        return "error"
+    return _KINDS[kind][0]
 
 
 def headline(problems: Collection[Problem], examined: Examined) -> Headline | None:

@@ -16,7 +16,7 @@ from pathfleet.core.boot.forecast import forecast, with_earlier
 from pathfleet.core.boot.outlook import NextBoot
 from pathfleet.core.config.configuration import Configuration
 from pathfleet.core.doctor import traits
-from pathfleet.core.doctor.broken import READ_ONLY_IN_USE, Broken, Effects, broken, effects
+from pathfleet.core.doctor.broken import READ_ONLY_IN_USE, SUSPENDED, Broken, Effects, broken, effects
 from pathfleet.core.doctor.mutes import OF_CAUSES, Affected, Mute
 from pathfleet.core.fabric._causes.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric._causes.users import Blocking
@@ -351,6 +351,15 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
     def _by_use(self, read_only: Broken) -> Broken:
         return replace(read_only, code=READ_ONLY_IN_USE) if self.writers(read_only.node, read_only.wwid) else read_only
 
+    @cached_property
+    def suspended_in_use(self) -> set[tuple[str, str]]:
+        """The node and WWID of each map that has paths, but whose lasting suspension blocks a user."""
+        suspended = [(cell.node, cell.wwid) for cell in self.broken if cell.code == SUSPENDED and cell.paths]
+        # a capture shows no duration, and releases before 0.6 would turn the alert back into a warning
+        if not suspended or self.is_audit or has_older_member(self.columns.values()):
+            return set()
+        return {(node, wwid) for node, wwid in suspended if _blocks_user(self.columns.get(node), wwid)}
+
     def writers(self, node: str, wwid: str) -> list[User]:
         """Return the users that write to a LUN on a node. Releases before 0.6 do not tell them from readers."""
         if self.captures and node in self.captures:
@@ -561,6 +570,18 @@ def _targets(column: Column | None, wwid: str) -> Iterator[str]:
     if column and (report := column.published.fabric) and (wwids := column.counted_by(report)):
         for profile in (profile for profile, luns in profiles_of(report, wwids) if wwid in luns):
             yield from (port.name for port in targets_of(report, profile))
+
+
+def _blocks_user(column: Column | None, wwid: str) -> bool:
+    """Return whether a node reports that a map has been suspended for long, under more than an idle volume group."""
+    if column is None or column.published.users is None:
+        return False
+    detail = column.details.get(wwid)
+    if detail is None or detail.brief or Flag.SUSPENDED not in detail.flags:
+        return False
+    known = column.published.users
+    may_hide_users = bool(known.unseen or known.cut)
+    return may_hide_users or any(wwid in user.luns and user.kind != GROUP for user in known.users)
 
 
 def _reported(column: Column, luns: Iterable[str]) -> Iterator[NodeMap]:

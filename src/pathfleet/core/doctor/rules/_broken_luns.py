@@ -9,7 +9,7 @@ from typing import NamedTuple, Unpack
 from msgspec.structs import replace
 
 from pathfleet.core.doctor import rescan
-from pathfleet.core.doctor.broken import READ_ONLY_IN_USE, Broken
+from pathfleet.core.doctor.broken import READ_ONLY_IN_USE, SUSPENDED, Broken
 from pathfleet.core.doctor.findings import (
     ON_DEMAND,
     PATHS,
@@ -82,13 +82,15 @@ def _matches(code: str, examined: Examined) -> Iterator[Match]:
         cells = [cell for cell in cells if cell.node not in unknown_nodes]
     for mute in examined.mutes:
         if mute.finding == code:
-            muted = [cell for cell in cells if _covers(mute, cell)]
-            cells = [cell for cell in cells if not _covers(mute, cell)]
+            muted = [cell for cell in cells if _covers(mute, cell, examined)]
+            cells = [cell for cell in cells if not _covers(mute, cell, examined)]
             yield from together(muted, examined, mute)
     yield from together(cells, examined, None)
 
 
-def _covers(mute: Mute, cell: Broken) -> bool:
+def _covers(mute: Mute, cell: Broken, examined: Examined) -> bool:
+    if mute.accepted == "warning" and _is_suspended_in_use(cell, examined):  # it has become worse
+        return False
     return mute.covers_lun(cell.wwid, cell.node, has_paths=cell.has_paths, paths=cell.paths)
 
 
@@ -318,13 +320,25 @@ luns_without_map = _lun_rule(
     may_leave=True,
 )
 
+
+def _is_suspended_in_use(cell: Broken, examined: Examined) -> bool:
+    return cell.code == SUSPENDED and (cell.node, cell.wwid) in examined.suspended_in_use
+
+
+def _if_suspended_in_use(examined: Examined, match: Match) -> Match:
+    is_outage = any(_is_suspended_in_use(cell, examined) for cell in match.broken)
+    return replace(match, severity="error") if is_outage else match
+
+
 luns_suspended = _lun_rule(
-    "luns-suspended",
+    SUSPENDED,
     "warning",
-    "The map is suspended. The kernel holds its I/O, whatever the state of its paths.",
+    "The map is suspended. The kernel holds its I/O, whatever the state of its paths. Under a guest, a mount or a "
+    "pool, that is an error after 30 s.",
     "Find out what suspended the map. Unless it is a running reload, run `dmsetup resume MAP` on NODE.",
     title="{luns} {are} suspended on {nodes}",
     action="find out what suspended the map",
+    adjust=_if_suspended_in_use,
     harm="suspended",
 )
 
