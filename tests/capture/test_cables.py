@@ -221,6 +221,26 @@ def test_an_iscsi_session_follows_the_route_unless_it_is_bound(host, port, tmp_p
     assert (live, near.name, bool(near.detours), near.among) == ([port], port.partition(">")[0], ">" in port, None)
 
 
+@pytest.mark.parametrize(
+    ("links", "port"),
+    [
+        (["san index 30 up type veth peer name far index 30 netns array"], "10.0.3.9"),
+        (
+            [
+                "san index 30 up type veth peer name far index 31 netns array",
+                "other index 31 up type veth peer name far2 index 30 netns array",
+            ],
+            "10.0.3.9",
+        ),
+        (["san up type veth peer name near"], "10.0.3.9>?"),
+    ],
+)
+def test_a_veth_into_another_namespace_is_a_cable_whatever_its_index(links, port, tmp_path):
+    steps = [*(f"ip link add {link}" for link in links), "ip address add 10.0.3.9/24 dev san"]
+    live, _ = in_namespace(tmp_path, controllers(to("10.0.3.1", ",host_traddr=10.0.3.9")), "\n".join(steps))
+    assert live == [port]
+
+
 def test_a_saved_capture_with_other_names_keeps_its_cables(tmp_path):
     links = OVS_BOND + virtual("st1") + B + card("eth2") + A + card("eth3") + A2
     files = controllers(

@@ -72,6 +72,10 @@ class Tree(Unwatched):
         """Return the route to an IP address, if the source has it."""
         return self.routes.get((target, source, interface))
 
+    def is_outward_veth(self, interface: str) -> bool:  # noqa: ARG002 - overrides a method
+        """Return False, because the running kernel is not that of the capture."""
+        return False
+
     def ports(self, devices: Iterable[str]) -> dict[str, Port]:
         """Return the port of each path device that has a link. A listing alone has none."""
         return super().ports(devices) if self._links else {}

@@ -20,6 +20,9 @@ _ROUTE = struct.Struct("=BBBBBBBBI")  # rtmsg
 _INDEX = struct.Struct("=I")
 _RTM_NEWROUTE, _RTM_GETROUTE, _REQUEST = 24, 26, 1
 _RTA_DST, _RTA_SRC, _RTA_OIF, _RTA_GATEWAY, _RTA_PREFSRC, _RTA_VIA = 1, 2, 4, 5, 7, 18
+_LINK = struct.Struct("=BxHiII")  # ifinfomsg
+_RTM_NEWLINK, _RTM_GETLINK = 16, 18
+_IFLA_LINKINFO, _IFLA_LINK_NETNSID, _IFLA_INFO_KIND = 18, 37, 1
 
 
 class Interface(Struct, frozen=True):
@@ -56,6 +59,15 @@ def route(target: str, source: str | None = None, interface: str | None = None) 
     chosen = socket.inet_ntop(family, told[_RTA_PREFSRC]) if _RTA_PREFSRC in told else None
     name = socket.if_indextoname(*_INDEX.unpack(told[_RTA_OIF]))
     return Route(name, source or chosen, _RTA_GATEWAY in told or _RTA_VIA in told)
+
+
+def is_outward_veth(index: int) -> bool:
+    """Return whether an interface is a veth whose peer is in another network namespace. Raises OSError."""
+    with _asking(_RTM_GETLINK, _REQUEST, _LINK.pack(socket.AF_UNSPEC, 0, index, 0, 0)) as kernel:
+        kind, message = next(_messages(kernel.recv(1 << 16)))
+    link = dict(_attributes(message[_LINK.size :])) if kind == _RTM_NEWLINK else {}
+    driver = dict(_attributes(link.get(_IFLA_LINKINFO, b""))).get(_IFLA_INFO_KIND)
+    return driver == b"veth\0" and _IFLA_LINK_NETNSID in link
 
 
 @contextlib.contextmanager

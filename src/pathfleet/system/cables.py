@@ -133,6 +133,9 @@ class Cables:
         lowest = [*self._lowest(interface, _DEPTH)]
         if len(lowest) != 1:
             return (), ()
+        # each namespace numbers its own interfaces, so the indexes below can match by chance
+        if self._sysfs.is_outward_veth(interface):
+            return (interface,), None
         index, peer, kind = (self._sysfs.attribute("net", lowest[0], each) for each in ("ifindex", "iflink", "type"))
         if peer != index:
             return ((interface,), None) if lowest == [interface] and self._leaves_node(index, peer) else ((), ())

@@ -265,6 +265,13 @@ class Sysfs:
                 return found
         return None
 
+    def is_outward_veth(self, interface: str) -> bool:
+        """Return whether the kernel confirms that an interface is a veth into another network namespace."""
+        with suppress(OSError, ValueError):
+            index = socket.if_nametoindex(interface)
+            return self.attribute("net", interface, "ifindex") == str(index) and addresses.is_outward_veth(index)
+        return False
+
     def iscsi_initiator(self, host: str, session: str) -> str | None:
         """Return the initiator port of an iSCSI session: its address, or its interface if the driver has none."""
         directory = f"class/iscsi_host/{host}"
