@@ -44,6 +44,14 @@ def iscsi(iqn="iqn.x", physical=(None, None), link="up"):
     ]
 
 
+def nvme(transport="nvme-tcp"):
+    """Return one pair of NVMe/TCP in each of two networks. A NIC with both can have the `transport` iscsi."""
+    return [
+        (Initiator(f"10.{net}.0.9", transport, "up", f"10.{net}.0.0/24"), Target(f"10.{net}.0.1:4420", "nqn.x"))
+        for net in (1, 2)
+    ]
+
+
 def asked(nodes, *names, **options):
     san = building.build(nodes, **options)
     return impact(san, [part for name in names for part in find(san, name)], causes(san, NOW))

@@ -9,7 +9,7 @@ from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report.detail import MapDetail
 from pathfleet.core.report.examination import mark
 from pathfleet.core.report.report import MapReport
-from tests.core.fabric.reports import fc, iscsi, node
+from tests.core.fabric.reports import fc, iscsi, node, nvme
 from tests.core.fabric.work import (
     ON_DEMAND,
     bonded,
@@ -192,11 +192,11 @@ def test_a_path_that_may_need_the_part_is_awaited_unless_another_window_takes_it
 
 
 @pytest.mark.parametrize(
-    ("transport", "session", "reconnect"),
-    [("nvme-tcp", "gone", True), ("nvme-tcp", "down", False), ("iscsi", "gone", False)],
+    ("pairs", "session", "reconnect"),
+    [(nvme(), "gone", True), (nvme("iscsi"), "gone", True), (nvme(), "down", False), (iscsi(), "gone", False)],
 )
-def test_waiting_does_not_bring_back_an_nvme_controller(transport, session, reconnect):
-    before = node("n1", [(replace(port, transport=transport), target) for port, target in iscsi()])
+def test_waiting_does_not_bring_back_an_nvme_controller(pairs, session, reconnect):
+    before = node("n1", pairs)
     state = progress(started([before], "fabric:A"), [with_sessions(before, session, "up")])
     assert ("nvme connect" in state.summary) == reconnect
 

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from pathfleet.core.fabric._maintenance import outlook
 from pathfleet.core.fabric._model.building import build
-from tests.core.fabric.reports import iscsi, node
+from tests.core.fabric.reports import node, nvme
 from tests.core.fabric.work import (
     NAMES,
     bonded,
@@ -17,7 +17,7 @@ from tests.core.fabric.work import (
     started,
 )
 
-NVME = node("n1", [(replace(port, transport="nvme-tcp"), target) for port, target in iscsi()])
+NVME = node("n1", nvme())
 
 
 @cases(
@@ -31,6 +31,7 @@ NVME = node("n1", [(replace(port, transport="nvme-tcp"), target) for port, targe
         "another node is off": (silent(n1()), "fabric:A", {}, "missing already: n1 does not report"),
         "an old agent": (n1(), "node:n1", {"boot": None}, "reports no boot id"),
         "NVMe gives up": (NVME, "fabric:A", {"ctrl_loss_tmo": 599}, "after an outage of 599 s"),
+        "NVMe beside iSCSI": (node("n1", nvme("iscsi")), "fabric:A", {"ctrl_loss_tmo": 599}, "outage of 599 s"),
         "NVMe waits long enough": (NVME, "fabric:A", {"ctrl_loss_tmo": 600}, None),
         "NVMe waits forever": (NVME, "fabric:A", {}, None),
         "a boot connects again": (NVME, "node:n1", {"ctrl_loss_tmo": 1}, None),

@@ -64,6 +64,8 @@ _RUN: Final = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
 #: A connection: the names of its initiator port and of its target port.
 Pair = tuple[str, str]
 
+_NVME_OVER_IP: Final = ("nvme-tcp", "nvme-rdma")
+
 _Name = Annotated[str, Meta(max_length=256)]
 _Place = Annotated[int, Meta(ge=0)]
 
@@ -127,6 +129,18 @@ class Target(Struct, frozen=True, omit_defaults=True):
 def portal_of(target: str) -> str:
     """Return the name of a target port without its IQN. All iSCSI targets at one address share the port."""
     return target.rpartition("@")[2]
+
+
+def is_iscsi_connection(port: Initiator, target: Target) -> bool:
+    """Return whether a connection is iSCSI. A NIC that also carries NVMe reports only one of its transports."""
+    if port.transport in _NVME_OVER_IP:
+        return portal_of(target.name) != target.name
+    return port.transport == "iscsi" and not (target.node or "").startswith("nqn.")
+
+
+def is_nvme_over_ip(port: Initiator, target: Target) -> bool:
+    """Return whether a connection is NVMe over TCP or RDMA, which the kernel never reconnects after giving it up."""
+    return port.transport in ("iscsi", *_NVME_OVER_IP) and not is_iscsi_connection(port, target)
 
 
 class Outage(Struct, frozen=True, omit_defaults=True):

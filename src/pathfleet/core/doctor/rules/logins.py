@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from pathfleet.core.boot.facts import ISCSI, Session
 from pathfleet.core.doctor import rescan
 from pathfleet.core.doctor.findings import PARTS, REBOOT, TOGETHER, Examined, Match, listed, on_node, rule
-from pathfleet.core.fabric.report import DOWN, GONE, RETURNING, UP, connections_of, portal_of
+from pathfleet.core.fabric.report import DOWN, GONE, RETURNING, UP, connections_of, is_iscsi_connection, portal_of
 from pathfleet.core.logins import MOST, Pathless, record_commands
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.problems.examined import subject_of
@@ -224,7 +224,7 @@ def _has_failed_session(examined: Examined, node: str, ports: set[str]) -> bool:
     for connection in connections_of(report) if report else ():
         ends = (connection.initiator.name, connection.target.name, portal_of(connection.target.name))
         is_meant = not ports or not ports.isdisjoint(ends)
-        if is_meant and connection.initiator.transport == ISCSI and connection.session == DOWN:
+        if is_meant and is_iscsi_connection(connection.initiator, connection.target) and connection.session == DOWN:
             return True
     return False
 

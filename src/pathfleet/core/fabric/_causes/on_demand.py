@@ -12,7 +12,7 @@ from pathfleet.core.fabric._causes.causes import Cause
 from pathfleet.core.fabric._causes.document import CauseEntry
 from pathfleet.core.fabric._model.graph import Graph, members, set_of
 from pathfleet.core.fabric._model.parts import ConnectionSet
-from pathfleet.core.fabric.report import GONE
+from pathfleet.core.fabric.report import GONE, is_iscsi_connection
 from pathfleet.core.pasting import argument
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import listed
@@ -58,6 +58,6 @@ def lacks_iscsi_session(connections: ConnectionSet, graph: Graph) -> bool:
     for number in members(connections):
         connection = graph.connections[number]
         initiator = graph.initiators[connection.node, connection.initiator]
-        if connection.session == GONE and initiator.transport == "iscsi":
+        if connection.session == GONE and is_iscsi_connection(initiator, graph.targets[connection.target]):
             return True
     return False

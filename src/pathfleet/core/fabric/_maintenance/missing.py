@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
-from typing import Final
 
 from pathfleet.core.fabric._maintenance.expected_paths import ExpectedConnection, PathCount
 from pathfleet.core.fabric._maintenance.placement import NodeReports, PlacedWindow, Placement, interface_links
@@ -17,14 +16,10 @@ from pathfleet.core.fabric._model.graph import Graph, members, union
 from pathfleet.core.fabric._model.naming import Names, initiator_name
 from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.notes import port_name
-from pathfleet.core.fabric.report import DOWN, GONE, UP
+from pathfleet.core.fabric.report import DOWN, GONE, UP, is_nvme_over_ip
 from pathfleet.core.fabric.windows import Ends
 from pathfleet.core.typed import in_order, natural
 from pathfleet.core.words import count
-
-#: The kernel never reconnects a controller of these transports after giving it up. It does find a Fibre Channel port
-#: again after `dev_loss_tmo`.
-MANUAL_RECONNECT: Final = ("nvme-tcp", "nvme-rdma")
 
 
 class Shortfall:
@@ -216,7 +211,7 @@ def _needs_reconnect(expected: ExpectedConnection, graph: Graph) -> bool:
     connection = graph.first_of(expected.bit)
     if connection.session != GONE:
         return False
-    return graph.initiators[connection.node, connection.initiator].transport in MANUAL_RECONNECT
+    return is_nvme_over_ip(graph.initiators[connection.node, connection.initiator], graph.targets[connection.target])
 
 
 def _luns_depending_on(connections: ConnectionSet, node: str, graph: Graph) -> list[str]:

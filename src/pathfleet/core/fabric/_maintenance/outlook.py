@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from pathfleet.core.fabric._impact.impact import needing
-from pathfleet.core.fabric._maintenance.missing import MANUAL_RECONNECT
 from pathfleet.core.fabric._maintenance.window_status import MISSING_NAMED, MaintenanceWindow
 from pathfleet.core.fabric._model.graph import Graph, Part, members
 from pathfleet.core.fabric._model.host import Host
 from pathfleet.core.fabric._model.naming import Names, port_with_address
+from pathfleet.core.fabric.report import is_nvme_over_ip
 from pathfleet.core.typed import in_order
 from pathfleet.core.words import first_few, listed
 
@@ -60,7 +60,7 @@ def _nodes_reconnecting_manually(parts: Sequence[Part], graph: Graph) -> set[str
     for number in members(needing(graph, parts)):
         connection = graph.connections[number]
         port = graph.initiators[connection.node, connection.initiator]
-        if port.transport in MANUAL_RECONNECT:
+        if is_nvme_over_ip(port, graph.targets[connection.target]):
             nodes.add(connection.node)
     return nodes
 
