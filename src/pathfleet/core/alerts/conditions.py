@@ -31,7 +31,7 @@ from pathfleet.core.fabric._causes.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric._causes.users import LISTED, affected_users
 from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
 from pathfleet.core.guests import last_known
-from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.matrix.column import Column, users_for_impact
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems._port_names import with_port_names
 from pathfleet.core.problems.record import ForAlerts
@@ -279,7 +279,7 @@ def _with_guests(condition: Condition, problem: Problem, examined: Examined) -> 
         return condition
     luns = frozenset(condition.luns)
     cells = [each for each in problem.cells if each.reason == "no-path" or not problem.cause]
-    known = reported_users(examined.columns[node] for node in condition.nodes if node in examined.columns)
+    known = users_for_impact(examined.columns[node] for node in condition.nodes if node in examined.columns)
     hit = affected_users((("no-path", node, luns.intersection(e.luns)) for e in cells for node in e.nodes), known)
     names = [f"{each.name} on {each.node}" for each in hit if each.kind == GUEST]
     text = f"Guests without a path: {listed(names, LISTED)}." if names else ""

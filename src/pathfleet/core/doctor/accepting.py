@@ -20,7 +20,7 @@ from pathfleet.core.fabric._causes.document import CauseEntry, Cells, without_io
 from pathfleet.core.fabric._causes.users import by_name
 from pathfleet.core.fabric.report import DOWN, GONE
 from pathfleet.core.fabric.san import Fabric
-from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.matrix.column import Column, users_for_impact
 from pathfleet.core.problems.examined import subject_of
 from pathfleet.core.problems.reasons import Unread
 from pathfleet.core.storage.storagecfg import Unfit
@@ -284,7 +284,7 @@ def _lowering(problem: Problem, luns: Places, examined: Examined) -> Plan:
     for (now, before, named), nodes in alike.items():
         which = f"{count(len(named), 'LUN')} on {listed(nodes, 6)}: {listed(named, 6)}"
         steps.append(f"Expect {count(now, 'path')} instead of {before} for {which}." if now else f"Forget {which}.")
-    known = reported_users(examined.columns[node] for node in in_order(luns))
+    known = users_for_impact(examined.columns[node] for node in in_order(luns))
     forgotten = {node: of.difference(examined.columns[node].maps) for node, of in luns.items()}
     if users := by_name(
         (node, user) for node, of in known.items() for user in of.users if user.luns & forgotten[node]

@@ -22,7 +22,7 @@ from pathfleet.core.fabric._model.graph import Testimony, UsedDisk, set_of
 from pathfleet.core.fabric._model.ids import Mode, mode_of
 from pathfleet.core.fabric._model.lun_groups import lun_groups
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, STANDBY, USABLE, FabricReport, Initiator
-from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.matrix.column import Column, users_for_impact
 from pathfleet.core.matrix.matrix import Cell, State
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.outputs import Concerned
@@ -141,7 +141,7 @@ def _harm(
     problems: Collection[Problem], groups: Iterable[_Group], examined: Examined, wwid: str | None
 ) -> tuple[Harm, ...]:
     hits = _hits(groups, examined, wwid)
-    known = reported_users(examined.columns[node] for node in hits if node in examined.columns)
+    known = users_for_impact(examined.columns[node] for node in hits if node in examined.columns)
     named = set[tuple[str, str, str]]()
     found = [*_of_disks(problems, examined, wwid)]
     for (kind, excuse), luns in _worst(hits).items():
@@ -193,7 +193,7 @@ def headline(problems: Collection[Problem], examined: Examined) -> Headline | No
     if kind == "unknown":
         return _headline_of_failed_io(problems, examined)
     luns = lines[kind, ""]
-    known = reported_users(examined.columns[node] for node in luns if node in examined.columns)
+    known = users_for_impact(examined.columns[node] for node in luns if node in examined.columns)
     names = [name for _, of, name in _users(luns, known) if of == GUEST]
     guests = count(len(names), "guest") if names[1:] else shortened("".join(names), 40)
     is_partial = names and (incomplete(luns, known) or luns.keys() - known.keys())

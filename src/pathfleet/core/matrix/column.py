@@ -351,6 +351,17 @@ def reported_users(columns: Iterable[Column]) -> dict[str, Users]:
     return {column.node: users for column in current if (users := _users(column.published))}
 
 
+def users_for_impact(columns: Iterable[Column]) -> dict[str, Users]:
+    """Return `reported_users`, and the users on nodes that still report NVMe namespaces while multipathd fails."""
+    by_node: dict[str, Users] = {}
+    for column in columns:
+        by_node |= reported_users([column])
+        reports_namespaces = column.doubt and column.broken_daemon and (column.nvme.maps or column.nvme.had)
+        if reports_namespaces and not column.nvme.doubt and (users := _users(column.published)):
+            by_node[column.node] = users
+    return by_node
+
+
 def _users(published: Published) -> Users | None:
     is_old = published.info and (published.info.versions.pathfleet or "").startswith(("0.1.", "0.2."))
     unseen = OLD if is_old else STARTING if _USERS_KEY in published.values else None

@@ -29,7 +29,7 @@ from pathfleet.core.fabric._causes.actions import action_of
 from pathfleet.core.fabric._causes.document import CauseEntry
 from pathfleet.core.fabric._causes.users import used_by
 from pathfleet.core.fabric.notes import OnDemandOffer
-from pathfleet.core.matrix.column import reported_users
+from pathfleet.core.matrix.column import users_for_impact
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems._port_names import with_port_names
 from pathfleet.core.problems.examined import subject_of
@@ -249,7 +249,7 @@ def users_clause(rule: Rule, cells: Iterable[Concerned], examined: Examined) -> 
     if USERS not in rule.groups:
         return ""
     places = ((node, group.luns) for group in cells for node in group.nodes)
-    return used_by(places, reported_users(examined.columns.values()))
+    return used_by(places, users_for_impact(examined.columns.values()))
 
 
 def records_of(found: Iterable[tuple[Rule, Match]], examined: Examined) -> Iterator[ProblemRecord]:

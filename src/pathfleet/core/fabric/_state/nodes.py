@@ -23,7 +23,7 @@ from pathfleet.core.fabric._model.host import Host
 from pathfleet.core.fabric._model.naming import UNPLACED
 from pathfleet.core.fabric._state.next_boot import next_boot
 from pathfleet.core.fabric.report import NO_PATH, UNNAMED, FabricReport, is_same, profiles_of
-from pathfleet.core.matrix.column import Column, reported_users
+from pathfleet.core.matrix.column import Column, users_for_impact
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.report import users
 from pathfleet.core.report.examination import EMPTY, REJECTING, Examination
@@ -243,7 +243,7 @@ def _host(column: Column, last_users: Users | None) -> Host:
 
 def _users(column: Column) -> Users | None:
     """Return the users of LUNs on a node, None unless its agent reports them now."""
-    return reported_users([column]).get(column.node)
+    return users_for_impact([column]).get(column.node)
 
 
 def _trusted_users(column: Column, last_users: Users | None) -> Users | None:
