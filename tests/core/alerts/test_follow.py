@@ -734,3 +734,10 @@ def test_a_muted_problem_that_outlasts_the_wider_one_keeps_its_start():
     for_a_minute(story, replace(PORT_WARNING, muted=True, since=story.time - 540))
     for_a_minute(story)
     assert "after 10 min" in story.messages[-1].text
+
+
+def test_a_repair_is_resolved_although_a_flapping_port_ends_with_it() -> None:
+    story, port = Story(), replace(PORT, delay=0)
+    story.at(0, port, replace(port, id="unsteady:other", title="Port 2 is flapping"))
+    story.at(5)
+    assert story.at(3600) == [f"Resolved: {port.title}", "Not repeated: Port 2 is flapping"]

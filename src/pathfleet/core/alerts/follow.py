@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import _deadline, _provisional, by_proxmox, failed_io, relapses, wording
 from pathfleet.core.alerts._failovers import with_failovers
 from pathfleet.core.alerts.conditions import UNSTEADY_SECONDS, Condition, is_harming
-from pathfleet.core.alerts.now import LOCAL, Now, given_up, items_of, unknown_for
+from pathfleet.core.alerts.now import LOCAL, Ending, Now, ending_of, given_up, items_of, unknown_for
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Message, Record
 from pathfleet.core.alerts.room import fitted
 from pathfleet.core.alerts.routes import Route
@@ -409,7 +409,11 @@ def _as_announced(own: Alert, item: Item, wider: Alert, now: Now) -> Alert:
 
 
 def _ends(wanted: Mapping[str, Collection[str]], alerts: Mapping[str, Alert], now: Now) -> Iterator[Message]:
-    for told, to in _shared(wanted, alerts, now):
+    # A repair gets its own subject. Older releases write one message, whose id must be the same on every node.
+    repaired = {name: to for name, to in wanted.items() if ending_of(alerts[name], now) is Ending.REPAIRED}
+    others = {name: to for name, to in wanted.items() if name not in repaired}
+    groups = [wanted] if now.is_mixed else [repaired, others]
+    for told, to in (shared for group in groups for shared in _shared(group, alerts, now)):
         message = wording.end(told, to, now)
         # a replaced alert ends too, unless it is open again
         replaced = (item for each in told.values() for item in each.items[1:] if item.id not in alerts)
