@@ -197,3 +197,12 @@ async def test_maps_and_guests_do_not_promise_a_path_of_size_zero(site):
         print_maps(answer)
         print_map(answer.maps[0])
     assert output.getvalue().count("size-zero") == len(answer.maps) + 2
+
+
+@in_lab()
+async def test_last_paths_of_size_zero_stay_an_error_when_the_node_stops_reporting(site):
+    with size_zero(site, "fabric:B"):
+        await site.breaks("pve1-hba0")
+        inflict(site.cluster.san, "agent", "pve1")
+        await site.passes(30, 30)
+    assert ("last-report-failed:pve1", "error") in site.alerts

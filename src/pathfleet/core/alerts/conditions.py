@@ -29,7 +29,9 @@ from pathfleet.core.doctor.rules.failed_io import (
 )
 from pathfleet.core.fabric._causes.document import OF_UNKNOWN, CauseEntry
 from pathfleet.core.fabric._causes.users import LISTED, affected_users
+from pathfleet.core.fabric._maintenance.window_status import STOP_REMEDY
 from pathfleet.core.fabric._model.ids import CauseId, Mode, mode_of
+from pathfleet.core.fabric.report import DOWN, GONE
 from pathfleet.core.guests import last_known
 from pathfleet.core.matrix.column import Column, users_for_impact
 from pathfleet.core.matrix.reason import shortened
@@ -49,6 +51,7 @@ _FINDING_SECONDS: Final = 60
 #: While nodes apply a new configuration, they can lose paths until they verified it or rolled back.
 _ROLLOUT_SECONDS: Final = 180
 
+NVME_GONE: Final = "nvme-controller-gone"
 #: One loss of paths can turn from one of these into another, or into a cause.
 _OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
 #: More LUNs with one problem are one alert, because the record has a size limit.
@@ -174,7 +177,11 @@ def is_of_paths(condition: Condition | Item) -> bool:
 def expected_of(item: Item, examined: Examined) -> Expected:
     """Return what is expected of the LUNs of an alert about paths. It falls if they are accepted or retired."""
     columns = [examined.columns[node] for node in item.nodes if node in examined.columns]
-    if not is_of_paths(item) or any(each.doubt or each.by_proxmox for each in columns):
+    if any(each.doubt or each.by_proxmox for each in columns):
+        return ()
+    if item.kind == NVME_GONE:
+        return _expected_connections(columns)
+    if not is_of_paths(item):
         return ()
 
     def of_lun(wwid: str) -> tuple[int, int, int]:
@@ -190,6 +197,13 @@ def expected_of(item: Item, examined: Examined) -> Expected:
         return len(nodes), len(counted), sum(counted)
 
     return tuple(map(of_lun, item.luns))
+
+
+def _expected_connections(columns: Collection[Column]) -> Expected:
+    """Return one entry for an alert without LUNs: the numbers of nodes, working connections and all connections."""
+    reports = [column.published.fabric for column in columns if column.published.fabric]
+    states = [state for report in reports for _, _, state in report.nexuses]
+    return ((len(reports), sum(state not in (DOWN, GONE) for state in states), len(states)),)
 
 
 def _includes(condition: Condition, kind: str, wwid: str) -> bool:
@@ -248,7 +262,7 @@ def of_problems(
         if problem.code == LAST_REPORT_FAILED:
             whole = replace(whole, luns=tuple(sorted(lost_by_last_report(examined.columns[problem.nodes[0]]))))
         for each in _lun_by_lun(whole, problem, own.names, examined) if problem.is_by_lun else [whole]:
-            named = _with_guests(each, problem, examined)
+            named = _with_unsafe_work(_with_guests(each, problem, examined), examined)
             found.setdefault(each.id, _with_impact(named, problem, impacts))
     is_rolling = any(each.code == "rollout" for each in problems)
     return while_rolling(found.values()) if is_rolling else tuple(found.values())
@@ -257,6 +271,15 @@ def of_problems(
 def _flapping_delay(causes: Iterable[CauseEntry]) -> int:
     nodes = {cause.nodes for cause in causes if cause.losses and len(cause.nodes) == 1}
     return _COMPARED_SECONDS if len(nodes) > 1 else 0
+
+
+def _with_unsafe_work(condition: Condition, examined: Examined) -> Condition:
+    """Return an outage with the maintenance that must stop, because a window sends no alert of its own."""
+    unsafe = dict(examined.planned.unsafe)
+    if not unsafe or not is_harming(condition.nodes, [condition]):
+        return condition
+    subjects = listed(window.subject for window in examined.planned.windows if window.id in unsafe)
+    return replace(condition, remedy=f"Maintenance of {subjects} is not safe now. {STOP_REMEDY} {condition.remedy}")
 
 
 def _with_impact(condition: Condition, problem: Problem, impacts: Impacts) -> Condition:

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.alerts.conditions import Condition, is_harming
+from pathfleet.core.alerts.conditions import NVME_GONE, Condition, is_harming
 from pathfleet.core.alerts.record import Alert, Expected, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SILENCE
@@ -123,5 +123,8 @@ def ending_of(alert: Alert, now: Now) -> Ending:
         return Ending.QUIET
     if any(mode_of(item.id) is Mode.STALLED for item in alert.items[:1]):
         return Ending.REPAIRED
+    if alert.kind == NVME_GONE and fell:  # a reboot or a maintenance window also ends it
+        is_connected = all(working == total for _, working, total in now.expected(alert.items[0]))
+        return Ending.REPAIRED if is_connected else Ending.UNSURE
     rule = BY_CODE.get(_CODES.get(alert.kind, alert.kind))
     return Ending.UNSURE if rule and rule.may_leave and (any(fell) or not fell) else Ending.REPAIRED

@@ -12,7 +12,7 @@ from pathfleet.core.doctor.findings import (
     rule,
 )
 from pathfleet.core.fabric._causes.document import STORE_TITLE
-from pathfleet.core.fabric._maintenance.window_status import MaintenanceWindow
+from pathfleet.core.fabric._maintenance.window_status import STOP_ACTION, STOP_REMEDY, MaintenanceWindow
 from pathfleet.core.problems.remedy import step
 
 
@@ -80,8 +80,8 @@ def _window_match(window: MaintenanceWindow, examined: Examined, verb: str, prog
         title=f"{match.title}, and is not safe now",
         seen=f"{match.seen}. {warning}",
         detail=f"{progress}. {warning}",
-        action="stop the work",
-        steps=(step("Stop the work, and keep its components up or bring them back. Then repair the other paths."),),
+        action=STOP_ACTION,
+        steps=(step(STOP_REMEDY),),
     )
 
 

@@ -6,26 +6,30 @@ from collections.abc import Iterable, Iterator
 
 from msgspec.structs import replace
 
+from pathfleet.core._unchecked import has_older_member
 from pathfleet.core.doctor.findings import (
-    REBOOT,
     Examined,
     Match,
     listed,
     on_node,
     rule,
 )
+from pathfleet.core.doctor.mutes import OF_CAUSES, is_of_luns
 from pathfleet.core.fabric._causes.document import NO_RETURN
+from pathfleet.core.fabric._model.graph import Testimony, set_of
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, FabricReport
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.problems.remedy import step
-from pathfleet.core.report.examination import mark, split
+from pathfleet.core.report.examination import EMPTY, mark, split
 from pathfleet.core.report.report import NO_MAP
 
 #: With the default of `fast_io_fail_tmo`, I/O waits this long for a lost connection before its path fails.
 _HELD_SECONDS = 5
+#: A shutdown can log out this long before it stops the agent, whose list of users is then out of date.
+_SHUTDOWN_SECONDS = 10
 
 
 @rule(
@@ -35,7 +39,6 @@ _HELD_SECONDS = 5
     "Make NODE report again. If it is gone for good, run `pathfleet store forget NODE`.",
     title="The last report of {nodes} had LUNs that it could not use",
     action="make the node report again",
-    groups=(REBOOT,),
     without_agent="Check these LUNs on the node with `multipath -ll`.",
 )
 def last_report_failed(examined: Examined) -> Iterator[Match]:
@@ -52,12 +55,49 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
         if column.broken_daemon and not examined.is_audit:  # the usual remedy does not fit, because its agent reports
             remedy = f"On NODE, check `systemctl status multipathd`, and the connections of these LUNs. {NO_RETURN}"
             match = replace(match, steps=(step(remedy),), action="check multipathd and the connections")
+        if node in examined.planned.nodes and not disks and not _harms_users(column, luns, examined):
+            match = replace(match, severity="info", is_planned=True)
         yield match
+
+
+def _harms_users(column: Column, lost: Iterable[str], examined: Examined) -> bool:
+    """Return whether guests, mounts or pools may still run on lost LUNs, which no maintenance window excuses."""
+    report = column.published.users
+    if report is None:  # it has none, or only those from before its reboot
+        return False
+    if _has_shut_down(column):
+        return False
+    unexpected = set(lost) - _acknowledged(column.node, examined)
+    if (report.cut or report.unseen) and not column.broken_daemon:
+        return not unexpected.isdisjoint(column.maps)
+    return any(user.luns & unexpected for user in examined.last_users[column.node].users)
+
+
+def _has_shut_down(column: Column) -> bool:
+    """Return whether a node lost connections just before its agent announced its stop."""
+    info, report = column.published.info, column.published.fabric
+    if info is None or report is None or not info.stopped:
+        return False
+    starts = (outage.start for outage in report.outages if not outage.end and not outage.found)
+    return any(info.time - start <= _SHUTDOWN_SECONDS for start in starts)
+
+
+def _acknowledged(node: str, examined: Examined) -> set[str]:
+    """Return the LUNs whose outage on a node was acknowledged."""
+    luns = set[str]()
+    for mute in examined.mutes:
+        if mute.accepted != "error" or not is_of_luns(mute.code):
+            continue
+        for wwid in mute.places.get(node, ()):
+            if mute.code not in OF_CAUSES or mute.covers_outage({node: frozenset([wwid])}):
+                luns.add(wwid)
+    return luns
 
 
 def lost_by_last_report(column: Column) -> set[str]:
     """Return the LUNs whose state is unknown, and that the node could not use by its last report."""
     lost = _unusable(column) | _disappeared(column) | _disconnected(column) | _not_reinstated(column)
+    lost |= _read_only_in_use(column) | _left_with_size_zero(column)
     if not column.broken_daemon:  # else the agent still reports the stall, which has a cause
         lost |= column.stalled
     return lost.intersection(column.unknown_luns)
@@ -69,6 +109,33 @@ def _unusable(column: Column) -> set[str]:
     failed = {wwid for wwid, map_ in last_maps.items() if map_.state in (Health.FAILED, NO_MAP)}
     duplicates = {wwid for wwid, detail in column.details.items() if Flag.DUPLICATE_WWID in detail.flags}
     return failed | duplicates
+
+
+def _read_only_in_use(column: Column) -> set[str]:
+    """Return the LUNs that were read-only under a writer. Releases before 0.6 do not tell writers from readers."""
+    report = column.published.users
+    read_only = [wwid for wwid, detail in column.details.items() if Flag.READ_ONLY in detail.flags]
+    if report is None or not read_only or has_older_member([column]):
+        return set()
+    return {wwid for wwid in read_only if any(user.writes(wwid) for user in report.users)}
+
+
+def _left_with_size_zero(column: Column) -> set[str]:
+    """Return the LUNs that had lost some paths, and whose other paths had size 0."""
+    report, examination = column.published.fabric, column.published.examination
+    if report is None or examination is None or not examination.traits.get(EMPTY):
+        return set()
+    from pathfleet.core.fabric._model.lun_groups import lun_groups  # noqa: PLC0415 - `status` loads rules only to print
+
+    testimony = Testimony(column.node, report, column.counted_by(report), empty=examination.traits[EMPTY])
+    down = set_of(_connections_down(report))
+    luns = set[str]()
+    for group in lun_groups(testimony, start=0):
+        remaining = group.usable & ~down
+        # if no path is lost, `all-paths-size-zero` reports the LUNs
+        if group.empty and remaining != group.paths and not remaining & ~group.empty:
+            luns.update(group.luns)
+    return luns
 
 
 def _disappeared(column: Column) -> set[str]:

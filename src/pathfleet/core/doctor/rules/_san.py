@@ -6,6 +6,8 @@ from collections.abc import Iterable, Iterator
 from itertools import product
 from typing import Unpack
 
+from msgspec.structs import replace
+
 from pathfleet.core.doctor.findings import (
     ON_DEMAND,
     RESCAN,
@@ -19,7 +21,9 @@ from pathfleet.core.doctor.leaving import RETIRE, if_gone, may_be_deleted
 from pathfleet.core.doctor.mutes import Mute
 from pathfleet.core.doctor.rules.disks import if_outside
 from pathfleet.core.doctor.rules.logins import if_without_iscsid
+from pathfleet.core.fabric._causes.actions import is_planned_work
 from pathfleet.core.fabric._causes.document import CauseEntry, without_io
+from pathfleet.core.fabric._maintenance.window_status import STOP_ACTION, STOP_REMEDY
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.problems.examined import subject_of
 from pathfleet.core.problems.remedy import Steps, verbatim
@@ -32,7 +36,7 @@ def _cause_rule(
 
     def find(examined: Examined) -> Iterator[Match]:
         for cause in examined.causes_of(code):
-            yield Match(
+            match = Match(
                 "cause",
                 subject_of(cause),
                 _evidence(cause),
@@ -41,6 +45,9 @@ def _cause_rule(
                 severity=cause.severity,
                 steps=_remedy(cause, examined, may_retire=may_retire),
             )
+            if is_planned_work(cause) and cause.maintenance in dict(examined.planned.unsafe):
+                match = replace(match, action=STOP_ACTION, steps=(verbatim(STOP_REMEDY),))
+            yield match
 
     return Rule(code, severity, meaning, f"{remedy} {RETIRE}" if may_retire else remedy, find, **more)
 

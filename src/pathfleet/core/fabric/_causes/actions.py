@@ -54,11 +54,16 @@ _ACTIONS: Final = {
 }
 
 
-def action_of(cause: CauseEntry) -> str:
-    """Return the first step of the remedy of a cause."""
+def is_planned_work(cause: CauseEntry) -> bool:
+    """Return whether a cause ends with the work of its maintenance window."""
     # The work of a window brings back neither a login, nor what stayed away when its part returned.
     needs_repair = cause.kind == LOGIN or cause.not_back
-    if cause.maintenance is not None and not needs_repair:
+    return cause.maintenance is not None and not needs_repair
+
+
+def action_of(cause: CauseEntry) -> str:
+    """Return the first step of the remedy of a cause."""
+    if is_planned_work(cause):
         return "do the work, then end its window"
     if cause.action:
         return cause.action

@@ -152,6 +152,8 @@ def _working_path_loss(group: LunGroup, working: ConnectionSet, removal: Removal
     reliable = path_states.reliable(group, removal.graph, removal.situation.slow_or_flapping) & ~removal.hanging
     if harm := _harm(group, working, reliable, removal):
         return _GroupLoss(group, harm)
+    if _stalls_beside_maintenance(group, working, removal):
+        return _GroupLoss(group, "unsteady")
     surely_kept = reliable & ~removal.cut_at_worst
     if surely_kept:
         return _redundancy_loss(group, working, surely_kept, removal)
@@ -160,6 +162,19 @@ def _working_path_loss(group: LunGroup, working: ConnectionSet, removal: Removal
         return _GroupLoss(group, "doubtful")
     # they keep all working paths, but none of these is reliable, so they count as having no spare
     return _GroupLoss(group, "single", removal.situation.dependencies.single_point(working))
+
+
+def _stalls_beside_maintenance(group: LunGroup, working: ConnectionSet, removal: Removal) -> bool:
+    """Return whether the parts are in maintenance, and I/O to these LUNs is stalled on the paths that they leave.
+
+    One hanging path is enough to stop a guest. Work that takes a hanging path out may be the repair, so it can go on.
+    """
+    if not group.paths & removal.cut_by_parts & removal.situation.cut_by_maintenance:
+        return False
+    hanging = group.paths & removal.graph.hanging
+    if not hanging & ~removal.cut or hanging & working & removal.cut:
+        return False
+    return not removal.graph.waiting.get(group.node, frozenset()).isdisjoint(group.luns)
 
 
 def _harm(group: LunGroup, working: ConnectionSet, reliable: ConnectionSet, removal: Removal) -> Effect | None:

@@ -67,7 +67,8 @@ def _why_refused(removal: Removal, losses: Losses) -> str:
 def _why_unreliable(removal: Removal, losses: Losses) -> str:
     """Return the gravest fault of the unreliable paths that would remain."""
     remaining = union(map(path_states.passing, losses.groups("unsteady"))) & ~removal.cut
-    if remaining & removal.hanging:
+    all_paths = union(group.paths for group in losses.groups("unsteady"))
+    if remaining & removal.hanging or all_paths & removal.graph.stalled & ~removal.cut:
         return "LUNs would keep only paths that do not answer, or that wait for such paths"
     if remaining & removal.situation.slow:
         return "LUNs would keep only paths that are slow, lossy or flapping"

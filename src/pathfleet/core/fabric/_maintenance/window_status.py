@@ -13,6 +13,9 @@ from pathfleet.core.words import and_more, listed
 STEADY_SECONDS: Final = 30
 #: Begins the title of a cause that a window explains.
 PLANNED: Final = "Maintenance: "
+#: The action and the remedy for a window that is no longer safe.
+STOP_ACTION: Final = "stop the work"
+STOP_REMEDY: Final = "Stop the work, and keep its components up or bring them back. Then repair the other paths."
 #: A text names at most this number of missing things.
 MISSING_NAMED: Final = 3
 
