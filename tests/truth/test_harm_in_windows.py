@@ -126,3 +126,13 @@ async def test_a_stall_of_the_component_itself_does_not_stop_its_repair(site):
     await start_with_guest(site, "fabric:A")
     await stall(site, "switch-a")
     assert (critical(site), actions(site)) == ({"io-stalled"}, {"end it after the work"})
+
+
+@in_lab((NVME,))
+async def test_a_missing_namespace_under_a_guest_stays_critical(site):
+    await start_with_guest(site, "pve1")
+    site.cluster.users = None  # an agent keeps the users of a lost namespace
+    inflict(site.cluster.san, "unmap", "vm1", "pve1")
+    await site.passes()
+    await fall_silent(site)
+    assert "last-report-failed" in critical(site)
