@@ -380,3 +380,27 @@ def test_the_first_error_of_a_node_counts_although_its_agent_was_down(tmp_path, 
     node.restart()
     node.failures = Failures(tmp_path, boot)
     assert names(node.logs(FULL, ago=10)) == [VM.name]
+
+
+def lose_paths(node):
+    node.paths = reading("off", "failed")
+    node.logs(request("I/O"))
+    node.paths = reading("off")
+    return node.after(20)
+
+
+@pytest.mark.parametrize("is_acknowledged", [False, True])
+@pytest.mark.parametrize("had_lost_paths", [False, True])
+@pytest.mark.parametrize("fail", [lose_paths, lambda node: node.logs(request("I/O"))], ids=["no path", "no answer"])
+def test_an_acknowledged_reason_does_not_explain_another_failure(fail, had_lost_paths, is_acknowledged):
+    node = Node(VM)
+    first = node.logs(Event("write-protected"), request("critical target"))
+    if had_lost_paths:
+        lose_paths(node)
+    if is_acknowledged:
+        node.acknowledge()
+    node.after(120)
+    later = fail(node)
+    problem, _ = judged(later, node.now)
+    assert ("read-only" not in problem.title) == (later.start > first.start) == is_acknowledged
+    assert names(later) == ["VM web"]

@@ -126,7 +126,7 @@ class LoggedErrors:
             harm = error.harm
             if (harm.last or now) >= earliest:
                 new_part = replace(harm, first=max(harm.first or now, earliest))
-                errors.append(replace(error, harm=new_part, counted_from=harm.first))
+                errors.append(replace(error, harm=new_part, counted_from=harm.first).without_old_answer())
         self._judged_until = max((error.harm.last or now for error in errors), default=self._judged_until)
         return errors
 

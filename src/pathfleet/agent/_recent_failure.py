@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from pathfleet.agent._failure_users import FailureUsers
 from pathfleet.agent._unchecked import UncheckedUsers
 from pathfleet.core import wire
-from pathfleet.core._logs.failure import adds_to
+from pathfleet.core._logs.failure import adds_to, fails_differently
 from pathfleet.core.report.failed_io import (
     SHOWN_SECONDS,
     FailedIo,
@@ -58,8 +58,8 @@ class RecentFailure:
 
     def add(self, new: FailedIo, now: int) -> None:
         """Add a further failure."""
-        if self._is_acknowledged and new.lost_paths and self.value and not self.value.lost_paths:
-            self.value = None
+        if self._is_acknowledged and new.lost_paths and self.value and self.value.events:
+            self.value = None  # its reasons do not explain a loss of paths
         if old := self.value:
             is_same = new.start < old.end  # paths of one outage return one after the other
             last = new.last or (both(old.last or old, new) if is_same else replace(new, until=0))
@@ -110,7 +110,7 @@ class RecentFailure:
         if not self._is_acknowledged:
             return True
         pause = new.start - (self._continued or old).latest
-        return pause <= _PAUSE_SECONDS and not adds_to(old, new)
+        return pause <= _PAUSE_SECONDS and not adds_to(old, new) and not fails_differently(old, new)
 
     def _is_unacknowledged(self, errors: FailedIo) -> bool:
         """Return whether errors came after the acknowledgment of the recent failure."""

@@ -45,6 +45,15 @@ def adds_to(known: FailedIo, new: FailedIo) -> bool:
     return not (new.luns <= known.luns and _uses(new) <= _uses(known) and _reasons(new) <= _reasons(known))
 
 
+def fails_differently(known: FailedIo, new: FailedIo) -> bool:
+    """Return whether requests fail without a reason and with a further status, which no known reason explains."""
+    return not _reasons(new) and not _statuses(new) <= _statuses(known)
+
+
+def _statuses(failure: FailedIo) -> set[str]:
+    return {event.code for event in failure.events if event.kind == "request-failed"}
+
+
 def _uses(failure: FailedIo) -> set[tuple[str, str, str]]:
     named = (user for user in failure.users if (user.kind, user.name) not in STAND_INS)
     return {(user.kind, user.name, lun) for user in named for lun in user.luns}

@@ -68,6 +68,12 @@ class LunError(Struct, frozen=True):
         """Whether neither an operation nor an answer shows that the request was needed."""
         return may_be_optional(self.harm) and self.answer is None
 
+    def without_old_answer(self) -> LunError:
+        """Return it without an answer from long before its harm, unless its status shows that the array refused."""
+        if self.answer is None or self.harm.code in _FINAL_STATUSES or are_near(self.harm, self.answer):
+            return self
+        return replace(self, answer=None)
+
     def counts(self, users: Collection[User]) -> bool:
         """Return whether it is more than a failed probe. udev and LVM read every LUN, but they write none."""
         is_write = self.harm.operation in ("WRITE", "FLUSH") or self.harm.kind in (STOPPED, "write-lost")
