@@ -71,3 +71,26 @@ def test_every_node_has_what_another_saw_of_itself():
         assert sorted((await admin.types(command)).out.splitlines()) == sorted(of_witness)
 
     rehearse(site(hosts=2), work)
+
+
+def test_failed_io_after_an_acknowledgment_pages_once(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.breaks("vm1", "full", wait=40)
+        await admin.repairs("vm1", "full", wait=5)
+        await admin.types("accept io-failed:cluster --acknowledge")
+        await asyncio.sleep(40)
+        await admin.breaks("store", "store", wait=5)
+        await admin.breaks("array1", wait=80)
+        await admin.repairs("array1", wait=60)
+        await admin.repairs("store", "store", wait=330)
+        assert pages(receivers, "io-failed") == ["io-failed:cluster", "own-io:pve1"]
+
+        await admin.types("accept io-failed:cluster --acknowledge")
+        await asyncio.sleep(30)
+        await admin.breaks("vm1", "full", wait=15)
+        await admin.restarts("pve1")
+        await asyncio.sleep(15)
+        assert pages(receivers, "io-failed")[2:] == ["io-failed:cluster"]
+
+    rehearse(site(hosts=1), work)

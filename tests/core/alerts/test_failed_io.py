@@ -43,3 +43,18 @@ def test_news_waits_from_its_first_sighting(condition, alert, since):
 )
 def test_news_keeps_its_distance_from_the_last_message(condition, changes, time):
     assert due_at(condition, replace(SENT, **changes)) == time
+
+
+@pytest.mark.parametrize(
+    ("condition", "changes", "since", "due"),
+    [
+        pytest.param(AGAIN, {}, 900, 1300, id="the error is open"),
+        pytest.param(AGAIN, {"muted": 1050}, 1100, 1125, id="it was acknowledged"),
+        pytest.param(AGAIN, {"severity": "warning"}, 1100, 1125, id="it became a warning"),
+        pytest.param(replace(AGAIN, marks=("first",)), {"muted": 1050}, 900, 925, id="an undone acknowledgment"),
+    ],
+)
+def test_the_record_has_the_start_and_deadline_of_a_new_failure(condition, changes, since, due):
+    stored = waiting(condition, replace(SENT, **changes), 1100)
+    after_restart = waiting(condition, stored, 1120)
+    assert (after_restart.since, due_at(condition, after_restart)) == (since, due)

@@ -6,6 +6,8 @@ from msgspec.structs import replace
 from pathfleet.core.alerts import _own_impact
 from pathfleet.core.alerts._impact import Impact
 from pathfleet.core.alerts.conditions import Condition, of_problems
+from pathfleet.core.alerts.mixed import follow_shared
+from pathfleet.core.alerts.now import Now
 from pathfleet.core.alerts.record import Alert, Item, Message, Record, RouteState
 from pathfleet.core.alerts.routes import PROXMOX, Route
 from pathfleet.core.doctor.mutes import FOREVER, Affected, Mute
@@ -224,3 +226,36 @@ def test_an_announced_problem_also_gets_the_incident_and_routes_of_the_node(befo
     (alert,) = _own_impact.adopted(shared, [ARRAY]).alerts.values()
     assert (alert.message, alert.items, alert.impact) == ("<cluster>", (ITEM, OWN_ITEM), after)
     assert (alert.nodes, alert.to) == (("a", "b"), ("hook", "mail", "pager"))
+
+
+FAILED = replace(OWN, id="io-failed:cluster", kind="io-failed", marks=("old",), impact=hitting(VM1, VM2))
+
+
+def followed(record, condition, time):
+    now = Now(time, (condition,), {"pager": Route("json://x")})
+    known = _own_impact.adopted(replace(record, messages=()), now.conditions)
+    return follow_shared(known, now, ())
+
+
+@pytest.mark.parametrize("users", [[VM1], [VM1, VM2]], ids=["the same guest", "a further guest"])
+@pytest.mark.parametrize("serial", ["new", "newer"])
+@pytest.mark.parametrize(
+    ("earlier", "is_report_late"),
+    [
+        ({"muted": NOW - 500, "silenced": NOW - 500}, False),
+        ({"muted": NOW - 500, "silenced": NOW - 500}, True),
+        ({"severity": "warning"}, False),
+        ({"eased": NOW - 500}, False),
+        ({"over": NOW - 500}, False),
+        ({"impact": VM1}, False),
+    ],
+)
+def test_an_earlier_alert_pages_again_only_for_further_guests(earlier, is_report_late, serial, users):
+    alert = replace(followed(Record(), FAILED, NOW - 1000).alerts[FAILED.id], **earlier)
+    own = followed(Record(), replace(FAILED, id="own-io:a", marks=("new",), impact=hitting(VM1)), NOW)
+    shared = _own_impact.handed_over(Record({FAILED.id: alert}), own)
+    if is_report_late:
+        shared = followed(shared, replace(FAILED, muted=True), NOW + 30)
+    after = followed(shared, replace(FAILED, marks=(serial,), impact=hitting(*users, overdue=users)), NOW + 60)
+    assert [message.event for message in after.messages] == ["begin"] * (VM2 in users)
+    assert [*after.alerts] == [FAILED.id]

@@ -16,7 +16,7 @@ from pathfleet.core.alerts._impact import Impact
 from pathfleet.core.alerts.conditions import Condition, harm_of, is_of_paths, problems_of
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Record
 from pathfleet.core.alerts.routes import Route
-from pathfleet.core.alerts.state import CLOSING, state_of
+from pathfleet.core.alerts.state import CLOSING, State, state_of
 from pathfleet.core.alerts.subjects import subjects
 from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.doctor.findings import Examined
@@ -181,7 +181,7 @@ def adopted(shared: Record, conditions: Sequence[Condition]) -> Record:
         settled = [
             condition for condition in heirs if condition.settled or (condition.impact and condition.impact.overdue)
         ]
-        if settled:
+        if settled and not _predates(settled[0], own, alerts.get(settled[0].id)):
             del alerts[name]
             alerts[settled[0].id] = _continued(own, settled[0], alerts.get(settled[0].id))
         elif heirs:
@@ -194,19 +194,47 @@ def _overlaps(condition: Condition, own: Alert) -> bool:
     return not luns or not condition.luns or not luns.isdisjoint(condition.luns)
 
 
+def _predates(heir: Condition, own: Alert, alert: Alert | None) -> bool:
+    """Return whether failed I/O only looks acknowledged, because the report with the node's failure is not in yet."""
+    if heir.kind != IO_FAILED or not heir.muted or alert is None or not alert.muted:
+        return False
+    return {*alert.marks}.issuperset(heir.marks) and not {*alert.marks}.issuperset(own.marks)
+
+
 def _continued(own: Alert, heir: Condition, alert: Alert | None) -> Alert:
     """Return the `alert` of a problem after it has taken over the alert of a node."""
     if alert is None or not alert.message:
         items = tuple(replace(item, id=heir.id, kind=heir.kind, cause=heir.cause) for item in own.items)
         return replace(own, kind=heir.kind, title=heir.title, down=heir.down, items=items, over=None)
+    if alert.severity != "error" or state_of(alert) is not State.OPEN:
+        alert = _reopened(alert, own, heir)
     keys = {item.key for item in alert.items}
     return replace(
         alert,
         items=(*alert.items, *(item for item in own.items if item.key not in keys)),
         nodes=_union((alert.nodes, own.nodes)),
         marks=_union((alert.marks, own.marks)),
+        marked=alert.marked and max(alert.marked, own.marked or 0),
         impact=alert.impact and packed({*split(alert.impact), *split(own.impact)}),
         to=_union((alert.to, own.to)),
+    )
+
+
+def _reopened(alert: Alert, own: Alert, heir: Condition) -> Alert:
+    """Return a muted, milder or ending alert as an open error. Only the node's impact counts as announced."""
+    as_error = [replace(item, severity="error", title=heir.title) for item in alert.items[:1]]
+    return replace(
+        alert,
+        title=heir.title,
+        severity="error",
+        since=own.since if heir.kind == IO_FAILED else alert.since,
+        items=(*as_error, *alert.items[1:]),
+        impact=own.impact,
+        marked=own.marked or alert.marked,
+        muted=None,
+        silenced=None,
+        eased=None,
+        over=None,
     )
 
 

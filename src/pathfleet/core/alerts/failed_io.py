@@ -29,7 +29,15 @@ def waiting(condition: Condition, alert: Alert, now: int) -> Alert:
     """
     if condition.marks and alert.marked is None and {*alert.nodes}.issuperset(condition.nodes):
         return replace(alert, marks=condition.marks, marked=alert.since, waits=None)
-    return replace(alert, waits=None if {*alert.marks}.issuperset(condition.marks) else alert.waits or now)
+    if {*alert.marks}.issuperset(condition.marks):
+        return replace(alert, waits=None)
+    waits = alert.waits or now
+    return replace(alert, waits=waits, since=waits if _begins_anew(alert) else alert.since)
+
+
+def _begins_anew(alert: Alert) -> bool:
+    """Return whether a further failure counts as a first one, because the earlier ones are acknowledged or old."""
+    return alert.kind == IO_FAILED and (alert.muted is not None or alert.severity != "error")
 
 
 def acknowledged(alert: Alert, now: int) -> Alert:
@@ -46,5 +54,7 @@ def due_at(condition: Condition, alert: Alert) -> int:
     """Return when the news of any condition is due."""
     if alert.waits is None:
         return alert.since + condition.delay
+    if _begins_anew(alert):
+        return alert.waits + condition.delay
     is_repeated = alert.kind == IO_FAILED and bool(alert.to) and {*alert.nodes}.issuperset(condition.nodes)
     return max(alert.waits + condition.delay, (alert.marked or 0) + (_REPEATED_SECONDS if is_repeated else _PAUSE))
