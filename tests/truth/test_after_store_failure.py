@@ -94,3 +94,17 @@ def test_failed_io_after_an_acknowledgment_pages_once(receivers):
         assert pages(receivers, "io-failed")[2:] == ["io-failed:cluster"]
 
     rehearse(site(hosts=1), work)
+
+
+def test_an_acknowledged_alert_does_not_cover_a_failure_just_before_the_store_fails(receivers):
+    async def work(admin):
+        await add_pager(admin)
+        await admin.breaks("vm1", "full", wait=40)
+        await admin.repairs("vm1", "full", wait=5)
+        await admin.types("accept io-failed:cluster --acknowledge")
+        await asyncio.sleep(60)
+        await admin.breaks("vm1", "full", wait=12)
+        await admin.breaks("store", "store", wait=48)
+        assert pages(receivers, "io-failed") == ["io-failed:cluster", "own-io:pve1"]
+
+    rehearse(site(hosts=1), work)

@@ -119,6 +119,8 @@ def announcements(shared: Record, own: Condition) -> list[Alert]:
     errors = (alert for alert in shared.alerts.values() if alert.message and alert.severity == "error")
     lasting = (alert for alert in errors if state_of(alert) not in CLOSING)
     alerts = [alert for alert in lasting if any(_is_about(item, own) for item in alert.items)]
+    if own.kind == IO_FAILED:  # an acknowledged alert covers no later failure
+        alerts = [alert for alert in alerts if not alert.muted or {*alert.marks}.issuperset(own.marks)]
     if users_of(own) and all(alert.impact for alert in alerts):
         is_complete = users_of(own).issubset(_union(split(alert.impact) for alert in alerts))
     elif own.marks:  # releases up to 0.5 record only the guests
