@@ -112,8 +112,8 @@ async def test_uevents_name_failed_and_reinstated_paths() -> None:
         bench.inflict("offline", "pve1:sda")
         bench.relieve("offline", "pve1:sda")
         assert [await uevents.next() for _ in range(2)] == [
-            Uevent("change", "dm-0", "PATH_FAILED", "sda"),
-            Uevent("change", "dm-0", "PATH_REINSTATED", "sda"),
+            Uevent("change", "dm-0", "PATH_FAILED", "sda", valid_paths=3),
+            Uevent("change", "dm-0", "PATH_REINSTATED", "sda", valid_paths=4),
         ]
 
 

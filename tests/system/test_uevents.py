@@ -30,10 +30,11 @@ FAILED = {
     "DM_TARGET": "multipath",
     "DM_ACTION": "PATH_FAILED",
     "DM_PATH": "65:48",
+    "DM_NR_VALID_PATHS": "0",
     "DM_UUID": "mpath-3600a0b80000f1e2d",
 }
-KERNELS_EVENT = Uevent("change", "dm-3", "PATH_FAILED", "sdt")
-UDEVS_EVENT = Uevent("change", "dm-3", "PATH_FAILED", "sdt", from_kernel=False)
+KERNELS_EVENT = Uevent("change", "dm-3", "PATH_FAILED", "sdt", valid_paths=0)
+UDEVS_EVENT = Uevent("change", "dm-3", "PATH_FAILED", "sdt", from_kernel=False, valid_paths=0)
 DISK = {"ACTION": "change", "DEVPATH": "/devices/pci0000:00/0000:00:05.0/virtio1/block/vda"}
 
 
@@ -281,6 +282,7 @@ async def test_a_message_too_long_to_read_is_a_reason_to_look(network: Network) 
 
 async def test_invalid_words_are_not_logged(network: Network) -> None:
     odd = {**FAILED, "ACTION": "change\nERROR", "DM_PATH": "8:0 or so", "DM_ACTION": "x" * 1000}
+    odd["DM_NR_VALID_PATHS"] = "none"
     network.sender.sendto(from_udev(odd), (0, UDEV_GROUP))
     assert await network.next() == Uevent("unknown", "dm-3", from_kernel=False)
 

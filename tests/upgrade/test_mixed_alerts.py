@@ -207,3 +207,22 @@ def test_what_an_old_node_sends_is_a_gap_in_the_deliveries():
         assert [found.is_complete(at, at) for at in (begin.time - 10, end.time, now)] == [True, False, True]
 
     run(story, FC, beside("0.4", is_first=False))
+
+
+@ORDERS
+def test_a_last_path_that_fails_without_multipathd_is_sent_once(is_first):
+    async def story(cluster):
+        node = "pve2"
+        inflict(cluster.san, "dead", node)
+        await cluster.after(20)
+        kernel = cluster.san.node(node).kernel
+        for path in kernel.paths.values():
+            kernel.fail(kernel.maps[path.lun.wwid], path)
+        await cluster.after(240)
+        assert kinds(cluster.told("begin").elements()) == ["daemon", "last-report-failed"]
+        assert not cluster.told("end")
+        relieve(cluster.san, "dead", node)
+        await cluster.after(150)
+        assert not cluster.opened
+
+    run(story, FC, beside("0.5", is_first))

@@ -14,6 +14,7 @@ from typing import Protocol
 import msgspec
 
 from pathfleet.agent._impaired import ImpairedFile
+from pathfleet.agent._pathless import PathlessMaps
 from pathfleet.agent.baseline import Baseline, Counts, counts
 from pathfleet.agent.connections import Connections
 from pathfleet.agent.failed_io import Failures
@@ -93,6 +94,7 @@ class Collector:
         directory = baseline.directory if baseline else None
         self._nvme = NvmeSource(Namespaces(self._sysfs), self._known.for_namespaces(), directory)
         self.failures = Failures(directory, self.boot[0])
+        self._pathless = PathlessMaps(directory, self.boot[0])
         self._impaired = ImpairedFile(directory, self.boot[0]) if directory else None
         if traffic and self._impaired:
             traffic.resume(self._impaired.read())
@@ -175,6 +177,7 @@ class Collector:
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
             measured = self.traffic.measured if self.traffic else UNMEASURED
             self._connections.set_intact(frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact())
+            self._connections.set_pathless(self._pathless.among(maps.kernel_devices))
             content = self._connections.content(
                 verdicts, luns.facts, luns.gone, complete=not found.failing, measured=measured
             )
@@ -246,20 +249,30 @@ class Collector:
 
     async def _collect(self, on_demand: OnDemand | None) -> Snapshot:
         self._known.begin_reading()
+        self._pathless.begin_reading()
         try:
             maps = await self._multipathd.maps()
         except NotRunning as error:
             self._version_until = -math.inf
             daemon = Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING
-            count = await self._kernel.map_count()
+            devices = await self._kernel.map_devices()
+            count = len(devices)
             unchecked = f"; the kernel has {count} multipath map(s) whose paths are not checked" if count else ""
             gone = self._known.all()
             if daemon is Daemon.NOT_RUNNING and not count and not self._known.has_seen_maps:  # as after a boot
                 marked = await self._without_map.marked({**self._known.lost, **self._known.last_seen()})
                 gone = {**gone, **{wwid: each for wwid, each in marked.items() if each.state == NO_MAP}}
-            return Snapshot(daemon, f"{error}{unchecked}", gone=gone, unchecked_maps=count)
+            return Snapshot(daemon, f"{error}{unchecked}", gone=gone, unchecked_maps=count, kernel_devices=devices)
         except CannotTell as error:
-            return Snapshot(Daemon.NOT_RESPONDING, str(error), version=self._version, gone=self._known.all())
+            devices = await self._kernel.map_devices()
+            return Snapshot(
+                Daemon.NOT_RESPONDING,
+                str(error),
+                version=self._version,
+                gone=self._known.all(),
+                kernel_devices=devices,
+            )
+        self._pathless.end_reading()
         of_kernel, forgotten = await self._kernel.look(maps, self._known.present)
         facts = msgspec.structs.replace(
             of_kernel,
@@ -296,6 +309,7 @@ class Collector:
     def hear(self, event: Uevent) -> None:
         """Add a uevent. The kernel is read again after one about a map, unless only the state of a path changed."""
         self._known.hear(event)
+        self._pathless.hear(event)
         if event.dm_action is None:
             self._without_map.expect_change()
         if event.of_map and event.dm_action is None:
@@ -335,6 +349,7 @@ class Collector:
             if await self._kept("baseline", written(partial(self._baseline.raise_to, seen))):
                 self._counted = luns.verdicts
         await self._kept("maps", self._known.keep())
+        await self._kept("pathless", self._pathless.keep())
         await self._kept("namespaces", self._nvme.keep())
         await self._forget_released()
         if self._connections:

@@ -135,6 +135,7 @@ class Connections:
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
         self._intact: frozenset[str] = frozenset()
+        self._pathless: frozenset[str] = frozenset()
         #: The LUN numbers, their text, and the `Facts.devices` for which they hold.
         self._numbers: tuple[Mapping[str, int | None], str, object] = {}, "", None
         self._known, self._written = Known(), Memory()
@@ -217,6 +218,11 @@ class Connections:
         """Publish that the kernel has failed no path of these maps since multipathd last responded."""
         if wwids != self._intact:
             self._intact, self._made_of = wwids, ()
+
+    def set_pathless(self, wwids: frozenset[str]) -> None:
+        """Publish that the kernel has failed the last path of these maps since multipathd last responded."""
+        if wwids != self._pathless:
+            self._pathless, self._made_of = wwids, ()
 
     def targets_of(self, wwid: str) -> Iterator[str]:
         """Yield the target ports at which this node has or had a LUN."""
@@ -335,7 +341,8 @@ class Connections:
             self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)
             self._add_decommissioned()
-            self._add_intact()
+            self._add_marks("pathless", self._pathless)
+            self._add_marks("intact", self._intact)
             self._add_numbers(found.luns.keys(), verdicts or (), facts)
             self._stalls = self._stalls.after(measured, failing, now)
             self._add_stalls()
@@ -357,8 +364,8 @@ class Connections:
         if portals and fits(more := {**self._content, "decommissioned": portals}, VALUE_LIMIT):
             self._content = more
 
-    def _add_intact(self) -> None:
-        if self._intact and fits(more := {**self._content, "intact": marks(sorted(self._intact))}, VALUE_LIMIT):
+    def _add_marks(self, field: str, wwids: Collection[str]) -> None:
+        if wwids and fits(more := {**self._content, field: marks(sorted(wwids))}, VALUE_LIMIT):
             self._content = more
 
     def _add_numbers(self, wwids: KeysView[str], verdicts: Iterable[Verdict], facts: Facts) -> None:

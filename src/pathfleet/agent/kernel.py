@@ -105,8 +105,12 @@ class Kernel:
 
     async def map_count(self) -> int:
         """Return the number of the kernel's multipath maps, 0 if it cannot be read."""
+        return len(await self.map_devices())
+
+    async def map_devices(self) -> dict[str, str]:
+        """Return the device of each of the kernel's multipath maps by WWID, none if they cannot be read."""
         maps = await asyncio.to_thread(self._sysfs.multipath_maps)
-        return len(maps or {})
+        return {wwid: device.dm for wwid, device in (maps or {}).items()}
 
     def assumed_maps(self) -> tuple[list[Map], dict[str, Port]]:
         """Return the kernel's maps with their ports. sysfs has no states of paths, so all count as usable. Blocks."""

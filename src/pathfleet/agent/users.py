@@ -29,7 +29,7 @@ async def publish_users(store: Store, snapshot: Callable[[], Snapshot | None], r
         pause = 1.0 if await _namespaces_change(snapshot, pause) else min(2 * pause, READ_SECONDS)
         if current := snapshot():
             # the kernel keeps the maps and their users while multipathd does not work
-            devices = {**devices, **current.devices} if current.failing else current.devices
+            devices = {**devices, **current.kernel_devices, **current.devices} if current.failing else current.devices
             found = await waiting.begun(partial(read, devices))
             with suppress(PathfleetError):  # the publisher of the report logs the errors of the store
                 await _publish(store, found)

@@ -43,6 +43,10 @@ class _Numbers:
 class Observer(Protocol):
     """The part of multipathd that receives uevents and dm events."""
 
+    @property
+    def works(self) -> bool:
+        """Whether it runs and does not hang."""
+
     def devices_came(self, paths: list[Path]) -> None:
         """Handle devices that the kernel found."""
 
@@ -201,7 +205,7 @@ class Kernel:
         map_.changed()
         if not any(each.active for each in map_.groups[map_.current]):
             map_.current = _first_active(map_.groups, otherwise=map_.current)
-        self._emit(Uevent("change", f"dm-{map_.minor}", "PATH_FAILED", path.name))
+        self._emit_path(map_, "PATH_FAILED", path.name)
         if self.observer:
             self.observer.path_failed(map_, path)
 
@@ -211,8 +215,12 @@ class Kernel:
             return
         path.active = True
         map_.changed()
-        self._emit(Uevent("change", f"dm-{map_.minor}", "PATH_REINSTATED", path.name))
+        self._emit_path(map_, "PATH_REINSTATED", path.name)
         self._expect_io(map_)
+
+    def _emit_path(self, map_: Map, action: str, disk: str | None) -> None:
+        valid_paths = sum(path.active for path in map_.paths)
+        self._emit(Uevent("change", f"dm-{map_.minor}", action, disk, valid_paths=valid_paths))
 
     def _expect_io(self, map_: Map) -> None:
         """Schedule I/O that tests the paths of the current group."""
@@ -229,9 +237,16 @@ class Kernel:
                 continue
             failed = [path for path in map_.groups[map_.current] if path.active and not self.reads(path)]
             for path in failed:
-                self.fail(map_, path)
+                if not self._is_blocked(path):
+                    self.fail(map_, path)
             if failed:
                 self._expect_io(map_)
+
+    def _is_blocked(self, path: Path) -> bool:
+        """Whether I/O still waits for an absent port. The lab skips this wait while multipathd can undo a failure."""
+        if self.observer is None or self.observer.works or path.nexus not in self._away:
+            return False
+        return self.clock.now < self._away[path.nexus] + self.fast_io_fail_seconds
 
     def set_offline(self, path: Path, *, offline: bool) -> None:
         """Change a device's state, as `echo offline > /sys/block/sdX/device/state` does."""
@@ -329,6 +344,7 @@ class Kernel:
 
     def delete(self, paths: list[Path]) -> None:
         """Remove devices."""
+        were_active = {path.name for path in paths if path.active}
         for path in paths:
             del self.paths[path.name]
             del self._by_nexus[path.nexus][path.lun]
@@ -341,6 +357,11 @@ class Kernel:
             map_ = self.maps.get(path.lun.wwid)
             if path not in self.mounts and not (map_ and path in map_.paths):
                 self._numbers[_kind(path.nexus)].give_back(path.number)
+            elif map_ and map_.open and path in map_.paths and path.name in were_active:
+                # I/O fails the path of a removed disk (dm-mpath.c, multipath_clone_and_map)
+                self._emit_path(map_, "PATH_FAILED", None)
+                map_.current = _first_active(map_.groups, otherwise=map_.current)
+                self._expect_io(map_)
 
 
 def _first_active(groups: list[list[Path]], otherwise: int = 0) -> int:

@@ -1,6 +1,7 @@
 """Receive uevents about multipath maps and NVMe devices from the kernel and udev, over netlink.
 
-A uevent only triggers a new reading of the maps. Exception: only uevents show the order in which devices disappear.
+A uevent only triggers a new reading of the maps. Exceptions: only uevents show the order in which devices disappear,
+and without multipathd, that a map has lost its last path.
 The kernel's copy arrives first, udev's copy after multipathd could process the change. ALUA and checker states cause
 no uevents, so polling is still necessary.
 """
@@ -38,6 +39,7 @@ _UDEV_HEADER_BYTES = 40
 _DM_DEVPATH = re.compile(r"/devices/virtual/block/(dm-[0-9]{1,9})")
 _WORD = re.compile(r"[A-Za-z0-9_:.-]{1,64}")
 _NVME = re.compile(r"nvme[0-9]{1,9}(n[0-9]{1,9})?")
+_COUNT = re.compile(r"[0-9]{1,9}")
 _PATH_ACTIONS = ("PATH_FAILED", "PATH_REINSTATED")
 
 
@@ -47,6 +49,7 @@ class Uevent(Struct, frozen=True):
     `action` is the kernel's word (`change`, `add`, `remove`), or `lost`: uevents were dropped, anything may have
     happened. `device` is `dm-N`, or a disk (`sda`) that was added or removed. `dm_action` and `path` name the path of
     a map that failed or works again. `from_kernel`: it is not udev's later copy.
+    `valid_paths`: how many paths of the map the kernel can use after a `dm_action`.
     """
 
     action: str
@@ -54,6 +57,7 @@ class Uevent(Struct, frozen=True):
     dm_action: str | None = None
     path: str | None = None
     from_kernel: bool = True
+    valid_paths: int | None = None
 
     @property
     def of_map(self) -> bool:
@@ -234,12 +238,14 @@ def _sender_uid(ancillary: Sequence[tuple[int, int, bytes]]) -> int | None:
 
 def _uevent(properties: Mapping[str, str], sysfs: Sysfs, from_kernel: bool) -> Uevent:
     device = _DM_DEVPATH.fullmatch(properties["DEVPATH"])
+    valid_paths = properties.get("DM_NR_VALID_PATHS", "")
     return Uevent(
         action=_word(properties["ACTION"]) or "unknown",
         device=device[1] if device else None,
         dm_action=_word(properties.get("DM_ACTION", "")),
         path=sysfs.device_numbered(properties.get("DM_PATH", "")),
         from_kernel=from_kernel,
+        valid_paths=int(valid_paths) if _COUNT.fullmatch(valid_paths) else None,
     )
 
 

@@ -337,7 +337,7 @@ SILENCE = harmed.cause("unknown", id="report:a", kind="report", down="", silence
         pytest.param({"w": 0, "x": 2}, [PARTLY], "Guests without a path: VM 1 on a.", id="a cause"),
         pytest.param({"w": 0, "x": 0}, [], "Guests without a path: VM 1 on a.", id="one of two failed LUNs"),
         pytest.param({}, [harmed.cause("stalled")], "Guests on these LUNs: VM 1 on a.", id="stalled I/O"),
-        pytest.param({"w": 0, **OFFLINE}, [], "Guests on these LUNs by that report: VM 1 on a.", id="a last report"),
+        pytest.param({"w": 0, **OFFLINE}, [], "Last known guests on these LUNs: VM 1 on a.", id="a last report"),
         pytest.param(OFFLINE, [SILENCE], "Guests in its last report: VM 1 and VM 2.", id="a silent node"),
         pytest.param({"w": 2}, [], "", id="paths are left"),
         pytest.param({"failed_io": FAILED_IO}, [], "", id="paths are back"),

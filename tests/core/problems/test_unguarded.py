@@ -12,7 +12,7 @@ SOURCE = Path(pathfleet.__file__).parent
 #: Their texts get the preconditions. A leftover waits for its paths by itself.
 GUARDED = "core/doctor/rules/", "core/problems/", "core/config/vendors.py", "core/config/_leftover_texts.py"
 CONDITIONS = {
-    Hazard.STRANDED: "all maps have a path",
+    Hazard.STRANDED: "all maps have a path|has no disk left, first reconnect one",
     Hazard.BLOCKING: "no I/O is queued or stalled|while it has a usable path|repair failed paths; only then",
 }
 ONLY_NAMED = "`vgs` failed", "exists on this node (`vgs`)", "`multipath`, `lvm`"

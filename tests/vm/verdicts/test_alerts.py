@@ -1,6 +1,7 @@
 """The installed package finds by itself what endangers data, and sends one alert for it. Nothing delays its report."""
 
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
@@ -93,6 +94,41 @@ def test_a_lun_number_that_is_reused_while_the_paths_are_down(node: Node, route:
     finally:
         node.run("systemctl stop holder; san unmap 1; san map 1")
     route.ends()
+
+
+def test_the_fabrics_fail_in_turn_while_multipathd_hangs(node: Node, route: Route) -> None:
+    def errors(event: str) -> list[Any]:
+        messages = (message for message in route.messages() if message["event"] == event)
+        return [message for message in messages if any(alert["kind"] == code for alert in message["alerts"])]
+
+    def until_failed(paths: int) -> None:
+        node.run(f"until test $(dmsetup status {LUN} | grep -o ' F ' | wc -l) = {paths}; do sleep 0.5; done")
+
+    code = "last-report-failed"
+    overridden(node.machine, "no_path_retry queue")
+    node.until_healthy()
+    reads = f"while dd if={MAP} of=/dev/null iflag=direct bs=4k count=4 status=none; do sleep 1; done"
+    node.run(f"udevadm settle; systemd-run --collect --unit=reader sh -c '{reads}'")
+    pid = node.run("pidof multipathd")
+    node.run(f"kill -STOP {pid}")
+    try:
+        for failed, portal in enumerate((A, B), start=1):
+            assert code not in [problem["code"] for problem in node.until("status")["problems"]]
+            node.drop(portal)
+            until_failed(failed)
+            node.run("ip -n array route flush type blackhole")
+            node.run("while grep -qv LOGGED_IN /sys/class/iscsi_session/*/state; do sleep 0.5; done")
+        (page,) = block_until(lambda: errors("begin"), seconds=SECONDS, every=2)
+        assert [alert["luns"] for alert in page["alerts"] if alert["kind"] == code] == [[LUN]]  # the others are idle
+        assert node.text("status --one-line")[0] == 2
+        follow(node, page["message"], "systemctl kill -s KILL multipathd")
+        node.run(f"while test -e /proc/{pid}; do sleep 0.2; done")
+        follow(node, page["message"], "systemctl start multipathd")
+        until_failed(0)
+        block_until(lambda: errors("end"), seconds=SECONDS, every=2)
+        assert node.run("systemctl is-active reader") == "active"  # no read has failed
+    finally:
+        node.run(f"kill -CONT {pid}; systemctl stop --no-block reader; systemctl start multipathd")
 
 
 def check_reports_in_time(node: Node) -> None:

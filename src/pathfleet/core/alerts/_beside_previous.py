@@ -21,6 +21,8 @@ NEW_CODES: Final = (
     *("all-paths-size-zero", "guest-group-active", "iscsid-not-running", "luns-read-only-in-use"),
     *("io-unclear", "journal-unread", "paths-failed-often", "pool-nearly-full", "sessions-dropping"),
 )
+#: It knows these codes, but not all their evidence.
+_WIDENED_CODES: Final = ("last-report-failed",)
 #: If no upgraded node renews a hold, the alert ends after this time.
 _HOLD_SECONDS: Final = 3600
 #: A time that is less far ahead is no hold. It can be from another node's clock.
@@ -41,7 +43,7 @@ def _without_hold(alert: Alert, now: float) -> Alert:
 
 
 def _hold_left(alert: Alert, now: float) -> float:
-    return alert.over - now if alert.over and alert.kind in NEW_CODES else 0
+    return alert.over - now if alert.over and alert.kind in NEW_CODES + _WIDENED_CODES else 0
 
 
 def to_store(following: Record, stored: Record, renamed: Collection[str], now: int) -> Record:
@@ -54,6 +56,8 @@ def to_store(following: Record, stored: Record, renamed: Collection[str], now: i
                 alerts[name] = _held(alert, before, now)
         elif not alert.message:  # each release has its own words, and uses them when it sends
             alerts[name] = replace(alert, title=before.title, down=before.down)
+        elif alert.kind in _WIDENED_CODES and before.over:
+            alerts[name] = _held(alert, before, now)
         elif name in renamed:  # as an inherited alert, it keeps this id after the upgrade
             alerts[name] = replace(_kept_as_error(alert, before, now), down=None)
         else:

@@ -286,7 +286,7 @@ def _with_impact(condition: Condition, problem: Problem, impacts: Impacts) -> Co
     impact = impacts.of(problem, condition.luns)
     if impact and not condition.guests and (guests := impacts.guests(problem, condition.luns)):
         is_past = problem.code == LAST_REPORT_FAILED
-        label = "Guests on these LUNs by that report" if is_past else "Guests on these LUNs"
+        label = "Last known guests on these LUNs" if is_past else "Guests on these LUNs"
         condition = replace(condition, guests=f"{label}: {listed(guests, LISTED)}.")
     return replace(condition, impact=impact)
 

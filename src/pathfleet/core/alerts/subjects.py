@@ -6,6 +6,7 @@ import math
 from collections.abc import Collection, Mapping, Sequence
 
 from pathfleet.core.alerts.conditions import Condition, problems_of
+from pathfleet.core.doctor._silent_guests import PROBABLY_HIT
 from pathfleet.core.doctor.findings import SEVERITIES, Examined
 from pathfleet.core.doctor.harm import Headline, headline
 from pathfleet.core.doctor.problems import Problem
@@ -40,7 +41,7 @@ def _subject(told: Condition, harm: Headline | None, other: str) -> str:
         return title
     guests = harm.guests and f": {harm.guests}"
     # the title of a finding is its harm, but does not count the paths that are left
-    return f"{harm.text}{guests}. {title}" if told.cause or harm.kind == "last" else title + guests
+    return f"{harm.text}{guests}. {title}" if told.cause or harm.kind in ("last", PROBABLY_HIT) else title + guests
 
 
 def _alternative(cause: CauseEntry, parts: Mapping[str, Part], names: Mapping[str, str]) -> str:

@@ -193,6 +193,9 @@ def headline(problems: Collection[Problem], examined: Examined) -> Headline | No
     if kind == "unknown":
         return _headline_of_failed_io(problems, examined)
     luns = lines[kind, ""]
+    if kind == PROBABLY_HIT:
+        last_guests = [user for user in _users(luns, examined.last_users) if user[1] == GUEST]
+        return Headline(_RANKS[kind], kind, _sentence(kind, luns, examined), shortened(summary(last_guests), 80))
     known = users_for_impact(examined.columns[node] for node in luns if node in examined.columns)
     names = [name for _, of, name in _users(luns, known) if of == GUEST]
     guests = count(len(names), "guest") if names[1:] else shortened("".join(names), 40)

@@ -237,6 +237,8 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     intact: str = ""
     #: The latest stalls that ended without an outage.
     stalls: Annotated[tuple[Outage, ...], Meta(max_length=OUTAGES)] = ()
+    #: The marks of the maps whose last path the kernel has failed since multipathd last responded.
+    pathless: str = ""
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):

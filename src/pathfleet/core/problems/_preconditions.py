@@ -231,11 +231,10 @@ def _guards_in(text: str) -> tuple[tuple[_Guard, int], ...]:
 
 
 def _inserted(sentence: str, text: str, position: int) -> str:
-    return (
-        f"{text[:position]}{sentence} {text[position:]}"
-        if sentence and not text.startswith(sentence, position)
-        else text
-    )
+    before, after = text[:position], text[position:]
+    if not sentence or after.startswith(sentence) or before.endswith(f"{sentence} "):
+        return text
+    return f"{before}{sentence} {after}"
 
 
 def _as_words(names: str) -> str:

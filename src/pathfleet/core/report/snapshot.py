@@ -31,6 +31,7 @@ class Snapshot(Struct, frozen=True, dict=True):
     `nvme` has the same for NVMe namespaces, with the `host_nqns` of their controllers. It is None without NVMe.
     Its `dead` has the lost namespaces that may still have users, each with its last disk, or "" if that is unknown.
     `deadlines`: when the queued I/O of maps and namespaces fails, in epoch seconds.
+    `kernel_devices`: by WWID, the device of each of the kernel's maps while multipathd does not work.
     """
 
     daemon: Daemon
@@ -47,6 +48,7 @@ class Snapshot(Struct, frozen=True, dict=True):
     host_nqns: tuple[str, ...] = ()
     dead: Mapping[str, str] = {}
     deadlines: Mapping[str, int] = {}
+    kernel_devices: Mapping[str, str] = {}
 
     @property
     def devices(self) -> dict[str, str]:

@@ -15,13 +15,15 @@ from pathfleet.core.doctor.findings import (
     rule,
 )
 from pathfleet.core.doctor.mutes import OF_CAUSES, is_of_luns
-from pathfleet.core.fabric._causes.document import NO_RETURN
+from pathfleet.core.fabric._causes.document import KILL_AND_START, NO_RETURN
 from pathfleet.core.fabric._model.graph import Testimony, set_of
+from pathfleet.core.fabric._model.host import SILENCE
 from pathfleet.core.fabric.report import DOWN, GONE, NO_PATH, FabricReport
 from pathfleet.core.matrix.cells import cells
 from pathfleet.core.matrix.column import NO_MAPS, Column, judge
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.paths.health import Flag, Health
+from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems.remedy import step
 from pathfleet.core.report.examination import EMPTY, mark, split
 from pathfleet.core.report.report import NO_MAP
@@ -30,6 +32,15 @@ from pathfleet.core.report.report import NO_MAP
 _HELD_SECONDS = 5
 #: A shutdown can log out this long before it stops the agent, whose list of users is then out of date.
 _SHUTDOWN_SECONDS = 10
+#: The action and the remedy for each state of multipathd.
+_REPAIRS = {
+    Daemon.NOT_RESPONDING: (
+        "send multipathd SIGKILL and start it",
+        f"On NODE, run `systemctl status multipathd`. {KILL_AND_START}",
+    ),
+    Daemon.NOT_RUNNING: ("start multipathd", "On NODE, run `systemctl enable --now multipathd`."),
+    Daemon.NOT_INSTALLED: ("install multipath-tools", "Install multipath-tools on NODE."),
+}
 
 
 @rule(
@@ -53,8 +64,7 @@ def last_report_failed(examined: Examined) -> Iterator[Match]:
         names = [examined.label(wwid) for wwid in luns] + disks
         match = on_node(node, f"LUNs: {listed(names)}")
         if column.broken_daemon and not examined.is_audit:  # the usual remedy does not fit, because its agent reports
-            remedy = f"On NODE, check `systemctl status multipathd`, and the connections of these LUNs. {NO_RETURN}"
-            match = replace(match, steps=(step(remedy),), action="check multipathd and the connections")
+            match = _without_daemon(match, column, column.broken_daemon)
         if node in examined.planned.nodes and not disks and not _harms_users(column, luns, examined):
             match = replace(match, severity="info", is_planned=True)
         yield match
@@ -94,10 +104,25 @@ def _acknowledged(node: str, examined: Examined) -> set[str]:
     return luns
 
 
+def _without_daemon(match: Match, column: Column, daemon: Daemon) -> Match:
+    """Return the match with the texts for a node whose agent reports, but whose multipathd does not work."""
+    action, remedy = _REPAIRS[daemon]
+    if _disconnected(column) or _disconnected_disks(column):
+        action = f"restore a connection, then {action}"
+        remedy = f"First restore a connection to these LUNs. {remedy}"
+    return replace(
+        match,
+        title=f"{SILENCE[daemon].format(column.node)}, and LUNs there are unusable",
+        meaning="The node has lost access to LUNs, and its multipathd does not work.",
+        action=action,
+        steps=(step(f"{remedy} {NO_RETURN}"),),
+    )
+
+
 def lost_by_last_report(column: Column) -> set[str]:
     """Return the LUNs whose state is unknown, and that the node could not use by its last report."""
     lost = _unusable(column) | _disappeared(column) | _disconnected(column) | _not_reinstated(column)
-    lost |= _read_only_in_use(column) | _left_with_size_zero(column)
+    lost |= _read_only_in_use(column) | _left_with_size_zero(column) | _pathless(column)
     if not column.broken_daemon:  # else the agent still reports the stall, which has a cause
         lost |= column.stalled
     return lost.intersection(column.unknown_luns)
@@ -169,6 +194,12 @@ def _disconnected_disks(column: Column) -> set[str]:
         return set()
     down = _connections_down(report)
     return {disk.device for disk in report.bare if disk.users and disk.over in down}
+
+
+def _pathless(column: Column) -> set[str]:
+    """Return the maps whose last path the kernel has failed, even if their connections are up again."""
+    report = column.published.fabric
+    return _wwids(set(split(report.pathless)), column.dm.had) if report else set()
 
 
 def _not_reinstated(column: Column) -> set[str]:

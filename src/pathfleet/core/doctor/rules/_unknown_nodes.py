@@ -19,7 +19,7 @@ from pathfleet.core.doctor.findings import (
     rule,
 )
 from pathfleet.core.doctor.rules.disks import if_turned_off
-from pathfleet.core.fabric._causes.document import NO_RETURN
+from pathfleet.core.fabric._causes.document import KILL_AND_START, NO_RETURN
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems._distribution import may_have_mpathconf
@@ -128,12 +128,10 @@ def _kernel_map_count(examined: Examined, node: str) -> int:
     "daemon-cannot-tell",
     "error",
     "multipathd does not respond, or its reply is not valid. The state of its paths is unknown.",
-    # systemd or the socket starts a killed daemon again, so a restart would stop the new one
-    "On NODE, run `systemctl status multipathd` and `ps -C multipathd -o stat,wchan`. If it hangs, run `systemctl "
-    "kill -s KILL multipathd`, and after its exit `systemctl start multipathd`. A normal stop or restart fails queued "
-    f"I/O. I/O on working paths continues. {NO_RETURN}",
+    f"On NODE, run `systemctl status multipathd` and `ps -C multipathd -o stat,wchan`. {KILL_AND_START} "
+    f"I/O on working paths continues. {NO_RETURN}",
     title="multipathd does not respond on {nodes}",
-    action="check whether multipathd hangs; avoid a restart",
+    action="if it hangs, send SIGKILL and start it",
     ceiling="warning",
     milder=_IO_CONTINUES,
     plugin="UNKNOWN",

@@ -23,6 +23,12 @@ OF_UNKNOWN: Final = ("daemon", "report", "store")
 STORE_TITLE: Final = "The cluster store is not available"
 RESCAN_EMPTY: Final = "`for size in $(grep -lx 0 /sys/block/sd*/size); do echo 1 > ${size%size}device/rescan; done`"
 NO_RETURN: Final = "Failed paths do not return until multipathd works."
+#: systemd or the socket starts a killed multipathd again, so a restart would stop the new one.
+KILL_AND_START: Final = (
+    "If a map queues I/O and has no disk left, first reconnect one. "
+    "If multipathd hangs, run `systemctl kill -s KILL multipathd`, and after its exit `systemctl start multipathd`. "
+    "A normal stop or restart fails queued I/O."
+)
 CHECK_POOL: Final = "check the array's space and pool"
 PASSES_CHECK: Final = (
     "The paths pass their check and then fail I/O, which points to the storage behind the LUN. Check the free space, "

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec import Struct
 
-from pathfleet.core.fabric._causes.document import NO_RETURN, STORE_TITLE, CauseEntry, Cells
+from pathfleet.core.fabric._causes.document import KILL_AND_START, NO_RETURN, STORE_TITLE, CauseEntry, Cells
 from pathfleet.core.fabric._model.host import SILENCE
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems.reasons import DoubtKind
@@ -13,7 +13,7 @@ from pathfleet.core.words import count
 #: The remedy of a NodeTrouble by its `daemon`.
 _NODE_REMEDIES = {
     Daemon.NOT_RUNNING: f"Run `systemctl enable --now multipathd` there. {NO_RETURN}",
-    Daemon.NOT_RESPONDING: f"Run `systemctl status multipathd` there. {NO_RETURN}",
+    Daemon.NOT_RESPONDING: f"Run `systemctl status multipathd` there. {KILL_AND_START} {NO_RETURN}",
     Daemon.NOT_INSTALLED: "Install multipath-tools there.",
     None: "Check whether the node is up, and its agent.",
 }

@@ -1,0 +1,76 @@
+"""The maps whose last path the kernel has failed since multipathd last responded.
+
+Only root can read the states of paths, but each uevent about one has the number of paths left (dm-mpath.c,
+`fail_path`). The counters of a map are no evidence: before Linux 6.10, queued requests do not count as open.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+
+from msgspec import Struct
+
+from pathfleet.errors import SettingsError
+from pathfleet.system.state_file import StateFile, written
+from pathfleet.system.uevents import Uevent
+
+log = logging.getLogger(__name__)
+
+
+class _Content(Struct, frozen=True):
+    """The id of a boot, and the devices of its maps without a path."""
+
+    boot: str
+    devices: frozenset[str] = frozenset()
+    version: int = 1
+
+
+class PathlessMaps:
+    """Follows the uevents. A file keeps the result across a restart of the agent, because they do not repeat."""
+
+    def __init__(self, directory: Path | None, boot: str) -> None:
+        self._file = StateFile(directory, "pathless.json", _Content) if directory else None
+        self._boot = boot
+        self._written = self._read()
+        self._devices = set(self._written)
+        self._failed_during_reading: set[str] = set()
+
+    def hear(self, event: Uevent) -> None:
+        """Add a uevent. A plain change of a map proves no repair, because `udevadm trigger` also raises one."""
+        if not event.from_kernel or event.device is None:
+            return
+        if event.valid_paths == 0:
+            self._devices.add(event.device)
+            self._failed_during_reading.add(event.device)
+        elif event.valid_paths or event.action == "remove":
+            self._devices.discard(event.device)
+
+    def begin_reading(self) -> None:
+        """Mark the start of a request to multipathd."""
+        self._failed_during_reading.clear()
+
+    def end_reading(self) -> None:
+        """Forget the failures that the reply of multipathd covers."""
+        self._devices &= self._failed_during_reading
+
+    def among(self, devices: Mapping[str, str]) -> frozenset[str]:
+        """Return the WWIDs of the maps without a path. `devices` has the device of each WWID."""
+        return frozenset(wwid for wwid, device in devices.items() if device in self._devices)
+
+    async def keep(self) -> None:
+        """Write the maps if they have changed. Raises SettingsError, CannotTell."""
+        devices = frozenset(self._devices)
+        if self._file and devices != self._written:
+            await written(partial(self._file.replace, _Content(self._boot, devices)))
+            self._written = devices
+
+    def _read(self) -> frozenset[str]:
+        try:
+            stored = self._file.read() if self._file else None
+        except SettingsError as error:
+            log.warning("pathless-maps-unknown error=%s", error)
+            return frozenset()
+        return stored.devices if stored and stored.boot == self._boot else frozenset()

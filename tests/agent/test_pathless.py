@@ -1,0 +1,41 @@
+"""Which maps the kernel's uevents show without a path."""
+
+import pytest
+
+from pathfleet.agent._pathless import PathlessMaps
+from pathfleet.system.uevents import LOST, Uevent
+
+DEVICES = {"one": "dm-1", "two": "dm-2"}
+LAST_FAILS = Uevent("change", "dm-1", "PATH_FAILED", valid_paths=0)
+
+
+@pytest.mark.parametrize(("event", "wwids"), [
+    (Uevent("change", "dm-2", "PATH_FAILED", valid_paths=1), {"one"}),
+    (Uevent("change", "dm-1", "PATH_FAILED", from_kernel=False, valid_paths=1), {"one"}),
+    (Uevent("change", "dm-1"), {"one"}),
+    (LOST, {"one"}),
+    (Uevent("change", "dm-1", "PATH_REINSTATED", valid_paths=1), set()),
+    (Uevent("remove", "dm-1"), set()),
+])  # fmt: skip
+def test_only_a_valid_path_or_a_removal_ends_it(event, wwids):
+    maps = PathlessMaps(None, "boot")
+    maps.hear(LAST_FAILS)
+    maps.hear(event)
+    assert maps.among(DEVICES) == wwids
+
+
+def test_a_reply_covers_only_the_failures_before_its_request():
+    maps = PathlessMaps(None, "boot")
+    maps.hear(Uevent("change", "dm-2", "PATH_FAILED", valid_paths=0))
+    maps.begin_reading()
+    maps.hear(LAST_FAILS)
+    maps.end_reading()
+    assert maps.among(DEVICES) == {"one"}
+
+
+async def test_it_outlasts_the_agent_but_not_the_boot(tmp_path):
+    (tmp_path / "pathless.json").write_text("damaged")
+    maps = PathlessMaps(tmp_path, "boot")
+    maps.hear(LAST_FAILS)
+    await maps.keep()
+    assert [PathlessMaps(tmp_path, boot).among(DEVICES) for boot in ("boot", "next")] == [{"one"}, set()]
