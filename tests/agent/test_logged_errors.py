@@ -367,7 +367,7 @@ def test_the_last_error_of_a_guest_is_that_of_its_lun_and_may_not_be_the_final_o
 @pytest.mark.parametrize("is_clustered", [False, True])
 def test_only_a_cluster_file_system_must_be_unmounted_everywhere(is_clustered):
     node = Node(SRV)
-    node.users = replace(node.users, file_systems=(replace(EXT4, is_stopped=is_clustered or None),))
+    node.users = replace(node.users, file_systems=(replace(EXT4, is_stopped=True, is_clustered=is_clustered),))
     problem, _ = judged(node.logs(STOP), node.now)
     assert "check the file system, and mount it again" in problem.remedy
     assert ("GFS2" in problem.remedy) is is_clustered

@@ -290,5 +290,5 @@ def test_the_script_shows_a_stopped_file_system_or_pool_without_a_message(tmp_pa
     (capture,) = captured(n1=host(tmp_path, files | {"sys/block/dm-1/dev": "254:1"}, mounts))
     remedies = [problem.remedy for problem in Audited([capture]).document().problems if problem.code == "io-failed"]
     assert [step in remedy for remedy in remedies] == [True] * bool(step)
-    assert all(("GFS2" in remedy) is bool(mount) for remedy in remedies)
+    assert all(("GFS2" in remedy) is ("fs2 " in mount) for remedy in remedies)
     assert "acme" not in str(Anonymizer().capture(capture))

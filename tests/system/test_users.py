@@ -206,6 +206,7 @@ def test_gfs2_ocfs2_and_zfs_show_that_they_have_stopped_on_a_lun(tmp_path, files
     reading = host(tmp_path, (*LIBVIRT, "-drive", "file=/data/a.raw"), files).read(LUNS)
     stopped = [(system.name, system.luns, system.users[1:]) for system in reading.file_systems if system.is_stopped]
     assert stopped == [(name, (MAP,), (("guest", "VM a,b"),)) for name in names]
+    assert all(system.is_clustered is (system.name != "tank") for system in reading.file_systems if system.is_stopped)
 
 
 @pytest.mark.parametrize(
@@ -214,6 +215,7 @@ def test_gfs2_ocfs2_and_zfs_show_that_they_have_stopped_on_a_lun(tmp_path, files
         ("btrfs", [("rw", "ro,subvol=/")], True),
         ("btrfs", [("rw", "rw"), ("ro", "rw")], False),
         ("btrfs", [("rw", "ro"), ("ro", "ro")], None),
+        pytest.param("btrfs", [("ro", "ro")], None, id="seed device"),
         ("ext4", [("rw", "rw,emergency_ro")], True),
         ("ext4", [("rw", "rw,shutdown")], True),
         ("ext4", [("rw", "rw,errors=remount-ro")], None),
@@ -224,7 +226,7 @@ def test_mountinfo_shows_a_stopped_btrfs_or_ext4(tmp_path, kind, modes, is_stopp
     if kind == "ext4":
         files["sys/fs/ext4/dm-0/errors_count"] = "0\n"
     (system,) = host(tmp_path, LIBVIRT, files).read(LUNS).file_systems
-    assert (system.name, system.is_stopped) == ("/data", is_stopped)
+    assert (system.name, system.is_stopped, system.is_clustered) == ("/data", is_stopped, False)
 
 
 def test_a_new_volume_is_found_in_the_first_reading_after_its_uevent(tmp_path):

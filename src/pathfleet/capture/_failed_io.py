@@ -175,7 +175,7 @@ class _Log:
         return replace(
             failure_of(hits),
             stopped=tuple(sorted(self._places.get(device, f"/dev/{device}") for device in devices)),
-            has_cluster_stop=any(stop.device in devices and not stop.is_pool for stop in self._capture.stops),
+            has_cluster_stop=any(stop.device in devices and stop.is_clustered for stop in self._capture.stops),
             lost_paths=any(self._had_no_path(error) for error, _ in hits),
         )
 

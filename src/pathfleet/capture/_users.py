@@ -18,6 +18,8 @@ from pathfleet.system.zfs import Pools
 
 #: Under this key, the script lists the mounts for which `MountEntry.is_stopped` holds.
 _STOPPED: Final = "0:stopped"
+#: Those of them that are OCFS2.
+_OCFS2: Final = "0:ocfs2"
 
 
 def _luns_by_layer(luns: Iterable[Map], sysfs: Sysfs) -> dict[Layer, set[str]]:
@@ -45,18 +47,25 @@ def stops_on(luns: Iterable[Map], sysfs: Sysfs, mounts: Mounts) -> tuple[Stop, .
     """Return the file systems and ZFS pools on these LUNs whose state shows that they have stopped."""
     pools = Pools(sysfs)
     suspended = {name: set[str]() for name in pools.suspended()}
-    stopped_places = set(mounts.get(_STOPPED, ()))
-    numbers = {number for number, places in mounts.items() if places and stopped_places.issuperset(places)}
-    numbers.update(number for number, is_stopped in stops_by_number(sysfs).items() if is_stopped)
+    withdrawn = {number for number, is_stopped in stops_by_number(sysfs).items() if is_stopped}
+    clustered = withdrawn | _devices_under(_OCFS2, mounts)
+    numbers = withdrawn | _devices_under(_STOPPED, mounts)
     if not (numbers or suspended):
         return ()
     stops = []
     for layer, wwids in _luns_by_layer(luns, sysfs).items():
-        if sysfs.text(f"{layer.directory}/dev") in numbers or not numbers.isdisjoint(layer.paths):
-            stops.append(Stop(layer.name, tuple(sorted(wwids))))
+        names = {sysfs.text(f"{layer.directory}/dev"), *layer.paths}
+        if names & numbers:
+            stops.append(Stop(layer.name, tuple(sorted(wwids)), is_clustered=bool(names & clustered)))
         elif (pool := pools.of_label(layer)) in suspended:
             suspended[pool] |= wwids
     return *stops, *(Stop(name, tuple(sorted(wwids)), is_pool=True) for name, wwids in suspended.items() if wwids)
+
+
+def _devices_under(key: str, mounts: Mounts) -> set[str]:
+    """Return the devices whose mounts the script has all listed under a key."""
+    listed = set(mounts.get(key, ()))
+    return {device for device, places in mounts.items() if device and places and listed.issuperset(places)}
 
 
 def with_openers(capture: Capture, sysfs: Sysfs, printed: str) -> Capture:

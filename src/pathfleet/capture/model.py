@@ -103,6 +103,7 @@ class Stop(Struct, frozen=True, rename="kebab", omit_defaults=True):
     device: str
     luns: tuple[str, ...]
     is_pool: bool = False
+    is_clustered: bool = False
 
 
 class Volume(Struct, frozen=True, omit_defaults=True):

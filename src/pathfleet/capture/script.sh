@@ -715,7 +715,8 @@ main() {
         case "$device $source" in [1-9]*' /dev/nvme'*) printf '%s %s\n' "${source%% *}" "$place" ;; esac
         case "$device $more" in 0:*) ;; "$device ro"*' - '*' '*' ro'*) printf '0:read-only %s\n' "$place" ;; esac
         case $more in
-        rw*' - ocfs2 '*' ro'* | rw*' - btrfs '*' ro'* | *' - ext4 '*' rw'*,emergency_ro* | *' - ext4 '*' rw'*,shutdown*)
+        rw*' - ocfs2 '*' ro'*) printf '0:stopped %s\n0:ocfs2 %s\n' "$place" "$place" ;;
+        rw*' - btrfs '*' ro'* | *' - ext4 '*' rw'*,emergency_ro* | *' - ext4 '*' rw'*,shutdown*)
             printf '0:stopped %s\n' "$place"
             ;;
         esac

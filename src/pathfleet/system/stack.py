@@ -37,6 +37,7 @@ class MountEntry(Struct, frozen=True):
     is_read_only: bool = False
     #: Whether the file system has stopped, None if mountinfo does not show that.
     is_stopped: bool | None = None
+    is_clustered: bool = False
 
 
 def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
@@ -50,7 +51,8 @@ def mount_entries(lines: Iterable[str]) -> Iterator[MountEntry]:
             modes = [options.partition(",")[0] for options in (*fields[5:6], *source[2:3])]
             is_stopped = _is_stopped(source[0], modes, source[-1].strip().split(","))
             place, device = unescaped(fields[4]), unescaped("".join(source[1:2]))
-            yield MountEntry(fields[2], place, device, modes == ["ro", "ro"], is_stopped)
+            is_clustered = source[0] in ("gfs2", "ocfs2")
+            yield MountEntry(fields[2], place, device, modes == ["ro", "ro"], is_stopped, is_clustered)
 
 
 def _is_stopped(kind: str, modes: list[str], options: list[str]) -> bool | None:

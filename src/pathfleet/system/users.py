@@ -165,7 +165,9 @@ class LunUsers:
         in_sysfs = {*(self._sysfs.names("fs/ext4") or ()), *(self._sysfs.names("fs/xfs") or ())}
         read_only = {user.name for user in self._found if user.kind == MOUNT and user.only_reads}
         proc = Sysfs(self._proc)
-        stops = {self._numbered.get(number): stop for number, stop in stops_by_number(self._sysfs, mounts).items()}
+        clustered = {mount.place: mount for mount in mounts if mount.is_clustered}
+        by_number = stops_by_number(self._sysfs, clustered.values())
+        cluster_stops = {self._numbered.get(number): stop for number, stop in by_number.items()}
         by_place = stops_by_place(self._sysfs, mounts)  # a Btrfs or a removed disk has no number of a device
         for candidate in self._candidates:
             device, is_stopped = candidate.device, by_place.get(candidate.name)
@@ -173,10 +175,10 @@ class LunUsers:
                 stopped_at = None if candidate.name in read_only else _ext4.stopped_at(self._sysfs, proc, device)
                 instance = self._superblock(device)
                 yield replace(candidate, instance=instance, stopped_at=stopped_at, is_stopped=is_stopped or None)
-            elif device in stops:
-                yield replace(candidate, is_stopped=stops[device])
+            elif device in cluster_stops:
+                yield replace(candidate, is_stopped=cluster_stops[device], is_clustered=True)
             elif any(kind == MOUNT for kind, _ in candidate.users):
-                yield replace(candidate, is_stopped=is_stopped)
+                yield replace(candidate, is_stopped=is_stopped, is_clustered=candidate.name in clustered)
 
     def _with_instances(self, users: Iterable[User]) -> tuple[User, ...]:
         instances = {(MOUNT, place): self._superblock(device) for place, device in self._mounted.items()}

@@ -62,6 +62,7 @@ class FileSystem(Struct, frozen=True):
 
     `instance` is as for a user. `stopped_at`: when it has stopped, if it tells that itself.
     `is_stopped`: its state, if the kernel shows that without a time. A ZFS pool has its name as `device`.
+    `is_clustered`: it is GFS2 or OCFS2.
     """
 
     device: str
@@ -70,11 +71,7 @@ class FileSystem(Struct, frozen=True):
     instance: str = ""
     stopped_at: int | None = None
     is_stopped: bool | None = None
-
-    @property
-    def is_clustered(self) -> bool:
-        """Whether it is GFS2 or OCFS2. Besides ZFS pools, only these show a state."""
-        return self.is_stopped is not None and all(kind != POOL for kind, _ in self.users)
+    is_clustered: bool = False
 
     @property
     def name(self) -> str:
