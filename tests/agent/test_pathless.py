@@ -3,10 +3,12 @@
 import pytest
 
 from pathfleet.agent._pathless import PathlessMaps
+from pathfleet.system.sysfs import MapDevice
 from pathfleet.system.uevents import LOST, Uevent
 
 DEVICES = {"one": "dm-1", "two": "dm-2"}
 LAST_FAILS = Uevent("change", "dm-1", "PATH_FAILED", valid_paths=0)
+RESUMED = Uevent("change", "dm-1")
 
 
 @pytest.mark.parametrize(("event", "wwids"), [
@@ -39,3 +41,21 @@ async def test_it_outlasts_the_agent_but_not_the_boot(tmp_path):
     maps.hear(LAST_FAILS)
     await maps.keep()
     assert [PathlessMaps(tmp_path, boot).among(DEVICES) for boot in ("boot", "next")] == [{"one"}, set()]
+
+
+@pytest.mark.parametrize(("events", "disks", "wwids"), [
+    pytest.param([RESUMED], ("sda", "sdb"), set(), id="new disk"),
+    pytest.param([RESUMED], ("sda",), {"one"}, id="udevadm trigger"),
+    pytest.param([RESUMED], (), {"one"}, id="empty table"),
+    pytest.param([], ("sda", "sdb"), {"one"}, id="the reload hangs"),
+    pytest.param([RESUMED, LAST_FAILS], ("sda", "sdb"), {"one"}, id="the new disk fails"),
+    pytest.param([LAST_FAILS, RESUMED], ("sda", "sdb"), {"one"}, id="queued I/O fails it at once"),
+])  # fmt: skip
+def test_a_reload_with_a_new_disk_ends_it(events, disks, wwids):
+    maps = PathlessMaps(None, "boot")
+    for heard, slaves in (([LAST_FAILS], ("sda",)), (events, disks)):
+        for event in heard:
+            maps.hear(event)
+        maps.begin_reading()
+        maps.see_disks([MapDevice("dm-1", "one", slaves)])
+    assert maps.among(DEVICES) == wwids

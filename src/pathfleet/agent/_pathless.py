@@ -7,7 +7,7 @@ Only root can read the states of paths, but each uevent about one has the number
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from pathlib import Path
 
@@ -15,6 +15,7 @@ from msgspec import Struct
 
 from pathfleet.errors import SettingsError
 from pathfleet.system.state_file import StateFile, written
+from pathfleet.system.sysfs import MapDevice
 from pathfleet.system.uevents import Uevent
 
 log = logging.getLogger(__name__)
@@ -24,7 +25,7 @@ class _Content(Struct, frozen=True):
     """The id of a boot, and the devices of its maps without a path."""
 
     boot: str
-    devices: frozenset[str] = frozenset()
+    devices: tuple[str, ...] = ()
     version: int = 1
 
 
@@ -37,6 +38,9 @@ class PathlessMaps:
         self._written = self._read()
         self._devices = set(self._written)
         self._failed_during_reading: set[str] = set()
+        #: The disks of each map at the first reading after its failure, and the maps that have changed since then.
+        self._disks: dict[str, frozenset[str]] = {}
+        self._changed: set[str] = set()
 
     def hear(self, event: Uevent) -> None:
         """Add a uevent. A plain change of a map proves no repair, because `udevadm trigger` also raises one."""
@@ -45,8 +49,25 @@ class PathlessMaps:
         if event.valid_paths == 0:
             self._devices.add(event.device)
             self._failed_during_reading.add(event.device)
+            self._disks.pop(event.device, None)
+            self._changed.discard(event.device)
         elif event.valid_paths or event.action == "remove":
             self._devices.discard(event.device)
+        elif event.device in self._disks:
+            self._changed.add(event.device)
+
+    def see_disks(self, maps: Iterable[MapDevice]) -> None:
+        """Forget the maps that a reload gave a new disk. Its path is valid without a uevent (`multipath_ctr`).
+
+        sysfs lists the disk once the table is loaded, but only the change shows that the kernel uses that table.
+        """
+        failed_earlier = self._devices - self._failed_during_reading
+        for map_ in maps:
+            if map_.dm not in failed_earlier or map_.slaves is None:
+                continue
+            failed_disks = self._disks.setdefault(map_.dm, frozenset(map_.slaves))
+            if map_.dm in self._changed and not failed_disks.issuperset(map_.slaves):
+                self._devices.discard(map_.dm)
 
     def begin_reading(self) -> None:
         """Mark the start of a request to multipathd."""
@@ -55,6 +76,8 @@ class PathlessMaps:
     def end_reading(self) -> None:
         """Forget the failures that the reply of multipathd covers."""
         self._devices &= self._failed_during_reading
+        self._disks.clear()
+        self._changed.clear()
 
     def among(self, devices: Mapping[str, str]) -> frozenset[str]:
         """Return the WWIDs of the maps without a path. `devices` has the device of each WWID."""
@@ -64,7 +87,7 @@ class PathlessMaps:
         """Write the maps if they have changed. Raises SettingsError, CannotTell."""
         devices = frozenset(self._devices)
         if self._file and devices != self._written:
-            await written(partial(self._file.replace, _Content(self._boot, devices)))
+            await written(partial(self._file.replace, _Content(self._boot, tuple(sorted(devices)))))
             self._written = devices
 
     def _read(self) -> frozenset[str]:
@@ -73,4 +96,4 @@ class PathlessMaps:
         except SettingsError as error:
             log.warning("pathless-maps-unknown error=%s", error)
             return frozenset()
-        return stored.devices if stored and stored.boot == self._boot else frozenset()
+        return frozenset(stored.devices) if stored and stored.boot == self._boot else frozenset()

@@ -247,6 +247,11 @@ class Collector:
     def _look(self, now: float) -> bool:
         return self._nvme.look(now) | bool(self._connections and self._connections.look(*self._judged))
 
+    async def _kernel_devices(self) -> dict[str, str]:
+        maps = await self._kernel.map_devices()
+        self._pathless.see_disks(maps.values())
+        return {wwid: device.dm for wwid, device in maps.items()}
+
     async def _collect(self, on_demand: OnDemand | None) -> Snapshot:
         self._known.begin_reading()
         self._pathless.begin_reading()
@@ -255,7 +260,7 @@ class Collector:
         except NotRunning as error:
             self._version_until = -math.inf
             daemon = Daemon.NOT_INSTALLED if isinstance(error, NotInstalled) else Daemon.NOT_RUNNING
-            devices = await self._kernel.map_devices()
+            devices = await self._kernel_devices()
             count = len(devices)
             unchecked = f"; the kernel has {count} multipath map(s) whose paths are not checked" if count else ""
             gone = self._known.all()
@@ -264,7 +269,7 @@ class Collector:
                 gone = {**gone, **{wwid: each for wwid, each in marked.items() if each.state == NO_MAP}}
             return Snapshot(daemon, f"{error}{unchecked}", gone=gone, unchecked_maps=count, kernel_devices=devices)
         except CannotTell as error:
-            devices = await self._kernel.map_devices()
+            devices = await self._kernel_devices()
             return Snapshot(
                 Daemon.NOT_RESPONDING,
                 str(error),

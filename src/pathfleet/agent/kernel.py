@@ -19,7 +19,7 @@ from pathfleet.core.paths.ports import Port
 from pathfleet.errors import CannotTell
 from pathfleet.system import devicemapper
 from pathfleet.system.ports import is_complete
-from pathfleet.system.sysfs import Sysfs, cleaned
+from pathfleet.system.sysfs import MapDevice, Sysfs, cleaned
 
 log = logging.getLogger(__name__)
 
@@ -107,10 +107,9 @@ class Kernel:
         """Return the number of the kernel's multipath maps, 0 if it cannot be read."""
         return len(await self.map_devices())
 
-    async def map_devices(self) -> dict[str, str]:
+    async def map_devices(self) -> dict[str, MapDevice]:
         """Return the device of each of the kernel's multipath maps by WWID, none if they cannot be read."""
-        maps = await asyncio.to_thread(self._sysfs.multipath_maps)
-        return {wwid: device.dm for wwid, device in (maps or {}).items()}
+        return await asyncio.to_thread(self._sysfs.multipath_maps) or {}
 
     def assumed_maps(self) -> tuple[list[Map], dict[str, Port]]:
         """Return the kernel's maps with their ports. sysfs has no states of paths, so all count as usable. Blocks."""
