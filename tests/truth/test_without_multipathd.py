@@ -83,3 +83,14 @@ def test_the_page_about_both_cables_has_the_guest_and_all_steps(receivers):
         assert warning["remedy"].count("first reconnect one") == warning["remedy"].count(KILL) == 1
 
     rehearse(san("fc"), work)
+
+
+def test_no_remedy_starts_multipathd_before_a_map_has_a_disk_again():
+    async def work(admin):
+        await admin.breaks("pve2", "dead", wait=10)
+        admin.deletes("pve2", lambda path: path.lun.lun.name == "db")
+        for code in ("last-report-failed", "daemon-not-running"):
+            remedy = (await admin.problem(code))["remedy"]
+            assert "If no disk is left of LUN db" in remedy.partition("`systemctl enable")[0]
+
+    rehearse(san("iscsi"), work)

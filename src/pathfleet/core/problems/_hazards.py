@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from pathfleet.core.paths.health import Flag
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.report.examination import mark, split
 
 if TYPE_CHECKING:
     from pathfleet.core.facts import NodeFacts
@@ -79,7 +80,9 @@ def _pathless_without_daemon(column: Column | None, facts: NodeFacts | None) -> 
         return set()
     if column.published.info is None or not column.published.info.unchecked_maps:
         return set()
-    return {wwid for wwid, report in {**column.dm.had, **column.dm.maps}.items() if not report.paths_active}
+    failed_since = set(split(column.published.fabric.pathless)) if column.published.fabric else set()
+    reports = {**column.dm.had, **column.dm.maps}
+    return {wwid for wwid, report in reports.items() if not report.paths_active or mark(wwid) in failed_since}
 
 
 def _is_unknown(column: Column | None, facts: NodeFacts | None) -> bool:

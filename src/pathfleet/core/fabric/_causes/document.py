@@ -27,7 +27,7 @@ NO_RETURN: Final = "Failed paths do not return until multipathd works."
 KILL_AND_START: Final = (
     "If a map queues I/O and has no disk left, first reconnect one. "
     "If multipathd hangs, run `systemctl kill -s KILL multipathd`, and after its exit `systemctl start multipathd`. "
-    "A normal stop or restart fails queued I/O."
+    "A normal stop or restart fails queued I/O. So does the new multipathd, if no_path_retry runs out without a path."
 )
 CHECK_POOL: Final = "check the array's space and pool"
 PASSES_CHECK: Final = (
