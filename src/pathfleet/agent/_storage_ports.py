@@ -13,7 +13,7 @@ from msgspec import Struct
 from pathfleet.core.fabric import _layouts
 from pathfleet.core.fabric._layouts import Layout, layout_of
 from pathfleet.core.fabric.observation import Known, Observation
-from pathfleet.core.fabric.report import GONE, UP, Initiator, Pair, Target, portal_of
+from pathfleet.core.fabric.report import GONE, UP, Initiator, Pair, Target, is_iscsi_connection, portal_of
 from pathfleet.errors import SettingsError
 from pathfleet.system.state_file import StateFile, written
 
@@ -97,8 +97,7 @@ class StoragePorts:
         else:
             of_luns = layout_of(pair for wwid in wwids for pair in known.luns.get(wwid, ()))
             lost = of_luns - self._in_state(UP)
-        iscsi_ports = {name for name, port in known.initiators.items() if port.transport == "iscsi"}
-        portals = sorted(far for near, far in lost if near in iscsi_ports)
+        portals = sorted(far for near, far in lost if self._is_iscsi(near, far))
         self.decommissioned = tuple(dict.fromkeys((*portals, *self.decommissioned)))[:_MOST_DECOMMISSIONED]
         self._layouts = _layouts.without(self._layouts, lost)
 
@@ -108,6 +107,13 @@ class StoragePorts:
         if self._file and content != self._written:
             await written(partial(self._file.replace, content))
             self._written = content
+
+    def _is_iscsi(self, initiator: str, portal: str) -> bool:
+        known = self._observed.known
+        port = known.initiators.get(initiator)
+        current = (target for name, target in known.targets.items() if portal_of(name) == portal)
+        target = self.targets.get(portal) or next(current, Target(portal))
+        return port is not None and is_iscsi_connection(port, target)
 
     def _connections(self) -> Layout:
         return frozenset[Pair]().union(*self._layouts)

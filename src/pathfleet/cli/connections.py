@@ -12,7 +12,7 @@ from pathfleet.core import typed
 from pathfleet.core.cluster_size import SMALL
 from pathfleet.core.fabric._model.naming import device_of
 from pathfleet.core.fabric.notes import Notes, port_name
-from pathfleet.core.fabric.report import FabricReport, connections_of
+from pathfleet.core.fabric.report import FabricReport, connections_of, protocol_of
 from pathfleet.core.words import listed
 from pathfleet.errors import NotFound
 from pathfleet.settings import Settings
@@ -87,6 +87,7 @@ def _print(found: FabricReport, node: str, notes: Notes, *, is_current: bool) ->
     for line in _further(found):
         render.say(line)
     transports = {port.transport.partition("-")[0] for port in found.initiators}
+    transports.update(protocol_of(connection.initiator, connection.target) for connection in connections_of(found))
     render.put("\nread from:")
     for text in (*(text for transport, text in _SOURCES.items() if transport in transports), _GROUP_SOURCE):
         render.say(f"  {text}")

@@ -3,9 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
+from pathfleet.agent._storage_ports import StoragePorts
 from pathfleet.core.fabric._causes.on_demand import lacks_iscsi_session
 from pathfleet.core.fabric._model.building import build
-from pathfleet.core.fabric.report import GONE, Initiator, Target, is_nvme_over_ip
+from pathfleet.core.fabric.observation import Known, Observation
+from pathfleet.core.fabric.report import GONE, Initiator, Target, is_nvme_over_ip, protocol_of
 from tests.core.fabric.reports import node
 
 ISCSI = Target("iqn.box@10.0.0.1:3260", "iqn.box")
@@ -20,3 +22,14 @@ def test_the_target_port_decides_between_login_and_connect(transport, target):
     graph = build([replace(host, report=replace(host.report, nexuses=((0, 0, GONE),)))])
     assert lacks_iscsi_session(1, graph) == (target is ISCSI)
     assert is_nvme_over_ip(port, target) == (target is NVME)
+    assert protocol_of(port, target) == ("nvme" if target is NVME else "iscsi")
+
+
+@pytest.mark.parametrize("transport", ["iscsi", "nvme-tcp"])
+def test_the_iscsi_portal_is_decommissioned(transport):
+    port = Initiator("10.0.0.9", transport)
+    known = Known({port.name: port}, {ISCSI.name: ISCSI, NVME.name: NVME})
+    ports = StoragePorts(None)
+    ports.learn(Observation(known, {(port.name, name): GONE for name in known.targets}, {}), (), 0)
+    ports.accept(None, ())
+    assert ports.decommissioned == ("10.0.0.1:3260",)

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from pathfleet.core import wire
+from pathfleet.core.fabric.report import Target
 from pathfleet.core.matrix import column
 from pathfleet.core.matrix.column import UNACCEPTED, Column, Published, WrongClock
 from pathfleet.core.report import report
@@ -554,6 +555,11 @@ def test_connections_count_the_luns_of_the_sources_that_work(wwids, fits):
 )
 def test_an_agent_that_reads_no_namespaces_may_hide_luns(found, hides):
     assert bool(found.gap) is hides
+
+
+def test_a_nic_that_also_carries_iscsi_may_hide_namespaces():
+    report = replace(cabled("", transport="iscsi"), targets=(Target("10.0.0.1:4420", "nqn.box"),))
+    assert host(fabric=report).gap
 
 
 @pytest.mark.parametrize(

@@ -143,6 +143,13 @@ def is_nvme_over_ip(port: Initiator, target: Target) -> bool:
     return port.transport in ("iscsi", *_NVME_OVER_IP) and not is_iscsi_connection(port, target)
 
 
+def protocol_of(port: Initiator, target: Target) -> str:
+    """Return the transport of a connection, with `nvme` for all kinds of NVMe."""
+    if is_iscsi_connection(port, target):
+        return "iscsi"
+    return "nvme" if is_nvme_over_ip(port, target) else port.transport.partition("-")[0]
+
+
 class Outage(Struct, frozen=True, omit_defaults=True):
     """Connections that failed and returned together, by the node's clock. `end` is None while they are down.
 

@@ -9,7 +9,7 @@ from typing import TypeVar
 from msgspec import Struct
 from msgspec.structs import force_setattr, replace
 
-from pathfleet.core.fabric.report import FabricReport, connections_of, digest
+from pathfleet.core.fabric.report import FabricReport, connections_of, digest, protocol_of
 from pathfleet.core.matrix.published import Published, read
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths import arrays
@@ -237,9 +237,8 @@ class Column(Struct, frozen=True, dict=True):
         connections = self.published.fabric
         if self.namespaces_doubt_kind != "no-namespaces" or connections is None:
             return self.dm.gap
-        hides = any(
-            each.initiator.transport.startswith("nvme") and not each.luns for each in connections_of(connections)
-        )
+        unused = (connection for connection in connections_of(connections) if not connection.luns)
+        hides = any(protocol_of(connection.initiator, connection.target) == "nvme" for connection in unused)
         return self.namespaces_doubt if hides else None
 
     @property
