@@ -212,6 +212,10 @@ async def test_only_a_lasting_suspension_pages(tmp_path, store_failure):
         assert await fleet.admin.verdict() == "WARNING"
         await fleet.admin.repairs("db", "suspend", "pve1", wait=70)
         await fleet.admin.repairs("vm1", "suspend", "pve2", wait=5)
+        await fleet.admin.breaks("db", "suspend", "pve1", wait=0)
+        await fleet.admin.restarts("pve1")  # the new agent cannot tell how long it has lasted
+        await asyncio.sleep(12)
+        await fleet.admin.repairs("db", "suspend", "pve1", wait=70)
         assert fleet.received == []
 
         for store in fleet.stores.values():

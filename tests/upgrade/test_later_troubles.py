@@ -7,19 +7,24 @@ import msgspec
 import pytest
 from tools.record_release import record_troubles
 
-from pathfleet.agent import _history_gaps, _impaired, _storage_ports
+from pathfleet.agent import _history_gaps, _impaired, _pathless, _storage_ports
 from pathfleet.agent._own_outages import OwnEpisodes
+from pathfleet.capture.model import Stop
 from pathfleet.cluster._own_state import OwnState
 from pathfleet.core import _own_outages
+from pathfleet.core.boot.facts import Login
 from pathfleet.core.fabric.report import Initiator
 from pathfleet.core.matrix import published
-from pathfleet.core.report import _outages
+from pathfleet.core.report import _outages, failed_io
 from pathfleet.core.report.detail import Detail
 from pathfleet.core.report.examination import EMPTY, RETIRED
+from pathfleet.core.report.users import FileSystem
 from pathfleet.core.traffic._rings import Rings
 from pathfleet.executor import _leftovers
 from pathfleet.store import open_store
+from pathfleet.system.dropins import Files
 from pathfleet.system.state_file import StateFile
+from tests.upgrade import troubles
 from tests.upgrade.records import RELEASES, assert_whole, read, unpacked
 
 pytestmark = pytest.mark.xdist_group("later-troubles")
@@ -43,6 +48,7 @@ def data(request, tmp_path_factory):
         ("kernel-values.json", _leftovers._Record, ("traces",)),
         ("own-alerts.json", OwnState, ("routes", "files")),
         ("own-outages.json", OwnEpisodes, ("episodes",)),
+        ("pathless.json", _pathless._Content, ("boot", "devices")),
         ("ports.json", _storage_ports._Content, ("layouts", "initiators", "targets")),
     ],
 )
@@ -66,6 +72,11 @@ async def test_further_fields_of_reports_stay(data):
     assert nodes["pve1"].fabric.stalls
     assert nodes["pve1"].examination.traits.keys() >= {EMPTY, RETIRED}
     assert nodes["pve2"].fabric.intact
+    assert nodes["pve2"].fabric.pathless
+
+
+def test_an_undone_trial_stays(data):
+    assert Files(data / "etc/pve1/multipath", data / "pve1").undone_trial() == troubles.TRIAL
 
 
 @pytest.mark.parametrize(
@@ -73,6 +84,14 @@ async def test_further_fields_of_reports_stay(data):
     [
         pytest.param(Initiator, {"name": "0x21", "transport": "fc", "without-nvme": ["0x50"]}, id="NVMe/FC"),
         pytest.param(Detail, {"time": 1, "cut": 900, "lossless": True}, id="many LUNs"),
+        pytest.param(failed_io._Logged, {"events": [], "stopped": ["/a"], "has-cluster-stop": True}, id="GFS2 report"),
+        pytest.param(FileSystem, {"device": "dm-1", "luns": ["a"], "is_clustered": True}, id="GFS2 state"),
+        pytest.param(Stop, {"device": "dm-1", "luns": ["a"], "is-clustered": True}, id="GFS2 capture"),
+        pytest.param(
+            Login,
+            {"to": {}, "file": "a", "default_count": 2, "has_only_chap": True, "has_other_chap": True},
+            id="iscsid.conf",
+        ),
     ],
 )
 def test_fields_that_the_recorded_san_lacks_stay(kind, stored):

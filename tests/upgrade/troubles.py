@@ -1,6 +1,7 @@
 """A cluster with many troubles, so that a release writes the formats that a healthy one lacks. It needs 0.6."""
 
 import asyncio
+import shutil
 import sqlite3
 import time
 from contextlib import closing
@@ -14,6 +15,7 @@ from pathfleet.core.matrix import published
 from pathfleet.core.report import etcd
 from pathfleet.core.traffic._rings import Rings
 from pathfleet.store import open_store
+from pathfleet.system.dropins import Files
 
 SAN = """
 name = "troubled"
@@ -36,6 +38,7 @@ luns = [
 """
 #: Commands that print what is stored.
 STORED = ("name list", "doctor mutes")
+TRIAL = "defaults {\n\tno_path_retry 30\n}\n"
 
 
 async def cause(admin):
@@ -79,9 +82,17 @@ async def cause(admin):
     await admin.breaks("ns2", "unmap", "pve1", wait=0)
     await admin.breaks("vm1", "unmap", "pve1", wait=200)
     await admin.breaks("pve2", "hung", wait=0)
+    admin.deletes("pve2", lambda path: path.lun.lun.name == "vm1")
     await admin.breaks("fibre-ct0", "drop", wait=40)
     await _send_alerts(admin)
     await _write_shown(admin)
+    _write_rare_files(admin.directory)
+
+
+def _write_rare_files(directory):
+    """Add files that the recorded node lacks, because its multipathd works and the lab has no Proxmox VE."""
+    shutil.copy(directory / "pve2/pathless.json", directory / "pve1")
+    Files(directory / "etc/pve1/multipath", directory / "pve1").note_undone_trial(TRIAL)
 
 
 async def _write_shown(admin):
