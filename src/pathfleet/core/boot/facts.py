@@ -63,7 +63,7 @@ class Session(Struct, frozen=True, omit_defaults=True):
         return f"[{self.address}]:{self.port}" if ":" in self.address else f"{self.address}:{self.port}"
 
 
-class Login(Struct, frozen=True, omit_defaults=True):
+class Login(Struct, frozen=True, omit_defaults=True, rename="kebab"):
     """A node record, or an entry of NVMe's files, which names no target.
 
     `startup` is `automatic`, `manual`, `onboot`, or empty if the record is not understood. `count` is `nr_sessions`.
