@@ -161,3 +161,23 @@ def test_a_disk_that_outlives_its_controllers_is_failed_and_queueing(reader, tmp
         assert [(row.device, row.health, row.queueing) for row in rows(each).values()] == [(disk, "failed", "120 sec")]
     shutil.rmtree((tmp_path / "block" / disk).resolve())
     assert rows(reader) == {}
+
+
+@pytest.mark.parametrize("news", ["uevent", "controller"])
+def test_a_host_with_only_a_local_disk_needs_no_reading_until_there_is_news(tmp_path, news):
+    (tmp_path / "class/nvme/nvme0").mkdir(parents=True)
+    (tmp_path / "class/nvme/nvme0/transport").write_text("pcie\n")
+    local = Namespaces(Sysfs(tmp_path))
+    assert not local.is_still_empty()
+    local.read()
+    assert local.is_still_empty()
+    if news == "uevent":
+        local.expect_change()
+    else:
+        (tmp_path / "class/nvme/nvme1").mkdir()
+    assert not local.is_still_empty()
+
+
+def test_a_host_with_namespaces_is_always_read(reader):
+    reader.read()
+    assert not reader.is_still_empty()

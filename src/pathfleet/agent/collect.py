@@ -146,7 +146,8 @@ class Collector:
         maps = await self._collect(on_demand)
         await self._read_kernel_maps(maps)
         async with self._looking:
-            await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
+            if self._nvme.needs_look():
+                await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
         baseline = maps.facts.baseline if maps.daemon is Daemon.RUNNING else await self._accepted_in_time()
         nvme = self._nvme.snapshot(baseline)
         if on_demand and nvme and not nvme.reason and (wwids := await self._on_demand(on_demand, nvme.gone)):

@@ -49,6 +49,10 @@ class NvmeSource:
         self._snapshot: Snapshot | None = None
         self._content = self._written = self._load()
 
+    def needs_look(self) -> bool:
+        """Return whether the node has, had or may have got NVMe of a SAN."""
+        return bool(self._reading.error or self.known.lost) or not self.reader.is_still_empty()
+
     def look(self, now: float) -> bool:
         """Read sysfs. Return whether something changed. Blocks, so call it in a thread."""
         reading = self.reader.read(now)

@@ -98,6 +98,12 @@ class Namespaces:
         """Read everything again next time."""
         self._paths_at = self._heads_at = -math.inf
 
+    def is_still_empty(self) -> bool:
+        """Return whether the last reading had no NVMe of a SAN, and no controller has come since. Does not block."""
+        if self._listed or self._pathless != {} or self._paths_at == -math.inf:
+            return False
+        return self._states.keys() >= {*(self._sysfs.names("class/nvme") or ())}
+
     def read(self, now: float = 0.0) -> Reading:
         """Return the namespaces, as the same object if nothing changed. `now` is monotonic time in seconds."""
         names = self._sysfs.names("class/nvme")
