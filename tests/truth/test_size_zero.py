@@ -206,3 +206,14 @@ async def test_last_paths_of_size_zero_stay_an_error_when_the_node_stops_reporti
         inflict(site.cluster.san, "agent", "pve1")
         await site.passes(30, 30)
     assert ("last-report-failed:pve1", "error") in site.alerts
+
+
+@in_lab()
+async def test_last_paths_of_size_zero_on_a_silent_node_stop_the_work(site):
+    await site.start("fabric:A")
+    with size_zero(site, "fabric:B"):
+        await site.breaks("switch-a")
+        inflict(site.cluster.san, "agent", "pve1")
+        await site.passes(30, 30)
+    planned = [problem for problem in site.live.document().problems if problem.severity == "info"]
+    assert {problem.action for problem in planned} == {"stop the work"}

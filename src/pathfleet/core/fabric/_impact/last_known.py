@@ -18,7 +18,7 @@ from pathfleet.core.fabric._impact.removal import nodes_in_maintenance
 from pathfleet.core.fabric._impact.residents import last_disks, last_users, luns_used_by, narrowed_to
 from pathfleet.core.fabric._model.graph import Graph, LunGroup, Part, Testimony, UsedDisk, members, union
 from pathfleet.core.fabric._model.host import Host
-from pathfleet.core.fabric._model.lun_groups import group_of
+from pathfleet.core.fabric._model.lun_groups import group_of, with_empty_paths
 from pathfleet.core.fabric._model.parts import ConnectionSet
 from pathfleet.core.fabric.report import FabricReport, profiles_of
 from pathfleet.core.report.examination import mark, split
@@ -119,7 +119,8 @@ def _last_groups(
     first_connection = next(members(graph.of_node(host.node)))
     for profile, luns in _left_out_profiles(testimony, host, former_maps):
         group = group_of(host.node, profile, luns, first_connection)
-        yield replace(group, returning=0)  # an old report cannot promise that a path is about to return
+        group = replace(group, returning=0)  # an old report cannot promise that a path is about to return
+        yield from with_empty_paths(group, testimony, first_connection)
 
 
 def _left_out_profiles(

@@ -64,6 +64,15 @@ def lun_groups(testimony: Testimony, start: int) -> Iterator[LunGroup]:
             yield group
 
 
+def with_empty_paths(group: LunGroup, testimony: Testimony, start: int) -> Iterator[LunGroup]:
+    """Split a group by the paths of size 0 that its node has found."""
+    if not (testimony.empty and group.luns):
+        yield group
+        return
+    empty_by_mark = _connections_by_mark(testimony.empty, testimony.report, if_unknown=0)
+    yield from _split_by_findings(group, _Findings({}, {}, empty_by_mark), start)
+
+
 def group_of(node: str, profile: str, luns: tuple[str, ...], start: int) -> LunGroup:
     """Return the LUNs with one profile. `start` is the number of the node's first connection."""
 
