@@ -121,7 +121,9 @@ def remaining(
     `configured` is None unless the cluster has the configurations of all guests. These also cover unnamed guests.
     """
     running = defaultdict[str, set[str]](set)
-    for told in reported_users(columns).values():
+    # a node with stalled I/O reports its guests without multipathd, which does not mean that they have moved
+    others = (column for column in columns if not (column.doubt and column.node in nodes))
+    for told in reported_users(others).values():
         for guest in (user for user in told.users if user.kind == GUEST):
             running[number_of(guest) or guest.name].update(guest.luns)
     existing = {guest.number for guest in configured.guests} if configured and not configured.unread else None
