@@ -83,6 +83,44 @@ async def test_a_stall_stays_critical(site):
 
 
 @in_lab()
+async def test_a_suspended_map_stays_critical(site):
+    await start_with_guest(site, "pve1")
+    inflict(site.cluster.san, "suspend", "vm1", "pve1")
+    await site.passes(1, 35)
+    await fall_silent(site)
+    assert critical(site) == {"last-report-failed"}
+
+
+@in_lab()
+async def test_without_multipathd_only_a_lasting_suspension_under_a_guest_is_critical(site):
+    await start_with_guest(site, "pve1")
+    san, site.cluster.users = site.cluster.san, None  # an agent keeps the users of the kernel's maps
+    for host in ("pve1", "pve2"):
+        inflict(san, "dead", host)
+    inflict(san, "suspend", "vm1", "pve2")
+    for _ in range(2):
+        inflict(san, "suspend", "vm1", "pve1")
+        await site.passes(1, 20)
+        assert not critical(site)
+        await site.passes(15)
+        assert critical(site) == {"last-report-failed"}
+        relieve(san, "suspend", "vm1", "pve1")
+        await site.passes(1)
+        assert not critical(site)
+
+
+@in_lab()
+async def test_a_stall_without_multipathd_keeps_the_guests_of_its_node(site):
+    await start_with_guest(site, "pve1")
+    await stall(site, PORTS[0])
+    site.cluster.users = None
+    inflict(site.cluster.san, "hung", "pve1")
+    await site.passes(1)
+    assert site.live.columns["pve1"].stalled
+    assert [user.name for user in site.live.view.examined(time.time()).last_users["pve1"].users] == ["VM 101 (web)"]
+
+
+@in_lab()
 async def test_a_read_only_lun_with_a_writer_stays_critical(site):
     await start_with_guest(site, "pve1")
     await fall_silent(site)

@@ -69,8 +69,16 @@ class OwnReport:
                 connections.get("bare"),  # disks without a map, which have no verdict
                 any(not verdict.active or verdict.map.dm_st == "suspend" for verdict in snapshot.luns.verdicts),
                 self._may_have_only_size_zero(snapshot),
+                self._has_blocked_writer(snapshot),
             )
         )
+
+    def _has_blocked_writer(self, snapshot: Snapshot) -> bool:
+        """Return whether a LUN is read-only under a user that writes to it."""
+        if self._users is None:
+            return False
+        read_only = (verdict.map.uuid for verdict in snapshot.luns.verdicts if verdict.map.write_prot == "ro")
+        return any(user.writes(wwid) for wwid in read_only for user in self._users.users)
 
     def _may_have_only_size_zero(self, snapshot: Snapshot) -> bool:
         """Return whether all paths that multipathd counts as usable for a LUN may have size 0."""

@@ -145,6 +145,7 @@ class Collector:
         await self._expect_usual_paths(on_demand)
         maps = await self._collect(on_demand)
         await self._read_kernel_maps(maps)
+        unusable = await self._unusable(maps.kernel_devices)
         async with self._looking:
             if self._nvme.needs_look():
                 await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
@@ -178,7 +179,7 @@ class Collector:
             verdicts = luns.verdicts if luns.daemon is Daemon.RUNNING else None
             measured = self.traffic.measured if self.traffic else UNMEASURED
             self._connections.set_intact(frozenset() if maps.daemon is Daemon.RUNNING else self._known.intact())
-            self._connections.set_pathless(self._pathless.among(maps.kernel_devices))
+            self._connections.set_unusable(unusable)
             content = self._connections.content(
                 verdicts, luns.facts, luns.gone, complete=not found.failing, measured=measured
             )
@@ -188,6 +189,17 @@ class Collector:
         if self.traffic:
             self.traffic.reading = found
         return found
+
+    async def _unusable(self, devices: Mapping[str, str]) -> dict[str, frozenset[str]]:
+        """Return by field of the report the WWIDs with a fault, among the maps that multipathd cannot show."""
+        if not devices:
+            return {}
+        suspended = await asyncio.to_thread(self._kernel.flagged, devices, "dm/suspended")
+        return {
+            "pathless": self._pathless.among(devices),
+            "suspended": self._stalls.lasting_suspensions(suspended, asyncio.get_running_loop().time()),
+            "protected": await asyncio.to_thread(self._kernel.flagged, devices, "ro"),
+        }
 
     async def _read_kernel_maps(self, maps: Snapshot) -> None:
         """Read the kernel's maps for the next sample, if multipathd has not worked since the agent started."""

@@ -135,7 +135,7 @@ class Connections:
         self._made_of: tuple[object, ...] = ()
         self._content: Content = {}
         self._intact: frozenset[str] = frozenset()
-        self._pathless: frozenset[str] = frozenset()
+        self._unusable: Mapping[str, frozenset[str]] = {}
         #: The LUN numbers, their text, and the `Facts.devices` for which they hold.
         self._numbers: tuple[Mapping[str, int | None], str, object] = {}, "", None
         self._known, self._written = Known(), Memory()
@@ -219,10 +219,10 @@ class Connections:
         if wwids != self._intact:
             self._intact, self._made_of = wwids, ()
 
-    def set_pathless(self, wwids: frozenset[str]) -> None:
-        """Publish that the kernel has failed the last path of these maps since multipathd last responded."""
-        if wwids != self._pathless:
-            self._pathless, self._made_of = wwids, ()
+    def set_unusable(self, wwids_by_field: Mapping[str, frozenset[str]]) -> None:
+        """Publish the faults of maps that the kernel shows while multipathd does not work."""
+        if wwids_by_field != self._unusable:
+            self._unusable, self._made_of = wwids_by_field, ()
 
     def targets_of(self, wwid: str) -> Iterator[str]:
         """Yield the target ports at which this node has or had a LUN."""
@@ -341,7 +341,8 @@ class Connections:
             self._log = self._log.after(found.states.keys() - failing, failing, now, complete=complete)
             self._content = found.content(self._unsteady, self._returned, limit=VALUE_LIMIT, log=self._log)
             self._add_decommissioned()
-            self._add_marks("pathless", self._pathless)
+            for field, wwids in self._unusable.items():
+                self._add_marks(field, wwids)
             self._add_marks("intact", self._intact)
             self._add_numbers(found.luns.keys(), verdicts or (), facts)
             self._stalls = self._stalls.after(measured, failing, now)

@@ -111,6 +111,10 @@ class Kernel:
         """Return the device of each of the kernel's multipath maps by WWID, none if they cannot be read."""
         return await asyncio.to_thread(self._sysfs.multipath_maps) or {}
 
+    def flagged(self, devices: Mapping[str, str], attribute: str) -> frozenset[str]:
+        """Return the WWIDs of the maps for which a flag in sysfs is set. `devices` has the device of each. Blocks."""
+        return frozenset(wwid for wwid, dm in devices.items() if self._sysfs.text(f"block/{dm}/{attribute}") == "1")
+
     def assumed_maps(self) -> tuple[list[Map], dict[str, Port]]:
         """Return the kernel's maps with their ports. sysfs has no states of paths, so all count as usable. Blocks."""
         maps, disks = [], list[str]()

@@ -77,7 +77,7 @@ class LabSysfs(Sysfs):
             case ["block", name, *below] if device := kernel.paths.get(name):
                 return self._of_disk(device, "/".join(below))
             case ["block", name, "dm"] if map_ := self._map(name):
-                return {"name": map_.name, "uuid": f"mpath-{map_.wwid}"}
+                return {"name": map_.name, "uuid": f"mpath-{map_.wwid}", "suspended": str(int(map_.suspended))}
             case ["block", name, "dm" | "slaves"] if name.startswith("dm-") and not self._map(name):
                 return self.volumes(path)
             case ["class", "iscsi_session"]:

@@ -13,12 +13,11 @@ from msgspec.structs import replace
 
 from pathfleet.core.alerts._deadline import packed
 from pathfleet.core.alerts._impact import Impact
-from pathfleet.core.alerts.conditions import Condition, harm_of, is_of_paths, problems_of
+from pathfleet.core.alerts.conditions import Condition, harm_of, makes_luns_unusable, problems_of
 from pathfleet.core.alerts.record import LUNS_KEPT, Alert, Item, Record
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.alerts.state import CLOSING, State, state_of
 from pathfleet.core.alerts.subjects import subjects
-from pathfleet.core.doctor._silent_guests import LAST_REPORT_FAILED
 from pathfleet.core.doctor.findings import Examined
 from pathfleet.core.doctor.harm import headline
 from pathfleet.core.doctor.mutes import Mute
@@ -51,7 +50,7 @@ def own_id(problem: Condition | Item, node: str) -> str | None:
         return None
     if problem.kind == IO_FAILED:
         return failed_io_id(node)
-    if is_of_paths(problem) or problem.kind in (LAST_REPORT_FAILED, "all-paths-size-zero", "luns-suspended"):
+    if makes_luns_unusable(problem):
         return paths_id(node)
     return None
 

@@ -54,6 +54,7 @@ _ROLLOUT_SECONDS: Final = 180
 NVME_GONE: Final = "nvme-controller-gone"
 #: One loss of paths can turn from one of these into another, or into a cause.
 _OF_PATHS: Final = tuple(rule.code for rule in RULES if PATHS in rule.groups)
+_OTHER_OUTAGES: Final = (LAST_REPORT_FAILED, "all-paths-size-zero", "luns-suspended", "luns-read-only-in-use")
 #: More LUNs with one problem are one alert, because the record has a size limit.
 _LUNS_ALONE: Final = 50
 #: So are the LUNs with these problems, which one restart of a controller gives to many, and one command repairs.
@@ -172,6 +173,11 @@ def is_harming(nodes: Collection[str], conditions: Iterable[Condition]) -> bool:
 def is_of_paths(condition: Condition | Item) -> bool:
     """Return whether a problem is a loss of paths."""
     return condition.kind in _OF_PATHS or (condition.cause is not None and condition.kind not in OF_UNKNOWN)
+
+
+def makes_luns_unusable(condition: Condition | Item) -> bool:
+    """Return whether a problem is an error about LUNs that lack paths, or that block I/O although they have some."""
+    return condition.severity == "error" and (is_of_paths(condition) or condition.kind in _OTHER_OUTAGES)
 
 
 def expected_of(item: Item, examined: Examined) -> Expected:

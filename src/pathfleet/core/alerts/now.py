@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from pathfleet.core.alerts.conditions import NVME_GONE, Condition, is_harming
+from pathfleet.core.alerts.conditions import NVME_GONE, Condition, makes_luns_unusable
 from pathfleet.core.alerts.record import Alert, Expected, Item
 from pathfleet.core.alerts.routes import Route
 from pathfleet.core.doctor.findings import SILENCE
@@ -102,6 +102,11 @@ def given_up(alert: Alert, now: Now) -> list[bool]:
     ]
 
 
+def _has_unusable_luns(nodes: Collection[str], now: Now) -> bool:
+    outages = filter(makes_luns_unusable, now.conditions)
+    return any(node in outage.nodes for outage in outages for node in nodes)
+
+
 def ending_of(alert: Alert, now: Now) -> Ending:
     """Return how an alert that is over has ended."""
     if alert.kind == IO_FAILED:
@@ -111,7 +116,7 @@ def ending_of(alert: Alert, now: Now) -> Ending:
     is_of_nodes = alert.kind in (*_OF_SILENCE, "daemon", "last-report-failed") or alert.kind in LOCAL
     if is_of_nodes and any(map(now.is_removed, alert.nodes)):
         return Ending.REMOVED if all(map(now.is_removed, alert.nodes)) else Ending.UNSURE
-    if alert.kind == "last-report-failed" and is_harming(alert.nodes, now.conditions):
+    if alert.kind == "last-report-failed" and _has_unusable_luns(alert.nodes, now):
         return Ending.STILL_FAILED
     # error counters need no I/O, but latency does
     if alert.is_about_latency and any(now.is_unmeasured(item.id) for item in alert.items[:1]):

@@ -246,6 +246,9 @@ class FabricReport(Struct, frozen=True, omit_defaults=True):
     stalls: Annotated[tuple[Outage, ...], Meta(max_length=OUTAGES)] = ()
     #: The marks of the maps whose last path the kernel has failed since multipathd last responded.
     pathless: str = ""
+    #: While multipathd does not work, the marks of the maps that have been suspended for long, and of read-only ones.
+    suspended: str = ""
+    protected: str = ""
 
 
 class ReportedConnection(Struct, frozen=True, rename="kebab"):

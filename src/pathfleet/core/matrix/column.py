@@ -13,6 +13,7 @@ from pathfleet.core.fabric.report import FabricReport, connections_of, digest, p
 from pathfleet.core.matrix.published import Published, read
 from pathfleet.core.matrix.reason import shortened
 from pathfleet.core.paths import arrays
+from pathfleet.core.paths.health import Flag
 from pathfleet.core.paths.maps import Daemon
 from pathfleet.core.problems import older
 from pathfleet.core.problems.reasons import DoubtKind, NodeDoubt
@@ -193,6 +194,16 @@ class Column(Struct, frozen=True, dict=True):
         """The WWIDs of the LUNs whose I/O stands still by the agent's last report."""
         marks = {*split(self.published.fabric.waiting)} if self.published.fabric and not self.by_proxmox else ()
         return frozenset(wwid for wwid in (*self.maps, *self.had) if mark(wwid) in marks) if marks else frozenset()
+
+    @cached_property
+    def suspended(self) -> frozenset[str]:
+        """The WWIDs of the maps that had been suspended for long by the last report."""
+        report = self.published.fabric
+        if report and self.misses_users:  # the details are missing or older
+            marks = set(split(report.suspended))
+            return frozenset(wwid for wwid in self.dm.had if marks and mark(wwid) in marks)
+        details = self.details.items()
+        return frozenset(wwid for wwid, detail in details if Flag.SUSPENDED in detail.flags and not detail.brief)
 
     def hangs(self, wwid: str) -> bool:
         """Return whether requests to a LUN get no answer, so that the array cannot have unmapped it."""

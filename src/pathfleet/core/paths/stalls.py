@@ -31,6 +31,12 @@ class Stalls:
         self.expire(now)
         return frozenset(self._brief_until)
 
+    def lasting_suspensions(self, suspended: frozenset[str], now: float) -> frozenset[str]:
+        """Add a reading that tells only which WWIDs are suspended. Return those whose suspension is not brief."""
+        others = [map_ for map_ in self._maps or () if map_.dm_st != "suspend"]
+        maps = [Map(uuid=wwid, dm_st="suspend") for wwid in suspended]
+        return suspended - self.brief([*others, *maps], now)
+
     def expire(self, now: float) -> bool:
         """Advance the time. Return whether a stall is no longer brief."""
         before = self._brief_until

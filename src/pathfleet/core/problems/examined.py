@@ -358,7 +358,7 @@ class Examined(Struct, frozen=True, dict=True):  # cached_property needs `dict`
         # a capture shows no duration, and releases before 0.6 would turn the alert back into a warning
         if not suspended or self.is_audit or has_older_member(self.columns.values()):
             return set()
-        return {(node, wwid) for node, wwid in suspended if _blocks_user(self.columns.get(node), wwid)}
+        return {(node, wwid) for node, wwid in suspended if suspension_blocks_user(self.columns.get(node), wwid)}
 
     def writers(self, node: str, wwid: str) -> list[User]:
         """Return the users that write to a LUN on a node. Releases before 0.6 do not tell them from readers."""
@@ -572,12 +572,9 @@ def _targets(column: Column | None, wwid: str) -> Iterator[str]:
             yield from (port.name for port in targets_of(report, profile))
 
 
-def _blocks_user(column: Column | None, wwid: str) -> bool:
+def suspension_blocks_user(column: Column | None, wwid: str) -> bool:
     """Return whether a node reports that a map has been suspended for long, under more than an idle volume group."""
-    if column is None or column.published.users is None:
-        return False
-    detail = column.details.get(wwid)
-    if detail is None or detail.brief or Flag.SUSPENDED not in detail.flags:
+    if column is None or column.published.users is None or wwid not in column.suspended:
         return False
     known = column.published.users
     may_hide_users = bool(known.unseen or known.cut)

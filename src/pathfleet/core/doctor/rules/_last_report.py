@@ -24,6 +24,7 @@ from pathfleet.core.matrix.column import NO_MAPS, Column, judge
 from pathfleet.core.matrix.matrix import State
 from pathfleet.core.paths.health import Flag, Health
 from pathfleet.core.paths.maps import Daemon
+from pathfleet.core.problems.examined import suspension_blocks_user
 from pathfleet.core.problems.remedy import step
 from pathfleet.core.report.examination import EMPTY, mark, split
 from pathfleet.core.report.report import NO_MAP
@@ -110,6 +111,8 @@ def _without_daemon(match: Match, column: Column, daemon: Daemon) -> Match:
     if _disconnected(column) or _disconnected_disks(column):
         action = f"restore a connection, then {action}"
         remedy = f"First restore a connection to these LUNs. {remedy}"
+    if _suspended_in_use(column):
+        remedy += " If a map stays suspended, run `dmsetup resume MAP`."
     return replace(
         match,
         title=f"{SILENCE[daemon].format(column.node)}, and LUNs there are unusable",
@@ -122,7 +125,7 @@ def _without_daemon(match: Match, column: Column, daemon: Daemon) -> Match:
 def lost_by_last_report(column: Column) -> set[str]:
     """Return the LUNs whose state is unknown, and that the node could not use by its last report."""
     lost = _unusable(column) | _disappeared(column) | _disconnected(column) | _not_reinstated(column)
-    lost |= _read_only_in_use(column) | _left_with_size_zero(column) | _pathless(column)
+    lost |= _read_only_in_use(column) | _left_with_size_zero(column) | _pathless(column) | _suspended_in_use(column)
     if not column.broken_daemon:  # else the agent still reports the stall, which has a cause
         lost |= column.stalled
     return lost.intersection(column.unknown_luns)
@@ -140,9 +143,18 @@ def _read_only_in_use(column: Column) -> set[str]:
     """Return the LUNs that were read-only under a writer. Releases before 0.6 do not tell writers from readers."""
     report = column.published.users
     read_only = [wwid for wwid, detail in column.details.items() if Flag.READ_ONLY in detail.flags]
+    if column.published.fabric:
+        read_only += _wwids(set(split(column.published.fabric.protected)), column.dm.had)
     if report is None or not read_only or has_older_member([column]):
         return set()
     return {wwid for wwid in read_only if any(user.writes(wwid) for user in report.users)}
+
+
+def _suspended_in_use(column: Column) -> set[str]:
+    """Return the maps whose lasting suspension blocked a user. Before release 0.6, that is only a warning."""
+    if not column.suspended or has_older_member([column]):
+        return set()
+    return {wwid for wwid in column.suspended if suspension_blocks_user(column, wwid)}
 
 
 def _left_with_size_zero(column: Column) -> set[str]:
