@@ -89,7 +89,7 @@ def test_an_undone_trial_stays(data):
         pytest.param(Stop, {"device": "dm-1", "luns": ["a"], "is-clustered": True}, id="GFS2 capture"),
         pytest.param(
             Login,
-            {"to": {}, "file": "a", "default_count": 2, "has_only_chap": True, "has_other_chap": True},
+            {"to": {}, "file": "a", "default-count": 2, "has-only-chap": True, "has-other-chap": True},
             id="iscsid.conf",
         ),
     ],

@@ -146,9 +146,7 @@ class Collector:
         maps = await self._collect(on_demand)
         await self._read_kernel_maps(maps)
         unusable = await self._unusable(maps.kernel_devices)
-        async with self._looking:
-            if self._nvme.needs_look():
-                await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
+        await self._look_at_nvme()
         baseline = maps.facts.baseline if maps.daemon is Daemon.RUNNING else await self._accepted_in_time()
         nvme = self._nvme.snapshot(baseline)
         if on_demand and nvme and not nvme.reason and (wwids := await self._on_demand(on_demand, nvme.gone)):
@@ -200,6 +198,11 @@ class Collector:
             "suspended": self._stalls.lasting_suspensions(suspended, asyncio.get_running_loop().time()),
             "protected": await asyncio.to_thread(self._kernel.flagged, devices, "ro"),
         }
+
+    async def _look_at_nvme(self) -> None:
+        async with self._looking:
+            if self._nvme.needs_look():
+                await asyncio.to_thread(self._nvme.look, asyncio.get_running_loop().time())
 
     async def _read_kernel_maps(self, maps: Snapshot) -> None:
         """Read the kernel's maps for the next sample, if multipathd has not worked since the agent started."""
