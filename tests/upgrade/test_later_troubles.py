@@ -73,6 +73,8 @@ async def test_further_fields_of_reports_stay(data):
     assert nodes["pve1"].examination.traits.keys() >= {EMPTY, RETIRED}
     assert nodes["pve2"].fabric.intact
     assert nodes["pve2"].fabric.pathless
+    assert nodes["pve2"].fabric.suspended
+    assert nodes["pve2"].fabric.protected
 
 
 def test_an_undone_trial_stays(data):

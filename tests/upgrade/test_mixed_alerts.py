@@ -11,6 +11,7 @@ from pathfleet.core.doctor.problems import acceptance
 from pathfleet.lab.faults import inflict, relieve
 from tests.truth.site import FC, ISCSI, NVME
 from tests.upgrade.mixed import ORDERS, beside, kinds, run, upgrade
+from tests.upgrade.troubles import protect
 
 pytestmark = pytest.mark.system
 
@@ -224,5 +225,32 @@ def test_a_last_path_that_fails_without_multipathd_is_sent_once(is_first):
         relieve(cluster.san, "dead", node)
         await cluster.after(150)
         assert not cluster.opened
+
+    run(story, FC, beside("0.5", is_first))
+
+
+@ORDERS
+def test_suspended_and_read_only_maps_without_multipathd_change_nothing_for_the_old_release(is_first):
+    def seen_by(host):
+        view, now = host.live.view, time.time()
+        problems = [(problem.id, problem.severity) for problem in view.problems(now)]
+        column = view.examined(now).columns["pve2"]
+        return problems, column.doubt, column.published.fabric.nexuses
+
+    async def story(cluster):
+        node = cluster.san.node("pve2")
+        inflict(cluster.san, "dead", "pve2")
+        await cluster.after(60)
+        before = seen_by(cluster.hosts["pve3"])
+        first, second = node.kernel.maps.values()
+        node.kernel.suspend(first, suspended=True)
+        protect(cluster.hosts["pve2"].collector.sysfs, second)
+        await cluster.after(150)
+        report = cluster.hosts["pve2"].live.columns["pve2"].published.fabric
+        assert report.suspended
+        assert report.protected
+        assert seen_by(cluster.hosts["pve3"]) == before
+        assert kinds(cluster.told("begin").elements()) == ["daemon"]
+        assert not cluster.told("end")
 
     run(story, FC, beside("0.5", is_first))

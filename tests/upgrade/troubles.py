@@ -83,10 +83,19 @@ async def cause(admin):
     await admin.breaks("vm1", "unmap", "pve1", wait=200)
     await admin.breaks("pve2", "hung", wait=0)
     admin.deletes("pve2", lambda path: path.lun.lun.name == "vm1")
+    await admin.breaks("vm2", "suspend", "pve2", wait=20)
+    node = admin.demo.san.node("pve2")
+    protect(node.sysfs, node.kernel.maps[admin.wwid("vm4")])
     await admin.breaks("fibre-ct0", "drop", wait=40)
     await _send_alerts(admin)
     await _write_shown(admin)
     _write_rare_files(admin.directory)
+
+
+def protect(sysfs, map_):
+    """Make a map read-only in sysfs, for which the lab has no fault."""
+    flag, content = f"block/dm-{map_.minor}/ro", sysfs.content
+    sysfs.content = lambda path: b"1" if path == flag else content(path)
 
 
 def _write_rare_files(directory):
