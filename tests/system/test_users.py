@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from pathfleet.agent.users import _with_earlier_guests
 from pathfleet.core.report import users
 from pathfleet.core.report.users import User
 from tests.system.processes import FILES, LUNS, MAP, NAMESPACE, host
@@ -95,6 +96,22 @@ def test_a_zfs_pool_and_its_guests_are_found_where_it_is_imported(tmp_path, argu
     assert found(host(tmp_path, arguments, files | {"proc/spl/kstat/zfs/tank/guid": "7\n"})) == ALWAYS
     imported = host(tmp_path, arguments, files | {"proc/spl/kstat/zfs/tank/guid": "42\n"})
     assert found(imported) == ALWAYS | {("zfs-pool", "tank", MAP), ("guest", guest, MAP)}
+
+
+@pytest.mark.parametrize(
+    ("earlier", "luns"),
+    [
+        pytest.param(User("guest", "VM a,b", frozenset(["lost", NAMESPACE]), users.RESUMED), {MAP, "lost"}, id="runs"),
+        pytest.param(User("guest", "VM a,b", frozenset(["lost"])), {MAP, "lost"}, id="stored by release 0.5"),
+        pytest.param(User("guest", "VM a,b", frozenset(["lost"]), "other"), {MAP}, id="started again"),
+        pytest.param(User("guest", "VM c", frozenset(["lost"])), {MAP}, id="stopped"),
+        pytest.param(User("guest", "VM a,b", frozenset([MAP])), {MAP}, id="on another LUN"),
+    ],
+)
+def test_a_guest_keeps_a_namespace_that_was_lost_while_the_agent_was_stopped(tmp_path, earlier, luns):
+    reader = host(tmp_path, (*LIBVIRT, "-incoming", "defer", "-drive", "file=/dev/dm-0"), {})
+    published = _with_earlier_guests(reader.read(LUNS | {"lost": ""}), {users.KEY: users.encode([earlier], 1)})
+    assert {user.name: user.luns for user in published if user.kind == "guest"} == {"VM a,b": luns}
 
 
 def test_hidden_processes_are_reported(tmp_path):

@@ -8,10 +8,12 @@ from contextlib import suppress
 from functools import partial
 from typing import Final
 
+from msgspec.structs import replace
+
 from pathfleet.core.report import node, users
 from pathfleet.core.report.snapshot import Snapshot
-from pathfleet.core.report.users import Users
-from pathfleet.errors import PathfleetError
+from pathfleet.core.report.users import User, Users
+from pathfleet.errors import Malformed, PathfleetError
 from pathfleet.store import Store
 from pathfleet.system import waiting
 
@@ -54,6 +56,26 @@ async def _publish(store: Store, found: Users) -> None:
     stored = await store.values(store.node or "")
     # other nodes can still have a value that this one has cleared, and would wait for a new one
     if node.KEY in stored and (found != Users() or users.KEY in stored or store.clears_return):
-        value = users.encode(found.users, node.decode(stored[node.KEY]).start, found.unseen)
+        value = users.encode(_with_earlier_guests(found, stored), node.decode(stored[node.KEY]).start, found.unseen)
         if value != stored.get(users.KEY):
             await store.put(users.KEY, value)
+
+
+def _with_earlier_guests(current: Users, stored: Mapping[str, bytes]) -> tuple[User, ...]:
+    """Add the guests that still run, and that the store has on a namespace which was lost before the agent started."""
+    if not current.possible:
+        return current.users
+    try:
+        earlier = {(user.kind, user.name): user for user in users.decode(stored[users.KEY]).users}
+    except (KeyError, Malformed):
+        return current.users
+    merged = {(user.kind, user.name): user for user in current.users}
+    for guest in current.possible:
+        key = guest.kind, guest.name
+        before = earlier.get(key)
+        if before is None or before.instance not in ("", guest.instance):
+            continue
+        if lost := before.luns & guest.luns:
+            user = merged.get(key, replace(guest, luns=lost))
+            merged[key] = replace(user, luns=user.luns | lost)
+    return tuple(merged.values())

@@ -135,7 +135,12 @@ class LunUsers:
             users=self._with_instances(self._found),
             unseen=unseen or (UNTRUSTED if skipped else None),
             file_systems=(*self._file_systems(mounts), *self._suspended_pools()),
+            possible=self._possible_users(luns) if self._is_unsure else (),
         )
+
+    def _possible_users(self, luns: Mapping[str, str]) -> tuple[User, ...]:
+        lost_earlier = frozenset(wwid for wwid, disk in luns.items() if not disk)
+        return self._with_instances(User(GUEST, guest.title, lost_earlier) for guest in self._running.values())
 
     def _have_devices_changed(self) -> bool:
         """Return whether block devices came or went.

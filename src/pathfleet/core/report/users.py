@@ -88,6 +88,8 @@ class Users(Struct, frozen=True):
     unseen: str | None = None
     #: They are not published.
     file_systems: tuple[FileSystem, ...] = ()
+    #: Nor are these: each running guest with the namespaces that were lost before the agent started.
+    possible: tuple[User, ...] = ()
 
 
 class _Value(Struct, frozen=True):
